@@ -40,7 +40,6 @@
 //! not read its replies is disconnected.
 
 pub(crate) mod access;
-pub(crate) mod clock;
 pub(crate) mod config;
 pub(crate) mod engine;
 pub(crate) mod http;
@@ -53,7 +52,7 @@ pub use crate::cluster::engine::address::Address;
 pub use config::Config;
 pub use config::error::ConfigError;
 pub use config::flags::{CliAction, help, parse};
-pub use config::pem::Pem;
+pub use config::tls::Pem;
 pub use log::Level;
 pub use server::{ServerError, check, run, warnings};
 

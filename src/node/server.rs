@@ -1,32 +1,33 @@
 //! The server's life: open listeners, serve until a signal, drain connections.
 
-use std::fmt;
 use std::future::pending;
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use futures::FutureExt;
 use futures::future::{Either, select, select_all};
+use socket2::{SockRef, TcpKeepalive};
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use super::config::{Config, files, tls};
+use super::http::Routes;
+use super::log::Level;
+use super::net::tcp;
+use super::shards::shared::{OpenSocket, SharedState};
+use super::shards::worker::{Shards, Worker, WorkerThreads};
+use super::state_file::StateFile;
+use super::{http, state_file};
 use crate::cluster::Replica;
 use crate::cluster::session::ShardPlacement;
-use crate::node::config::{Config, files};
-use crate::node::http::{self, Routes};
-use crate::node::log::Level;
-use crate::node::net::{listener, tcp, tls};
-use crate::node::shards::shared::{OpenSocket, SharedState};
-use crate::node::shards::threads::WorkerThreads;
-use crate::node::shards::worker::Worker;
-use crate::node::state_file::{self, StateFile};
 
 /// Why the server could not start or had to stop.
 #[derive(Debug)]
@@ -78,14 +79,14 @@ fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
     runtime.block_on(async {
         let (mut open, mut occupied) = (Vec::new(), Vec::new());
         for (address, _) in wanted(config) {
-            match listener::bind(address).await {
+            match bind(address).await {
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => occupied.push(address),
                 bound => open.push(ServerError::of(address, bound)?),
             }
         }
         drop(open);
         for address in &occupied {
-            if listener::bind(address).await.is_ok() {
+            if bind(address).await.is_ok() {
                 let cause = "another listener of this server has this port".into();
                 return Err(ServerError { what: (*address).into(), cause });
             }
@@ -187,8 +188,8 @@ async fn serve(
                 socket,
             ));
         };
-        let accept = listener::accept(Rc::clone(&worker), listener, refusal, serve);
-        accepting.push(spawn_local(accept));
+        let task = accept(Rc::clone(&worker), listener, refusal, serve);
+        accepting.push(spawn_local(task));
     }
     let signal =
         match select(pin!(next_signal(&mut signals)), pin!(worker.shared.thread_died.notified()))
@@ -307,7 +308,7 @@ fn wanted(config: &Config) -> impl Iterator<Item = (&str, ListenerKind)> {
 async fn bind_all(config: &Config) -> Result<Vec<(TcpListener, ListenerKind)>, ServerError> {
     let mut listeners = Vec::new();
     for (address, kind) in wanted(config) {
-        listeners.push((ServerError::of(address, listener::bind(address).await)?, kind));
+        listeners.push((ServerError::of(address, bind(address).await)?, kind));
     }
     Ok(listeners)
 }
@@ -340,3 +341,75 @@ async fn next_signal(signals: &mut StopSignals) -> &'static str {
     let next = signals.iter_mut().map(|(signal, name)| Box::pin(signal.recv().map(|_| *name)));
     select_all(next).await.0
 }
+
+/// Opens a listener at `HOST:PORT`.
+///
+/// The first thread hands them to all threads in turn. With `SO_REUSEPORT` they would be spread
+/// unevenly, and a second node could be started at the same address unnoticed.
+pub(crate) async fn bind(address: &str) -> io::Result<TcpListener> {
+    let listener = TcpListener::bind(address).await?;
+    // After a restart all clients connect at once, more than the default of 128.
+    SockRef::from(&listener).listen(BACKLOG)?;
+    Ok(listener)
+}
+
+/// Accepts connections forever and distributes them to the threads. If there are too many, the peer
+/// is sent `refusal`.
+pub(crate) async fn accept(
+    worker: Rc<Worker>,
+    listener: TcpListener,
+    refusal: &'static [u8],
+    serve: impl Fn(&Rc<Worker>, TcpStream, SocketAddr, OpenSocket) + Clone + Send + 'static,
+) {
+    loop {
+        let (mut stream, from) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                // Usually there are too many open files. Try again when some are closed.
+                worker.log.line(Level::Warn, "accept", &[("error", error.to_string().into())]);
+                sleep_until(Instant::now() + ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        let Some(socket) = worker.shared.admit() else {
+            worker.log.line(Level::Debug, "turned-away", &[("from", from.to_string().into())]);
+            // A new socket has space for one line.
+            let _ = stream.try_write(refusal);
+            let _ = stream.shutdown().await;
+            continue;
+        };
+        if prepare(&stream).is_err() {
+            continue;
+        }
+        let Some(other) = worker.shards.as_ref().and_then(Shards::next_thread) else {
+            serve(&worker, stream, from, socket);
+            continue;
+        };
+        // The stream must be registered with the other thread's runtime.
+        let Ok(stream) = stream.into_std() else { continue };
+        let serve = serve.clone();
+        other.run(move |worker| {
+            if let Ok(stream) = TcpStream::from_std(stream) {
+                serve(worker, stream, from, socket);
+            }
+        });
+    }
+}
+
+/// Detects peers that are gone or do not read.
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let socket = SockRef::from(stream);
+    let keepalive = TcpKeepalive::new().with_time(SILENCE).with_interval(PROBES);
+    socket.set_tcp_keepalive(&keepalive)?;
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(SILENCE))?;
+    Ok(())
+}
+
+const BACKLOG: i32 = 1024;
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// After this time without data the peer is probed; after this time without acknowledgement it is
+/// disconnected.
+const SILENCE: Duration = Duration::from_secs(60);
+const PROBES: Duration = Duration::from_secs(10);

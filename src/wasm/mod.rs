@@ -33,8 +33,6 @@ mod local;
 mod millis;
 #[cfg(feature = "js-node")]
 mod node;
-#[cfg(feature = "js-node")]
-mod object;
 #[cfg(feature = "js-bytes")]
 mod pairs;
 #[cfg(feature = "js-client")]

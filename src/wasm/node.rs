@@ -5,6 +5,7 @@
 
 use alloc::vec::Vec;
 
+use js_sys::{Array, Object, Reflect};
 use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsError, JsValue};
 
@@ -13,8 +14,6 @@ use crate::cluster::session::{Agreement, Host, HostConfig, Session, SessionStatu
 use crate::cluster::wire::Protocol;
 use crate::index::Sequence;
 use crate::policy::PolicyKind;
-
-use super::object;
 
 #[wasm_bindgen(typescript_custom_section)]
 const TYPES: &str = r#"
@@ -205,7 +204,7 @@ impl NodeCore {
     pub fn stats(&self) -> NodeCounters {
         let stats = self.host.stats();
         let (entries, gone) = self.host.counts();
-        let counters = object::of_numbers(&[
+        let counters = object_of(&[
             ("connections", stats.sessions as f64),
             ("turnedAway", stats.turned_away as f64),
             ("commands", stats.commands as f64),
@@ -241,8 +240,8 @@ impl Connection {
 
 /// Returns the configuration in `settings`; `None` if a field has the wrong type.
 fn host_config(settings: &JsValue) -> Option<HostConfig> {
-    let number = |name| object::number(settings, name);
-    let words = object::list(settings, "random", |word| word.as_f64().map(|it| it as u64))?;
+    let number = |name| field(settings, name).as_f64();
+    let words = list(settings, "random", |word| word.as_f64().map(|it| it as u64))?;
     let [key0, key1, key2, key3, writer0, writer1] = <[u64; 6]>::try_from(words).ok()?;
     let policy = *PolicyKind::ALL.get(number("policy")? as usize)?;
     let replica = ReplicaConfig {
@@ -259,11 +258,36 @@ fn host_config(settings: &JsValue) -> Option<HostConfig> {
     };
     Some(HostConfig {
         replica,
-        id: object::text(settings, "id")?.into_bytes(),
+        id: field(settings, "id").as_string()?.into_bytes(),
         writer: writer0 << 32 | writer1,
-        tokens: object::list(settings, "tokens", |token| {
-            Some(token.as_string()?.into_bytes().into())
-        })?,
+        tokens: list(settings, "tokens", |token| Some(token.as_string()?.into_bytes().into()))?,
         sessions_max: number("maxConnections")? as usize,
     })
+}
+
+/// Returns a field of `value`; `undefined` if it has none or is no object.
+///
+/// `serde-wasm-bindgen` needs std, whose messages and number formats would enlarge the module.
+#[inline(never)]
+fn field(value: &JsValue, name: &str) -> JsValue {
+    if !value.is_object() {
+        return JsValue::UNDEFINED;
+    }
+    Reflect::get(value, &JsValue::from_str(name)).unwrap_or(JsValue::UNDEFINED)
+}
+
+/// Returns the elements of an array, each converted by `read`. `None` if the field is no array, or
+/// `read` fails for an element.
+fn list<T>(value: &JsValue, name: &str, read: impl FnMut(JsValue) -> Option<T>) -> Option<Vec<T>> {
+    field(value, name).dyn_into::<Array>().ok()?.iter().map(read).collect()
+}
+
+/// Returns an object with these numbers.
+fn object_of(fields: &[(&str, f64)]) -> JsValue {
+    let object = Object::new();
+    for (name, number) in fields {
+        // Cannot fail: the object is not frozen.
+        let _ = Reflect::set(&object, &JsValue::from_str(name), &JsValue::from_f64(*number));
+    }
+    object.into()
 }

@@ -29,7 +29,6 @@ const LAYERS: &[(&str, u32)] = &[
     ("wasm", PLATFORM),
     ("node", 17),
     ("node/access", 9),
-    ("node/clock", 9),
     ("node/log", 10),
     ("node/config", 11),
     ("node/engine", 12),

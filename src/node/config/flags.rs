@@ -7,7 +7,7 @@ use crate::policy::PolicyKind;
 
 use super::error::ConfigError;
 use super::names::{self, NAMES};
-use super::pem;
+use super::tls;
 use super::{Config, RawSettings};
 
 /// What the command line asks for.
@@ -95,7 +95,7 @@ fn check_open(name: &str, value: &str) -> Result<(), ConfigError> {
         "engine_sentinel_password" => &ENGINE.replace("_PASSWORD", "_SENTINEL_PASSWORD"),
         // A login, valid or not, stands before the `@`.
         "engine" if value.contains('@') => ENGINE,
-        "tls_key" if pem::is_text(value) => {
+        "tls_key" if tls::is_text(value) => {
             "tls_key: everybody on the machine can read the command \
             line; give the path of the key's file, or set TIDECACHE_TLS_KEY"
         }

@@ -9,8 +9,8 @@ pub(crate) mod file;
 pub(crate) mod files;
 pub(crate) mod flags;
 pub(crate) mod names;
-pub(crate) mod pem;
 pub(crate) mod text;
+pub(crate) mod tls;
 pub(crate) mod token;
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use crate::node::log::Level;
 use crate::policy::PolicyKind;
 use error::ConfigError;
 use names::NAMES;
-use pem::Pem;
+use tls::Pem;
 
 /// All settings, checked.
 #[derive(Debug, Clone)]

@@ -6,23 +6,26 @@
 //! for the time of `Cache-Control: max-age`. `DELETE` removes the entry. `If-Match` and
 //! `If-None-Match: *` are checked atomically, but on this node only.
 
+use std::num::NonZeroU64;
 use std::rc::Rc;
 
-use hyper::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
-use hyper::{Method, StatusCode};
+use hyper::header::{
+    CACHE_CONTROL, CONTENT_TYPE, ETAG, HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH,
+    X_CONTENT_TYPE_OPTIONS,
+};
+use hyper::{Method, Response, StatusCode};
 use percent_encoding::percent_decode_str;
 
-use super::entry::{
-    Found, METHODS, check_reply, deleted, matches_tag, max_age, reply_error, stored, tag,
-};
-use super::kv_engine;
+use super::reply;
 use super::reply::{
-    HandlerResult, HttpResponse, error_response, method_not_allowed, refusal, unavailable,
+    HandlerResult, HttpResponse, empty_response, error_response, full, method_not_allowed, refusal,
+    set_header, unavailable,
 };
 use super::request::RequestContext;
-use crate::cluster::engine::wall_ms;
+use crate::cluster::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
+use crate::cluster::engine::{WriteCondition, wall_ms};
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::cluster::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request};
+use crate::cluster::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request, Value};
 use crate::node::net::session::ClientSession;
 use crate::node::shards::worker::Worker;
 
@@ -43,7 +46,7 @@ pub(crate) async fn answer(context: RequestContext, key: &str) -> HandlerResult 
     if worker.engine.is_some() {
         let session = ClientSession::open(&worker, from, trust, Protocol::Resp3);
         let session = session.ok_or_else(unavailable)?;
-        return kv_engine::EngineEntry { session, key, headers }.answer(&method, &body).await;
+        return EngineEntry { session, key, headers }.answer(&method, &body).await;
     }
     // On the thread that owns the key, nothing runs between a check and the write.
     let owned_key = key.clone();
@@ -146,6 +149,221 @@ fn unescaped(text: &str) -> Option<Vec<u8>> {
 const KEY: &str = "the path must end with a key of 1 to 1024 bytes, escaped as in URLs";
 
 const _: () = assert!(KEY_BYTES_MAX == 1024, "as the text says");
+
+/// A value with its metadata.
+pub(crate) struct Found {
+    pub(crate) tag: HeaderValue,
+    /// The codec of the value; 1 is text.
+    pub(crate) flags: u32,
+    pub(crate) ttl_seconds: u64,
+    pub(crate) value: Vec<u8>,
+}
+
+impl Found {
+    /// Returns the response to a `GET` or `HEAD` with these headers. For `HEAD`, hyper sends only
+    /// the length of the body.
+    pub(crate) fn response(self, headers: &HeaderMap) -> HttpResponse {
+        let mut reply = if matches_tag(headers, &IF_NONE_MATCH, &self.tag) {
+            empty_response(StatusCode::NOT_MODIFIED)
+        } else {
+            Response::new(full(self.value))
+        };
+        let kind = if self.flags == 1 { "text/plain; charset=utf-8" } else { BYTES };
+        set_header(&mut reply, CONTENT_TYPE, kind);
+        set_header(&mut reply, X_CONTENT_TYPE_OPTIONS, "nosniff");
+        let headers = reply.headers_mut();
+        headers.insert(ETAG, self.tag);
+        headers.insert(FLAGS, HeaderValue::from(self.flags));
+        // Caches must revalidate before each use, since the entry may change any time.
+        if let Ok(text) = HeaderValue::try_from(format!("no-cache, max-age={}", self.ttl_seconds)) {
+            headers.insert(CACHE_CONTROL, text);
+        }
+        reply
+    }
+}
+
+/// Returns the response to a `DELETE` for the reply to `DEL`.
+pub(crate) fn deleted(reply: &[u8]) -> HandlerResult {
+    check_reply(reply)?;
+    let is_missing = reply == b":0\r\n";
+    Ok(if is_missing {
+        error_response(StatusCode::NOT_FOUND)
+    } else {
+        empty_response(StatusCode::NO_CONTENT)
+    })
+}
+
+/// Returns the response to a `PUT` that has stored this version.
+pub(crate) fn stored(tag: Option<HeaderValue>) -> HttpResponse {
+    let mut reply = empty_response(StatusCode::NO_CONTENT);
+    reply.headers_mut().extend(tag.map(|tag| (ETAG, tag)));
+    reply
+}
+
+/// Returns the `ETag` of a version.
+pub(crate) fn tag(version: [u8; 16]) -> HeaderValue {
+    let text = format!("\"{:032x}\"", u128::from_be_bytes(version));
+    HeaderValue::try_from(text).unwrap_or_else(|_| HeaderValue::from_static("\"\""))
+}
+
+/// Whether a header contains this tag or `*`.
+pub(crate) fn matches_tag(headers: &HeaderMap, header: &HeaderName, tag: &HeaderValue) -> bool {
+    let values = headers.get_all(header).into_iter();
+    let mut tags = values.flat_map(|value| value.as_bytes().split(|&byte| byte == b','));
+    tags.any(|text| {
+        let text = text.trim_ascii();
+        let text = text.strip_prefix(b"W/").unwrap_or(text);
+        text == b"*" || text == tag.as_bytes()
+    })
+}
+
+/// Returns the HTTP response for a RESP error.
+pub(crate) fn check_reply(answer: &[u8]) -> Result<(), HttpResponse> {
+    match answer.strip_prefix(b"-") {
+        Some(reason) => Err(reply_error(reason)),
+        None => Ok(()),
+    }
+}
+
+/// Returns the HTTP response for the text of a RESP error, which it repeats.
+pub(crate) fn reply_error(reason: &[u8]) -> HttpResponse {
+    let mut reply = match reason.split(|&byte| byte == b' ').next().unwrap_or_default() {
+        b"NOPERM" => error_response(StatusCode::FORBIDDEN),
+        b"NOAUTH" | b"WRONGPASS" => reply::unauthorized(),
+        b"TRYAGAIN" | b"BUSY" | b"ENGINE" => unavailable(),
+        _ => error_response(StatusCode::BAD_REQUEST),
+    };
+    *reply.body_mut() = full([reason.trim_ascii_end(), b"\n"].concat());
+    reply
+}
+
+/// Returns the seconds of `Cache-Control: max-age`; 400 if they are no number above 0.
+pub(crate) fn max_age(headers: &HeaderMap) -> Result<Option<NonZeroU64>, HttpResponse> {
+    let Some(text) = headers.get(CACHE_CONTROL) else { return Ok(None) };
+    let invalid = || {
+        refusal(StatusCode::BAD_REQUEST, "max-age must be a whole number of seconds, at least 1")
+    };
+    let text = text.to_str().map_err(|_| invalid())?.to_ascii_lowercase();
+    let seconds = text.split(',').find_map(|part| part.trim().strip_prefix("max-age="));
+    seconds.map(|digits| digits.parse().map_err(|_| invalid())).transpose()
+}
+
+/// The methods of `/v1/kv/KEY`.
+pub(crate) const METHODS: &str = "GET, HEAD, PUT, DELETE";
+
+const BYTES: &str = "application/octet-stream";
+
+/// The codec of a value for clients of a cluster; 0 is bytes.
+const FLAGS: HeaderName = HeaderName::from_static("tidecache-flags");
+
+/// A request for an entry of an engine.
+///
+/// The engine checks `If-Match` and `If-None-Match: *` of a `PUT` atomically. `DELETE` with a
+/// precondition is refused, since engines have no such command.
+pub(crate) struct EngineEntry {
+    pub(crate) session: ClientSession,
+    pub(crate) key: Vec<u8>,
+    pub(crate) headers: HeaderMap,
+}
+
+impl EngineEntry {
+    pub(crate) async fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
+        match *method {
+            Method::GET | Method::HEAD => {
+                let found = self.read().await?;
+                let found = found.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
+                Ok(found.1.response(&self.headers))
+            }
+            Method::PUT => self.put(body).await,
+            Method::DELETE => match self.condition()? {
+                WriteCondition::Always => {
+                    deleted(&self.session.run(Protocol::Resp3, &[b"DEL", &self.key]).await)
+                }
+                _ => Err(refusal(
+                    StatusCode::BAD_REQUEST,
+                    "engines have no deletes with If-Match or If-None-Match",
+                )),
+            },
+            _ => Err(method_not_allowed(METHODS)),
+        }
+    }
+
+    async fn put(&mut self, value: &[u8]) -> HandlerResult {
+        if value.len() > PLAIN_BYTES_MAX {
+            return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE));
+        }
+        let ttl_ms = match max_age(&self.headers)? {
+            Some(seconds) => seconds.get().saturating_mul(1000).to_string(),
+            None => "-1".to_owned(),
+        };
+        let failed = || error_response(StatusCode::PRECONDITION_FAILED);
+        let mut condition = self.condition()?;
+        if let WriteCondition::IfPresent = condition {
+            // `*` stands for any version, so use the current one.
+            condition = WriteCondition::IfVersion(self.read().await?.ok_or_else(failed)?.0);
+        }
+        let (bytes, version) = VersionGenerator::default().encode(value);
+        let mut words: Vec<&[u8]> = vec![b"TC.STORE", &self.key, &bytes, ttl_ms.as_bytes()];
+        match &condition {
+            WriteCondition::IfAbsent => words.push(b"NX"),
+            WriteCondition::IfVersion(version) => words.extend([&b"IF"[..], version]),
+            _ => {}
+        }
+        let reply = self.session.run(Protocol::Resp3, &words).await;
+        check_reply(&reply)?;
+        if reply == b":0\r\n" { Err(failed()) } else { Ok(stored(Some(tag(version)))) }
+    }
+
+    /// Returns the condition of a write, from the request's headers.
+    fn condition(&self) -> Result<WriteCondition<'static>, HttpResponse> {
+        match (self.headers.get(IF_MATCH), self.headers.get(IF_NONE_MATCH)) {
+            (None, None) => Ok(WriteCondition::Always),
+            (None, Some(value)) if value == "*" => Ok(WriteCondition::IfAbsent),
+            (Some(value), None) if value == "*" => Ok(WriteCondition::IfPresent),
+            (Some(value), None) => {
+                let digits = value.to_str().ok().and_then(|text| {
+                    text.trim().strip_prefix('"')?.strip_suffix('"').filter(|it| it.len() == 32)
+                });
+                let version = digits.and_then(|digits| u128::from_str_radix(digits, 16).ok());
+                // A tag that is no version matches nothing.
+                let version =
+                    version.ok_or_else(|| error_response(StatusCode::PRECONDITION_FAILED))?;
+                Ok(WriteCondition::IfVersion(version.to_be_bytes()))
+            }
+            _ => Err(refusal(
+                StatusCode::BAD_REQUEST,
+                "engines know If-Match with one tag or *, or If-None-Match: *",
+            )),
+        }
+    }
+
+    /// Reads the entry with its version.
+    async fn read(&mut self) -> Result<Option<([u8; 16], Found)>, HttpResponse> {
+        let reply = self.session.run(Protocol::Resp3, &[b"TC.FETCH", &self.key]).await;
+        check_reply(&reply)?;
+        let (mut decoder, mut input) = (Decoder::of_replies(), reply.as_slice());
+        let Ok(Some(frame)) = decoder.decode(&mut input) else { return Err(unavailable()) };
+        let Value::Array(entries) = frame.value() else { return Err(unavailable()) };
+        let parts = match entries.into_iter().next() {
+            Some(Value::Null) => return Ok(None),
+            Some(Value::Error(reason)) => return Err(reply_error(&reason)),
+            Some(Value::Array(parts)) => parts,
+            _ => return Err(unavailable()),
+        };
+        let [Value::Bulk(stored), Value::Integer(ttl_ms)] = &parts[..] else {
+            return Err(unavailable());
+        };
+        let entry = decode(stored).ok_or_else(unavailable)?;
+        let found = Found {
+            tag: tag(entry.version),
+            flags: entry.flags.into(),
+            // HTTP has no value for forever; caches keep nothing longer than a year.
+            ttl_seconds: u64::try_from(*ttl_ms).map_or(31_536_000, |ttl_ms| ttl_ms / 1000),
+            value: entry.value.to_vec(),
+        };
+        Ok(Some((entry.version, found)))
+    }
+}
 
 #[cfg(test)]
 mod tests {

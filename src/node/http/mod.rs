@@ -15,11 +15,8 @@
 // An error is the response itself. There is one per request, so boxing it saves nothing.
 #![allow(clippy::result_large_err)]
 
-pub(crate) mod auth;
-pub(crate) mod entry;
 pub(crate) mod frames;
 pub(crate) mod kv;
-pub(crate) mod kv_engine;
 pub(crate) mod metrics;
 pub(crate) mod reply;
 pub(crate) mod request;
@@ -88,7 +85,7 @@ impl RequestContext {
         if path == "/healthz" {
             return self.health();
         }
-        let is_allowed = auth::is_allowed(self.worker.config(), self.request.headers());
+        let is_allowed = request::is_allowed(self.worker.config(), self.request.headers());
         let mut reply = if !is_allowed {
             error_response(StatusCode::FORBIDDEN)
         } else if is_upgrade(&self.request) && self.routes.has_frames {

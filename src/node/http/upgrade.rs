@@ -11,9 +11,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_local;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 
-use super::auth;
 use super::reply::{self, HttpResponse, error_response, full};
-use super::request::{RequestContext, check_token};
+use super::request::{self, RequestContext, check_token};
 use crate::cluster::session::Trust;
 use crate::node::access::TICKET;
 use crate::node::net::{misdirected, websocket};
@@ -32,16 +31,16 @@ pub(crate) fn answer(context: RequestContext) -> HttpResponse {
         reply::set_header(&mut reply, SEC_WEBSOCKET_VERSION, VERSION);
         return reply;
     }
-    let offered = auth::offered(request.headers());
-    if !offered.contains(&auth::PROTOCOL) {
-        let why = format!("a WebSocket must offer the subprotocol {}", auth::PROTOCOL);
+    let offered = request::offered(request.headers());
+    if !offered.contains(&request::PROTOCOL) {
+        let why = format!("a WebSocket must offer the subprotocol {}", request::PROTOCOL);
         return reply::refusal(StatusCode::BAD_REQUEST, &why);
     }
     if worker.shared.logins_left(from.ip()) == 0 {
         return reply::too_many_requests();
     }
-    let header = auth::bearer(request.headers()).map(<[u8]>::to_vec);
-    let trust = match header.or_else(|| auth::offered_token(&offered)) {
+    let header = request::bearer(request.headers()).map(<[u8]>::to_vec);
+    let trust = match header.or_else(|| request::offered_token(&offered)) {
         // The client may log in with its first command.
         None => Trust::Stranger,
         Some(token) if token.starts_with(TICKET.as_bytes()) => {
@@ -61,7 +60,7 @@ pub(crate) fn refuse(mut request: Request<Incoming>) -> HttpResponse {
     let Ok(mut reply) = create_response_with_body(&request, || full(Vec::new())) else {
         return error_response(StatusCode::BAD_REQUEST);
     };
-    reply::set_header(&mut reply, SEC_WEBSOCKET_PROTOCOL, auth::PROTOCOL);
+    reply::set_header(&mut reply, SEC_WEBSOCKET_PROTOCOL, request::PROTOCOL);
     let upgrade = hyper::upgrade::on(&mut request);
     spawn_local(async move {
         if let Ok(stream) = upgrade.await {
@@ -87,7 +86,7 @@ fn accept(
         return error_response(StatusCode::BAD_REQUEST);
     };
     // Never returns the token, which is also among the offered subprotocols.
-    reply::set_header(&mut reply, SEC_WEBSOCKET_PROTOCOL, auth::PROTOCOL);
+    reply::set_header(&mut reply, SEC_WEBSOCKET_PROTOCOL, request::PROTOCOL);
     let socket = worker.shared.admit_upgrade();
     let upgrade = hyper::upgrade::on(&mut request);
     spawn_local(async move {

@@ -1,8 +1,6 @@
 //! Sockets: listeners, RESP over TCP, `WebSockets` and TLS.
 
-pub(crate) mod listener;
 pub(crate) mod misdirected;
 pub(crate) mod session;
 pub(crate) mod tcp;
-pub(crate) mod tls;
 pub(crate) mod websocket;

@@ -19,7 +19,7 @@ use crate::cluster::session::{
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::cluster::wire::{Command, Encoder, EngineCommand, Protocol};
 use crate::node::engine::{Engine, KeyLocks, ReplyQueue, commands};
-use crate::node::shards::merge::ReplyMerger;
+use crate::node::shards::batch::ReplyMerger;
 use crate::node::shards::worker::{Notifier, Worker};
 
 /// The session of a TCP connection, a WebSocket or one HTTP request.

@@ -21,9 +21,6 @@
 //! read meanwhile. Changes may come faster than a thread processes them: beyond a limit they are
 //! dropped, and subscribers learn of the gap.
 
-pub(crate) mod merge;
-pub(crate) mod peers;
+pub(crate) mod batch;
 pub(crate) mod shared;
-pub(crate) mod split;
-pub(crate) mod threads;
 pub(crate) mod worker;

@@ -2,20 +2,29 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
+use std::io;
 use std::net::IpAddr;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Waker};
+use std::thread::{Builder, JoinHandle, panicking};
 use std::time::Duration;
 
-use tokio::sync::{Notify, SetOnce};
+use tokio::runtime;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{Notify, SetOnce, oneshot};
+use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep_until};
 
-use super::peers::{ShardResponses, Shards};
 use super::shared::SharedState;
 use crate::cluster::engine::wall_ms;
-use crate::cluster::session::{Host, HostConfig, Session};
+use crate::cluster::session::{
+    Host, HostConfig, Invalidations, RemoteSession, Replies, Session, ShardExecutor, ShardPlacement,
+};
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::cluster::{Replica, ReplicaConfig};
+use crate::index::HashKey;
 use crate::node::config::Config;
 use crate::node::engine::Engine;
 use crate::node::log::{Level, Log};
@@ -213,3 +222,371 @@ impl Worker {
 /// A step of the sweep, which takes up to about a millisecond, and the pause after it.
 const SWEEP_PLACES: usize = 4096;
 const SWEEP_PAUSE: Duration = Duration::from_millis(1);
+
+/// The largest number of changes that may wait for a thread.
+const CHANGES_MAX: usize = 1 << 16;
+
+/// The shard of one thread, and channels to all threads.
+pub(crate) struct Shards<T> {
+    pub(crate) place: ShardPlacement,
+    pub(crate) senders: Vec<UnboundedSender<ThreadMessage<T>>>,
+    subscriptions: Arc<Subscriptions>,
+    has_subscribers: Cell<bool>,
+    pub(crate) executor: RefCell<ShardExecutor>,
+    /// The thread that gets the next connection.
+    next: Cell<usize>,
+}
+
+/// Which threads have subscribers to changes, and what waits for them.
+struct Subscriptions {
+    /// One bit for each thread with a subscriber.
+    subscribed: AtomicU64,
+    each: Vec<ChangeQueue>,
+}
+
+#[derive(Default)]
+struct ChangeQueue {
+    /// Changes that were sent and not processed yet.
+    queued: AtomicUsize,
+    /// Whether changes were dropped because too many waited.
+    has_dropped: AtomicBool,
+}
+
+/// A reference to another thread.
+pub(crate) struct OtherThread<'a, T> {
+    shards: &'a Shards<T>,
+    to: usize,
+}
+
+/// A message to a thread.
+pub(crate) enum ThreadMessage<T> {
+    /// Commands on its keys.
+    Request(ShardRequest),
+    /// Replies to such commands.
+    Response(ShardResponse),
+    /// Changes for its subscribers.
+    Changes(Arc<Invalidations>),
+    /// Anything else.
+    Task(ThreadTask<T>),
+    Stop,
+}
+
+pub(crate) type ThreadTask<T> = Box<dyn FnOnce(&Rc<T>) + Send>;
+
+/// Commands that a session of thread `origin` has sent.
+pub(crate) struct ShardRequest {
+    pub(crate) origin: usize,
+    pub(crate) remote: RemoteSession,
+    pub(crate) commands: Vec<u8>,
+}
+
+/// Their replies in order, and the commands that were not executed because the replies filled the
+/// frame.
+pub(crate) struct ShardResponse {
+    pub(crate) shard: usize,
+    pub(crate) remote: RemoteSession,
+    pub(crate) replies: Replies,
+    pub(crate) rest: Vec<u8>,
+}
+
+/// The responses of other threads to one session.
+#[derive(Default)]
+pub(crate) struct ShardResponses {
+    pub(crate) missing: Cell<usize>,
+    pub(crate) received: RefCell<Vec<ShardResponse>>,
+}
+
+impl ShardResponses {
+    /// Adds a response; returns whether it was the last one missing.
+    pub(crate) fn add(&self, response: ShardResponse) -> bool {
+        self.received.borrow_mut().push(response);
+        self.missing.set(self.missing.get() - 1);
+        self.missing.get() == 0
+    }
+
+    pub(crate) fn are_missing(&self) -> bool {
+        self.missing.get() > 0
+    }
+}
+
+impl<T> Shards<T> {
+    /// Returns one shard for each thread, with the receiver of its messages.
+    pub(crate) fn of(
+        threads: usize,
+        hash_key: HashKey,
+    ) -> Vec<(Self, UnboundedReceiver<ThreadMessage<T>>)> {
+        let (senders, receivers): (Vec<_>, Vec<_>) =
+            (0..threads).map(|_| unbounded_channel()).unzip();
+        let each = (0..threads).map(|_| ChangeQueue::default()).collect();
+        let subscriptions = Arc::new(Subscriptions { subscribed: AtomicU64::new(0), each });
+        let shards = receivers.into_iter().enumerate().map(|(at, messages)| {
+            let shard = Self {
+                place: ShardPlacement { at, hosts: threads, hash_key },
+                senders: senders.clone(),
+                subscriptions: Arc::clone(&subscriptions),
+                has_subscribers: Cell::default(),
+                executor: RefCell::default(),
+                next: Cell::new(0),
+            };
+            (shard, messages)
+        });
+        shards.collect()
+    }
+
+    pub(crate) fn send(&self, to: usize, message: ThreadMessage<T>) {
+        // If a thread has ended, the server is about to end, too.
+        let _ = self.senders[to].send(message);
+    }
+
+    /// Whether another thread has subscribers.
+    pub(crate) fn has_remote_subscribers(&self) -> bool {
+        self.subscriptions.subscribed.load(Ordering::SeqCst) & !(1 << self.place.at) != 0
+    }
+
+    /// Sends the changes in `host` to threads with subscribers, and publishes whether this thread
+    /// has any.
+    pub(crate) fn publish(&self, host: &mut Host) {
+        if host.has_subscribers() != self.has_subscribers.get() {
+            self.has_subscribers.set(host.has_subscribers());
+            self.subscriptions.subscribed.fetch_xor(1 << self.place.at, Ordering::SeqCst);
+        }
+        if !host.has_changes() {
+            return;
+        }
+        let changes = Arc::new(host.take_changes());
+        let subscribed = self.subscriptions.subscribed.load(Ordering::SeqCst);
+        for OtherThread { to, .. } in
+            self.other_threads().filter(|thread| subscribed >> thread.to & 1 == 1)
+        {
+            let ChangeQueue { queued, has_dropped } = &self.subscriptions.each[to];
+            if queued.load(Ordering::SeqCst) < CHANGES_MAX {
+                queued.fetch_add(changes.len(), Ordering::SeqCst);
+                self.send(to, ThreadMessage::Changes(Arc::clone(&changes)));
+                continue;
+            }
+            has_dropped.store(true, Ordering::SeqCst);
+            // The thread reports dropped changes when it processes a message. If none is left, send
+            // an empty one.
+            if queued.load(Ordering::SeqCst) == 0 {
+                self.send(to, ThreadMessage::Changes(Arc::default()));
+            }
+        }
+    }
+
+    /// Counts changes as processed; returns whether others were dropped.
+    pub(crate) fn finish_changes(&self, count: usize) -> bool {
+        let ChangeQueue { queued, has_dropped } = &self.subscriptions.each[self.place.at];
+        queued.fetch_sub(count, Ordering::SeqCst);
+        has_dropped.swap(false, Ordering::SeqCst)
+    }
+
+    /// Returns the thread that gets the next connection; `None` if it is this one.
+    pub(crate) fn next_thread(&self) -> Option<OtherThread<'_, T>> {
+        let to = self.next.get();
+        self.next.set((to + 1) % self.senders.len());
+        (to != self.place.at).then(|| self.thread(to))
+    }
+
+    pub(crate) const fn thread(&self, to: usize) -> OtherThread<'_, T> {
+        OtherThread { shards: self, to }
+    }
+
+    pub(crate) fn other_threads(&self) -> impl Iterator<Item = OtherThread<'_, T>> {
+        (0..self.senders.len()).filter(|&to| to != self.place.at).map(|to| self.thread(to))
+    }
+
+    /// Runs a task on every other thread and returns the results.
+    pub(crate) async fn call_others<A: Send + 'static>(
+        &self,
+        task: impl Fn(&Rc<T>) -> A + Clone + Send + 'static,
+    ) -> Vec<A> {
+        let results: Vec<_> =
+            self.other_threads().map(|thread| thread.call(task.clone())).collect();
+        let mut all = Vec::with_capacity(results.len());
+        for result in results {
+            all.extend(result.await.ok());
+        }
+        all
+    }
+}
+
+impl<T> OtherThread<'_, T> {
+    /// Runs a task on that thread.
+    pub(crate) fn run(self, task: impl FnOnce(&Rc<T>) + Send + 'static) {
+        self.shards.send(self.to, ThreadMessage::Task(Box::new(task)));
+    }
+
+    /// Runs a task on that thread and returns its result.
+    pub(crate) fn call<A: Send + 'static>(
+        self,
+        task: impl FnOnce(&Rc<T>) -> A + Send + 'static,
+    ) -> oneshot::Receiver<A> {
+        let (sender, result) = oneshot::channel();
+        self.run(move |worker| drop(sender.send(task(worker))));
+        result
+    }
+}
+
+/// All threads but the first; dropping this stops them.
+#[derive(Default)]
+pub(crate) struct WorkerThreads {
+    threads: Vec<JoinHandle<Replica>>,
+    senders: Vec<UnboundedSender<ThreadMessage<Worker>>>,
+}
+
+/// A thread's shard and the receiver of its messages.
+type ShardAndReceiver = (Shards<Worker>, UnboundedReceiver<ThreadMessage<Worker>>);
+
+impl WorkerThreads {
+    /// Starts all threads but the first, and returns the shard of the first; `None` if there is
+    /// only one thread. If a thread cannot be started, the others are stopped. `restored` has a
+    /// replica for each of these threads, or none.
+    pub(crate) fn start(
+        shared: &Arc<SharedState>,
+        mut restored: impl Iterator<Item = Replica>,
+    ) -> io::Result<(Self, Option<ShardAndReceiver>)> {
+        let mut threads = Self::default();
+        if shared.config.threads < 2 {
+            return Ok((threads, None));
+        }
+        let mut shards_and_receivers =
+            Shards::of(shared.config.threads, shared.shard_key()).into_iter();
+        let own = shards_and_receivers.next();
+        for (shards, messages) in shards_and_receivers {
+            let (shared, at) = (Arc::clone(shared), shards.place.at);
+            threads.senders.push(shards.senders[at].clone());
+            let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+            let restored = restored.next();
+            let task = move || {
+                let _guard = StopOnPanic(Arc::clone(&shared));
+                let worker = Worker::new(shared, Some(shards));
+                worker.resume(restored);
+                LocalSet::new().block_on(&runtime, Rc::clone(&worker).process_messages(messages));
+                worker.take_replica()
+            };
+            threads.threads.push(Builder::new().name(format!("shard-{at}")).spawn(task)?);
+        }
+        Ok((threads, own))
+    }
+
+    /// Stops the threads, and returns the replicas of those that have not died.
+    pub(crate) fn stop(&mut self) -> Vec<Replica> {
+        for sender in &self.senders {
+            let _ = sender.send(ThreadMessage::Stop);
+        }
+        // A panic was reported when it happened.
+        self.threads.drain(..).filter_map(|thread| thread.join().ok()).collect()
+    }
+}
+
+impl Drop for WorkerThreads {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+impl Worker {
+    /// Runs a task on every thread, on this one at once.
+    pub(crate) fn run_on_all(self: &Rc<Self>, task: impl Fn(&Rc<Self>) + Clone + Send + 'static) {
+        task(self);
+        if let Some(shards) = &self.shards {
+            shards.other_threads().for_each(|thread| thread.run(task.clone()));
+        }
+    }
+
+    /// Runs a task on the thread that owns `key`; `None` if that thread has ended.
+    pub(crate) async fn run_at_key<T: Send + 'static>(
+        self: &Rc<Self>,
+        key: &[u8],
+        task: impl FnOnce(&Rc<Self>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let other = self.shards.as_ref().map(|shards| (shards, shards.place.of_key(key)));
+        match other.filter(|(shards, at)| *at != shards.place.at) {
+            None => Some(task(self)),
+            Some((shards, at)) => shards.thread(at).call(task).await.ok(),
+        }
+    }
+
+    /// Processes messages until [`ThreadMessage::Stop`].
+    pub(crate) async fn process_messages(
+        self: Rc<Self>,
+        mut messages: UnboundedReceiver<ThreadMessage<Worker>>,
+    ) {
+        let Some(shards) = &self.shards else { return };
+        while let Some(message) = messages.recv().await {
+            match message {
+                ThreadMessage::Request(request) => self.execute(shards, request),
+                ThreadMessage::Response(response) => self.deliver(response),
+                ThreadMessage::Changes(changes) => self.receive_changes(shards, &changes),
+                ThreadMessage::Task(task) => task(&self),
+                ThreadMessage::Stop => return,
+            }
+        }
+    }
+
+    /// Executes commands of another thread's session and sends the replies.
+    fn execute(&self, shards: &Shards<Self>, request: ShardRequest) {
+        let ShardRequest { origin, mut remote, commands } = request;
+        let (mut input, room) = (commands.as_slice(), FRAME_BYTES_MAX / shards.senders.len());
+        let mut executor = shards.executor.borrow_mut();
+        let replies =
+            self.with(|host| executor.receive(host, &mut remote, wall_ms(), &mut input, room));
+        let response =
+            ShardResponse { shard: shards.place.at, remote, replies, rest: input.to_vec() };
+        shards.send(origin, ThreadMessage::Response(response));
+    }
+
+    /// Passes changes of other shards to this thread's subscribers.
+    fn receive_changes(&self, shards: &Shards<Self>, changes: &Invalidations) {
+        self.with(|host| host.push_changes(wall_ms(), changes));
+        if shards.finish_changes(changes.len()) {
+            self.with(|host| host.push_gap(wall_ms()));
+        }
+    }
+
+    fn deliver(&self, response: ShardResponse) {
+        // The session may have ended meanwhile.
+        if let Some(notifier) = self.notifier_of(response.remote.session)
+            && notifier.responses.add(response)
+        {
+            notifier.wake();
+        }
+    }
+}
+
+/// Stops the server if its thread panics, since that shard's entries are lost.
+struct StopOnPanic(Arc<SharedState>);
+
+impl Drop for StopOnPanic {
+    fn drop(&mut self) {
+        if panicking() {
+            self.0.thread_died.notify_one();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+    use crate::node::{CliAction, parse};
+
+    #[test]
+    fn a_thread_that_dies_ends_the_server() {
+        let words = ["--listen", "127.0.0.1:0", "--threads", "2"].map(Into::into);
+        let Ok(CliAction::Serve(config)) = parse(words) else { panic!("the flags are right") };
+        let shared = SharedState::new(*config).expect("the system has random bytes");
+        let started = WorkerThreads::start(&shared, std::iter::empty());
+        let (mut threads, own) = started.expect("the system has threads");
+        let (shards, _mail) = own.expect("there are two");
+        assert!(shared.thread_died.notified().now_or_never().is_none());
+        let thread = shards
+            .next_thread()
+            .or_else(|| shards.next_thread())
+            .expect("one of two is another one");
+        thread.run(|_| panic!("as a mistake of ours would"));
+        assert!(threads.stop().is_empty());
+        assert!(shared.thread_died.notified().now_or_never().is_some());
+    }
+}
