@@ -50,16 +50,7 @@ pub(crate) mod shards;
 pub(crate) mod state_file;
 pub use crate::cluster::engine::address::Address;
 pub use config::Config;
-pub use config::error::ConfigError;
-pub use config::flags::{CliAction, help, parse};
+pub use config::sources::{CliAction, ConfigError, help, parse};
 pub use config::tls::Pem;
 pub use log::Level;
 pub use server::{ServerError, check, run, warnings};
-
-/// The former name of [`CliAction`].
-#[deprecated(note = "use `CliAction`")]
-pub type Asked = CliAction;
-
-/// The former name of [`ServerError`].
-#[deprecated(note = "use `ServerError`")]
-pub type Fault = ServerError;

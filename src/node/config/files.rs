@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::names;
+use super::text::is_plain;
 
 /// Returns the text of a file in UTF-8 or UTF-16. Errors do not repeat what may be a secret.
 pub(crate) fn read(path: &Path) -> Result<String, String> {
@@ -45,7 +45,7 @@ pub(crate) fn name_of(path: &Path) -> String {
     let kind = path.extension().and_then(|kind| kind.to_str()).unwrap_or_default();
     let name = path.display().to_string();
     let is_plain =
-        name.contains('/') && name.split('/').all(|part| part.is_empty() || names::is_plain(part));
+        name.contains('/') && name.split('/').all(|part| part.is_empty() || is_plain(part));
     if path.exists() || is_in_folder || is_plain || KINDS.contains(&kind) {
         name
     } else {

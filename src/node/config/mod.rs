@@ -3,27 +3,67 @@
 //! A setting has one name in all places: `--max-weight`, `TIDECACHE_MAX_WEIGHT` and `max_weight` in
 //! the file. All settings are checked before anything listens. Errors name the setting and never
 //! repeat a secret.
+//!
+//! A new setting needs a row in [`SETTINGS`], a field of [`Config`] and a line in
+//! [`RawSettings::check`]. Its flag, its variable, its key and its help follow from the row.
 
-pub(crate) mod error;
-pub(crate) mod file;
 pub(crate) mod files;
-pub(crate) mod flags;
-pub(crate) mod names;
-pub(crate) mod text;
+pub(crate) mod sources;
+mod text;
 pub(crate) mod tls;
-pub(crate) mod token;
+mod token;
 
 use std::collections::BTreeMap;
-use std::env;
 use std::path::{Path, PathBuf};
 
 use crate::cluster::engine::address::{Address, NO_SENTINELS};
 use crate::cluster::session::Token;
 use crate::node::log::Level;
 use crate::policy::PolicyKind;
-use error::ConfigError;
-use names::NAMES;
 use tls::Pem;
+
+/// All settings: the name, the kind of value, the default and the help. Passwords have no help,
+/// since they are refused as flags.
+#[rustfmt::skip] // One setting, one row.
+const SETTINGS: &[[&str; 4]] = &[
+    ["listen", "HOST:PORT", "", "RESP2 and RESP3 over TCP, for Redis clients"],
+    ["ws", "HOST:PORT", "", "WebSockets and frames over HTTP, for tidecache/cluster"],
+    ["http", "HOST:PORT", "", "/v1/kv, Upstash commands, /metrics; may be the address of --ws"],
+    ["tls_cert", "FILE", "", "PEM certificates; every listener then uses TLS"],
+    ["tls_key", "FILE", "", "their private key; variables and the file may also hold the PEM text"],
+    ["tokens_file", "FILE", "",
+        "accepted tokens, one per line; without tokens everybody may connect"],
+    ["origins", "LIST", "", "origins whose pages may connect, such as https://app.example"],
+    ["max_weight", "SIZE", "256MiB", "capacity in bytes"],
+    ["max_entries", "NUMBER", "1048576", "capacity in entries"],
+    ["policy", "NAME", "s3-fifo", "eviction: {policies}"],
+    ["max_ttl", "TIME", "24h", "longest lifetime of an entry"],
+    ["max_timeout", "TIME", "5s", "longest timeout of a client's operation"],
+    ["max_drift", "TIME", "500ms", "largest difference between clocks of the cluster"],
+    ["threads", "NUMBER", "1", "worker threads, up to 64"],
+    ["max_connections", "N", "16384", "open connections"],
+    ["drain", "TIME", "10s", "how long a shutdown waits for connections to end"],
+    ["state_file", "FILE", "", "keep the entries in this file from a shutdown to the next start"],
+    ["engine", "URL", "", "be a gateway instead of a node, to redis://HOST:PORT (rediss for TLS),\n\
+        redis+cluster://HOST:PORT,HOST:PORT, redis+sentinel://HOST:PORT/MASTER or\n\
+        nats://HOST:PORT,HOST:PORT/BUCKET (tls for TLS)"],
+    ["engine_user", "NAME", "",
+        "the engine's user; set the password with TIDECACHE_ENGINE_PASSWORD or\n\
+        engine_password in the file, or put both into the URL there; that of\n\
+        sentinels is engine_sentinel_password"],
+    ["engine_password", "", "", ""],
+    ["engine_sentinel_password", "", "", ""],
+    ["prefix", "TEXT", "", "prefix of all keys in the engine (tidecache:; none with NATS)"],
+    ["id", "NAME", "", "name of the node for tools"],
+    ["epoch", "NUMBER", "1", "number of the cluster's configuration"],
+    ["nodes", "LIST", "", "ids of all nodes of the cluster, such as a:5000,b:5000,c:5000; \
+        clients\nwith another list are refused (the list of the first client)"],
+    ["log", "LEVEL", "info", "error, warn, info, debug"],
+];
+
+/// Settings whose text may be anything, also in quotes.
+const FREE_TEXTS: [&str; 6] =
+    ["id", "nodes", "engine_user", "engine_password", "engine_sentinel_password", "prefix"];
 
 /// All settings, checked.
 #[derive(Debug, Clone)]
@@ -81,174 +121,124 @@ pub struct Config {
 
 /// Settings as text, and tokens, before they are checked.
 #[derive(Default)]
-pub(crate) struct RawSettings {
-    texts: BTreeMap<&'static str, String>,
-    /// The lines of settings in the configuration file, for errors.
-    places: BTreeMap<&'static str, String>,
+struct RawSettings {
+    /// The text of each setting, and its line in the configuration file, for errors.
+    texts: BTreeMap<&'static str, (String, String)>,
     tokens: Vec<Token>,
     warnings: Vec<String>,
 }
 
 impl RawSettings {
     /// Adds a setting, unless a source of higher priority has set it.
-    pub(crate) fn offer(&mut self, name: &'static str, text: &str, place: &str) {
-        if !self.texts.contains_key(name) {
-            self.texts.insert(name, text.into());
-            self.places.insert(name, place.into());
-        }
-    }
-
-    /// Adds `TIDECACHE_*` variables, including `TIDECACHE_TOKENS`.
-    pub(crate) fn offer_environment(&mut self) -> Result<(), ConfigError> {
-        for name in NAMES {
-            let variable = format!("TIDECACHE_{}", name.to_ascii_uppercase());
-            let Ok(text) = env::var(&variable) else { continue };
-            // `docker run --env-file` keeps the quotes that shells remove.
-            let bare = text::unquoted(text.trim());
-            if bare.is_some() && names::FREE_TEXTS.contains(&name) {
-                self.warnings.push(format!("{variable} is in quotes, which count as part of it"));
-            }
-            let bare = bare.filter(|_| !names::FREE_TEXTS.contains(&name));
-            self.offer(name, bare.unwrap_or(&text), "");
-        }
-        if let Ok(text) = env::var("TIDECACHE_TOKENS") {
-            let is_between = |letter: char| letter.is_whitespace() || ",\u{feff}".contains(letter);
-            let secrets = text.split(is_between).filter(|secret| !secret.is_empty());
-            for secret in secrets {
-                self.tokens.extend(token::whole("TIDECACHE_TOKENS", secret, &mut self.warnings)?);
-            }
-            if self.tokens.is_empty() {
-                return Err(ConfigError("TIDECACHE_TOKENS: contains no token".into()));
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds the settings and tokens of a file.
-    pub(crate) fn offer_file(&mut self, path: &Path) -> Result<(), ConfigError> {
-        let settings = file::read(path)?;
-        for (name, text, place) in settings.texts {
-            self.offer(name, &text, &place);
-        }
-        self.tokens.extend(settings.tokens);
-        self.warnings.extend(settings.warnings);
-        Ok(())
+    fn offer(&mut self, name: &'static str, text: &str, place: &str) {
+        self.texts.entry(name).or_insert_with(|| (text.into(), place.into()));
     }
 
     /// Parses and checks all settings.
-    pub(crate) fn check(mut self) -> Result<Config, ConfigError> {
-        if let Some(path) = self.texts.remove("tokens_file") {
+    fn check(mut self) -> Result<Config, String> {
+        for [name, _, default, _] in SETTINGS.iter().filter(|row| !row[2].is_empty()) {
+            self.offer(name, default, "");
+        }
+        if let Some((path, _)) = self.texts.get("tokens_file") {
             self.tokens.extend(token::list(Path::new(path.trim_end()), &mut self.warnings)?);
         }
-        self.warn_of_durations();
         let engine = self.engine()?;
         let default_prefix = engine.as_ref().map_or("", Address::default_prefix);
         let config = Config {
-            listen: self.read_or("listen", None, text::address)?,
-            ws: self.read_or("ws", None, text::address)?,
-            http: self.read_or("http", None, text::address)?,
-            id: self.read("id", text::name)?.unwrap_or_else(text::random_id),
+            listen: self.optional("listen", text::address)?.flatten(),
+            ws: self.optional("ws", text::address)?.flatten(),
+            http: self.optional("http", text::address)?.flatten(),
+            id: self.optional("id", text::name)?.unwrap_or_else(random_id),
             has_id: self.texts.contains_key("id"),
-            epoch: self.read_or("epoch", 1, |it| text::within(it, 1, (1 << 53) - 1))?,
-            nodes: self.read_or("nodes", Vec::new(), text::nodes)?,
-            max_entries: self.read_or("max_entries", 1 << 20, |it| text::within(it, 1, 1 << 28))?
-                as u32,
-            max_weight: self
-                .read_or("max_weight", 256 << 20, |it| text::bytes(it, 1 << 16, 1 << 42))?,
-            policy: self.read_or("policy", PolicyKind::S3Fifo, text::policy)?,
-            max_ttl_ms: self.duration("max_ttl", 24 * 3_600_000)?,
-            max_timeout_ms: self.duration("max_timeout", 5_000)?,
-            max_drift_ms: self.duration("max_drift", 500)?,
-            threads: self.read_or("threads", 1, |it| text::within(it, 1, THREADS_MAX))? as usize,
-            max_connections: self
-                .read_or("max_connections", 16_384, |it| text::within(it, 1, 1 << 20))?
-                as usize,
-            drain_ms: self.duration("drain", 10_000)?,
-            state_file: self.read("state_file", text::file)?,
-            origins: self.read_or("origins", Vec::new(), text::origins)?,
+            epoch: self.number("epoch", (1 << 53) - 1)?,
+            nodes: self.optional("nodes", text::nodes)?.unwrap_or_default(),
+            max_entries: self.number("max_entries", 1 << 28)? as u32,
+            max_weight: self.value("max_weight", |it| text::bytes(it, 1 << 16, 1 << 42))?,
+            policy: self.value("policy", text::policy)?,
+            max_ttl_ms: self.duration("max_ttl", 366 * 86_400_000)?,
+            max_timeout_ms: self.duration("max_timeout", 3_600_000)?,
+            max_drift_ms: self.duration("max_drift", 60_000)?,
+            // Each thread has one bit in a `u64`.
+            threads: self.number("threads", u64::BITS.into())? as usize,
+            max_connections: self.number("max_connections", 1 << 20)? as usize,
+            drain_ms: self.duration("drain", 3_600_000)?,
+            state_file: self.optional("state_file", text::file)?,
+            origins: self.optional("origins", text::origins)?.unwrap_or_default(),
             tls: self.tls()?,
-            prefix: self.read_or("prefix", default_prefix.into(), text::name)?,
+            prefix: self.optional("prefix", text::name)?.unwrap_or(default_prefix.into()),
             engine,
-            log: self.read_or("log", Level::Info, |it| text::choice(it, &Level::NAMES))?,
+            log: self.value("log", |it| text::choice(it, &Level::NAMES))?,
             tokens: self.tokens,
             warnings: self.warnings,
         };
         config.check()
     }
 
-    fn read<T>(
+    /// Parses a setting that has no default.
+    fn optional<T>(
         &self,
         name: &str,
-        parse: impl FnOnce(&str) -> Result<T, String>,
-    ) -> Result<Option<T>, ConfigError> {
-        let place = self.places.get(name).map_or("", String::as_str);
-        let error = |what| ConfigError(format!("{place}{name}: {what}"));
-        self.texts.get(name).map(|text| parse(text).map_err(error)).transpose()
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, String> {
+        self.texts.contains_key(name).then(|| self.value(name, parse)).transpose()
     }
 
-    fn read_or<T>(
-        &self,
-        name: &str,
-        default: T,
-        parse: impl FnOnce(&str) -> Result<T, String>,
-    ) -> Result<T, ConfigError> {
-        Ok(self.read(name, parse)?.unwrap_or(default))
+    /// Parses a setting that has a default.
+    fn value<T>(&self, name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<T, String> {
+        let (text, place) = &self.texts[name];
+        parse(text).map_err(|what| format!("{place}{name}: {what}"))
     }
 
-    fn duration(&self, name: &str, default: u64) -> Result<u64, ConfigError> {
-        let max = DURATIONS.iter().find(|it| it.0 == name).map_or(u64::MAX, |it| it.1);
-        self.read_or(name, default, |text| text::duration(text, max))
+    fn number(&self, name: &str, max: u64) -> Result<u64, String> {
+        self.value(name, |text| text::number(text, max))
     }
 
-    /// Warns of a number without a unit, which is milliseconds, if it is possible as seconds too.
-    fn warn_of_durations(&mut self) {
-        for (name, max) in DURATIONS {
-            let number = self.texts.get(name).and_then(|text| text::duration_without_unit(text));
-            if let Some(number) = number.filter(|number| number.saturating_mul(1000) <= max) {
-                let place = self.places.get(name).map_or("", String::as_str);
-                self.warnings.push(format!(
-                    "{place}{name}: {number} without a unit is in milliseconds; for seconds write \
-                     {number}s, otherwise {number}ms"
-                ));
-            }
+    /// Returns milliseconds. Warns of a number without a unit that is possible as seconds too.
+    fn duration(&mut self, name: &str, max_ms: u64) -> Result<u64, String> {
+        let (text, place) = &self.texts[name];
+        if let Ok(number) = text::number(text, max_ms / 1000) {
+            self.warnings.push(format!(
+                "{place}{name}: {number} without a unit is in milliseconds; for seconds write \
+                 {number}s, otherwise {number}ms"
+            ));
         }
+        self.value(name, |text| text::duration(text, max_ms))
     }
 
     /// Returns the engine's address, with a login that was given apart from it.
-    fn engine(&self) -> Result<Option<Address>, ConfigError> {
+    fn engine(&self) -> Result<Option<Address>, String> {
         // Many files and variables end with a line break; no login does.
-        let login = |name: &str| {
-            self.texts.get(name).map(|text| text.trim_end_matches(['\r', '\n']).to_owned())
-        };
-        let (user, password) = (login("engine_user"), login("engine_password"));
-        let of_sentinels = login("engine_sentinel_password");
-        let in_error = |name, what| ConfigError(format!("engine_{name}: {what}"));
-        let Some(address) = self.read("engine", Address::parse)? else {
+        let [user, password, of_sentinels] =
+            ["engine_user", "engine_password", "engine_sentinel_password"].map(|name| {
+                self.texts.get(name).map(|(text, _)| text.trim_end_matches(['\r', '\n']).to_owned())
+            });
+        let Some(address) = self.optional("engine", Address::parse)? else {
             if of_sentinels.is_some() {
-                return Err(in_error("sentinel_password", NO_SENTINELS.into()));
+                return Err(format!("engine_sentinel_password: {NO_SENTINELS}"));
             }
             let is_given = user.is_some() || password.is_some();
             let error = "engine_user and engine_password need the setting engine";
-            return if is_given { Err(ConfigError(error.into())) } else { Ok(None) };
+            return if is_given { Err(error.into()) } else { Ok(None) };
         };
-        let address = address.with_login(user, password).map_err(|it| in_error("password", it))?;
+        let address = address.with_login(user, password);
+        let address = address.map_err(|what| format!("engine_password: {what}"))?;
         let address = address.with_sentinel_password(of_sentinels);
-        address.map(Some).map_err(|what| in_error("sentinel_password", what))
+        address.map(Some).map_err(|what| format!("engine_sentinel_password: {what}"))
     }
 
-    fn tls(&self) -> Result<Option<(Pem, Pem)>, ConfigError> {
+    fn tls(&self) -> Result<Option<(Pem, Pem)>, String> {
         match (self.texts.get("tls_cert"), self.texts.get("tls_key")) {
-            (Some(cert), Some(key)) => Ok(Some((Pem::of(cert), Pem::of(key)))),
+            (Some((cert, _)), Some((key, _))) => Ok(Some((Pem::of(cert), Pem::of(key)))),
             (None, None) => Ok(None),
-            _ => Err(ConfigError("tls_cert and tls_key belong together".into())),
+            _ => Err("tls_cert and tls_key belong together".into()),
         }
     }
 }
 
 impl Config {
     /// Checks settings against each other.
-    fn check(self) -> Result<Self, ConfigError> {
-        let error = |what: &str| Err(ConfigError(what.into()));
+    fn check(self) -> Result<Self, String> {
+        let error = |what: &str| Err(what.into());
         if self.listen.is_none() && self.ws.is_none() && self.http.is_none() {
             return error("no listener: set listen, ws or http");
         }
@@ -269,20 +259,15 @@ impl Config {
             || self.max_weight / (self.threads as u64) < 1 << 16
         {
             return error(
-                "threads: each has its part of max_entries and of max_weight, 64KiB at least",
+                "threads: each has its part of max_entries and of max_weight, which must be at \
+                 least 64KiB; use fewer threads",
             );
         }
         Ok(self)
     }
 }
 
-/// The largest values of the durations, in milliseconds.
-const DURATIONS: [(&str, u64); 4] = [
-    ("max_ttl", 366 * 86_400_000),
-    ("max_timeout", 3_600_000),
-    ("max_drift", 60_000),
-    ("drain", 3_600_000),
-];
-
-/// Each thread has one bit in a `u64`.
-pub(crate) const THREADS_MAX: u64 = 64;
+/// Returns a random id for a node. It is no secret: without random bytes it is still valid.
+fn random_id() -> String {
+    format!("{:016x}", getrandom::u64().unwrap_or(0))
+}

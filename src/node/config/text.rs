@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use super::names::is_plain;
 use crate::cluster::NODES_MAX;
 use crate::policy::PolicyKind;
 
@@ -60,26 +59,18 @@ pub(crate) fn nodes(text: &str) -> Result<Vec<String>, String> {
     }
 }
 
-/// Returns a random id for a node.
-pub(crate) fn random_id() -> String {
-    let mut bytes = [0; 8];
-    // An id is no secret: without random bytes it is still valid.
-    let _ = getrandom::fill(&mut bytes);
-    format!("{:016x}", u64::from_ne_bytes(bytes))
-}
-
 /// Returns the text between quotes; `None` if it is not in quotes, or empty.
 pub(crate) fn unquoted(text: &str) -> Option<&str> {
     let between = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
     between('"').or_else(|| between('\'')).filter(|bare| !bare.is_empty())
 }
 
-/// Parses a whole number.
-pub(crate) fn within(text: &str, min: u64, max: u64) -> Result<u64, String> {
+/// Parses a whole number, at least 1.
+pub(crate) fn number(text: &str, max: u64) -> Result<u64, String> {
     let number = text.trim().replace('_', "").parse().ok();
     number
-        .filter(|number| (min..=max).contains(number))
-        .ok_or_else(|| format!("{} is not a whole number from {min} to {max}", shown(text)))
+        .filter(|number| (1..=max).contains(number))
+        .ok_or_else(|| format!("{} is not a whole number from 1 to {max}", shown(text)))
 }
 
 /// Parses a size in bytes. As in redis.conf, units ignore case, `M` is 1000² and `MB` is 1024²,
@@ -106,24 +97,13 @@ pub(crate) fn bytes(text: &str, min: u64, max: u64) -> Result<u64, String> {
 
 /// Parses a duration into milliseconds; without a unit it is milliseconds.
 pub(crate) fn duration(text: &str, max: u64) -> Result<u64, String> {
-    let units =
-        [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1)];
-    let number = with_unit(text, &units).filter(|number| (1..=max).contains(number));
+    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+    let found = units.iter().find_map(|(name, ms)| Some((text.trim().strip_suffix(name)?, *ms)));
+    let (digits, unit_ms) = found.unwrap_or((text, 1));
+    let number = number(digits, max / unit_ms).ok().map(|number| number * unit_ms);
     number.ok_or_else(|| {
         format!("{} is not a duration up to {max} ms, such as 500ms, 5s or 24h", shown(text))
     })
-}
-
-/// Returns the number of a duration that has no unit.
-pub(crate) fn duration_without_unit(text: &str) -> Option<u64> {
-    with_unit(text, &[("", 1)])
-}
-
-/// Parses a whole number and the first of these units that the text ends with.
-fn with_unit(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let (digits, unit) =
-        units.iter().find_map(|(name, unit)| Some((text.trim().strip_suffix(name)?, unit)))?;
-    digits.trim().replace('_', "").parse::<u64>().ok()?.checked_mul(*unit)
 }
 
 /// Returns the value of a name, which may have capitals.
@@ -166,6 +146,14 @@ fn origin(text: &str) -> Result<String, String> {
     Err(format!(
         "{shown} is not an origin such as https://app.example, without path and default port"
     ))
+}
+
+/// Whether a text is at most three short lowercase words. Tokens and strong passwords are not, and
+/// passphrases have more words.
+pub(crate) fn is_plain(text: &str) -> bool {
+    let is_word = |word: &str| word.len() < 11 && word.bytes().all(|it| it.is_ascii_lowercase());
+    let words = || text.split(['-', '_', '/', '.']);
+    !text.is_empty() && words().all(is_word) && words().filter(|it| !it.is_empty()).count() < 4
 }
 
 /// Quotes a value for an error, or returns `this` if it may be a secret. Quoted are plain words,
@@ -232,6 +220,10 @@ mod tests {
             "2d931510-d99f-494a-8c67-87feb05e1594",
         ];
         assert_eq!(secrets.map(shown), secrets.map(|_| "this"));
+        assert!(is_plain("no-such") && is_plain("does/not.exist"));
+        for secret in ["Secret", "correcthorse", "correct horse", "aGVs/bG8=", "", "a-b-c-d"] {
+            assert!(!is_plain(secret), "{secret}");
+        }
     }
 
     #[test]

@@ -2,21 +2,20 @@
 
 use std::path::Path;
 
+use toml::de::DeTable;
 use toml::value::{Datetime, Offset};
 
-use super::error::ConfigError;
 use super::{files, text};
-use crate::cluster::engine::wall_ms;
 use crate::cluster::session::{Scope, Token};
 use crate::time::date::days_since_1970;
 
 /// Returns a token with all rights, and warns of what looks like a mistake. A secret in quotes,
 /// which some tools strip, is accepted with and without them.
-pub(crate) fn whole(
+pub(crate) fn unscoped(
     place: &str,
     secret: &str,
     warnings: &mut Vec<String>,
-) -> Result<Vec<Token>, ConfigError> {
+) -> Result<Vec<Token>, String> {
     let bare = text::unquoted(secret);
     if bare.is_some() {
         warnings.push(format!("{place} is in quotes; it is accepted with and without them"));
@@ -25,14 +24,13 @@ pub(crate) fn whole(
         warnings.push(format!("{place} begins with a name and =, which count as part of it"));
     }
     let all = [Some(secret), bare].into_iter().flatten();
-    let token = |secret| checked(secret).map(Token::from);
-    let error = |what| ConfigError(format!("{place}: {what}"));
-    all.map(|secret| token(secret).map_err(error)).collect()
+    let tokens: Result<_, _> = all.map(|secret| checked(secret).map(Token::from)).collect();
+    tokens.map_err(|what| format!("{place}: {what}"))
 }
 
 /// Reads a file with one token per line, each with all rights.
-pub(crate) fn list(path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Token>, ConfigError> {
-    let text = files::read(path).map_err(|what| ConfigError(format!("tokens_file: {what}")))?;
+pub(crate) fn list(path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Token>, String> {
+    let text = files::read(path).map_err(|what| format!("tokens_file: {what}"))?;
     let name = files::name_of(path);
     let mut tokens = Vec::new();
     for (at, line) in text.lines().map(str::trim).enumerate() {
@@ -47,10 +45,10 @@ pub(crate) fn list(path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Token>
         if line.contains(',') {
             warnings.push(format!("{place} is one token with a comma; write one token per line"));
         }
-        tokens.extend(whole(&place, line, warnings)?);
+        tokens.extend(unscoped(&place, line, warnings)?);
     }
     if tokens.is_empty() {
-        return Err(ConfigError(format!("{name}: contains no token")));
+        return Err(format!("{name}: contains no token"));
     }
     Ok(tokens)
 }
@@ -64,53 +62,37 @@ fn is_named(secret: &str) -> bool {
 }
 
 /// Parses a token of the configuration file: its secret, or the file that holds it, and its rights.
-pub(crate) fn of_table(
-    place: &str,
-    table: &toml::Table,
-    warnings: &mut Vec<String>,
-) -> Result<Token, ConfigError> {
-    let error = |what: &str| ConfigError(format!("{place}{what}"));
-    let text = |name: &str| match table.get(name) {
-        None => Ok(None),
-        Some(value) => {
-            value.as_str().map(Some).ok_or_else(|| error(&format!("{name} must be a string")))
-        }
+pub(crate) fn scoped(table: &DeTable<'_>) -> Result<Token, String> {
+    let text = |name: &str| {
+        let text = table.get(name).map(|value| value.get_ref().as_str());
+        text.map(|text| text.ok_or_else(|| format!("{name} must be a string"))).transpose()
     };
-    if table.keys().any(|name| !TOKEN_NAMES.contains(&name.as_str())) {
+    if table.keys().any(|name| !TOKEN_NAMES.contains(&&**name.get_ref())) {
         let names = TOKEN_NAMES.join(", ");
-        return Err(error(&format!(
+        return Err(format!(
             "a token may only have {names}; settings stand above the first [[tokens]]"
-        )));
+        ));
     }
     let secret = match (text("secret")?, text("file")?) {
-        (Some(secret), None) => checked(secret).map_err(|what| error(&what))?,
-        (None, Some(path)) => {
-            let text = files::read(Path::new(path)).map_err(|what| error(&what))?;
-            checked(text.trim()).map_err(|what| error(&what))?
-        }
-        _ => return Err(error("a token needs either secret or file")),
+        (Some(secret), None) => checked(secret)?,
+        (None, Some(path)) => checked(files::read(Path::new(path))?.trim())?,
+        _ => return Err("a token needs either secret or file".into()),
     };
     let (reads, writes) = match text("access")?.unwrap_or("all") {
         "all" => (true, true),
         "read" => (true, false),
         "write" => (false, true),
-        _ => return Err(error("access must be all, read or write")),
+        _ => return Err("access must be all, read or write".into()),
     };
-    let expires_ms = match table.get("expires") {
-        None => u64::MAX,
-        Some(toml::Value::Datetime(at)) => utc_ms(at).ok_or_else(|| {
-            error("expires must end with Z for UTC, or an offset: 2027-01-31T00:00:00Z")
-        })?,
-        Some(_) => {
-            return Err(error(
-                "expires must be a date and time without quotes, such as 2027-01-31T00:00:00Z",
-            ));
-        }
-    };
-    let prefix = text("prefix")?.unwrap_or_default().into();
-    if expires_ms <= wall_ms() {
-        warnings.push(format!("{place}this token has expired"));
+    let mut expires_ms = u64::MAX;
+    if let Some(value) = table.get("expires") {
+        let at = value.get_ref().as_datetime().ok_or(
+            "expires must be a date and time without quotes, such as 2027-01-31T00:00:00Z",
+        )?;
+        expires_ms = utc_ms(at)
+            .ok_or("expires must end with Z for UTC, or an offset: 2027-01-31T00:00:00Z")?;
     }
+    let prefix = text("prefix")?.unwrap_or_default().into();
     Ok(Token { secret, scope: Scope { prefix, reads, writes, expires_ms } })
 }
 
@@ -131,7 +113,7 @@ const TOKEN_NAMES: [&str; 5] = ["secret", "file", "prefix", "access", "expires"]
 const SECRET_BYTES_MAX: usize = 1024;
 
 /// Converts a date and time with its offset; `None` without one, and for times before 1970.
-pub(crate) fn utc_ms(at: &Datetime) -> Option<u64> {
+fn utc_ms(at: &Datetime) -> Option<u64> {
     let (date, time) = (at.date?, at.time?);
     let offset_minutes = match at.offset? {
         Offset::Z => 0,
@@ -155,8 +137,7 @@ mod tests {
     fn a_table_is_a_token_with_its_scope() {
         let table = "secret = 'abc'\nprefix = 'user:'\naccess = 'read'\n\
             expires = 1970-01-02T00:00:01Z";
-        let table = table.parse().expect("a table");
-        let token = of_table("file", &table, &mut Vec::new()).expect("a token");
+        let token = scoped(DeTable::parse(table).expect("a table").get_ref()).expect("a token");
         let scope =
             Scope { prefix: b"user:".to_vec(), reads: true, writes: false, expires_ms: 86_401_000 };
         assert_eq!((token.secret, token.scope), (b"abc".to_vec(), scope));
@@ -174,8 +155,7 @@ mod tests {
             "secret = 'hush'\nexpires = 2027-01-01T00:00:00",
         ];
         for text in wrong {
-            let error = of_table("file", &text.parse().expect("a table"), &mut Vec::new());
-            let error = error.expect_err(text).to_string();
+            let error = scoped(DeTable::parse(text).expect("a table").get_ref()).expect_err(text);
             assert!(!error.contains("hush"), "{error}");
         }
     }

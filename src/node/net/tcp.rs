@@ -283,9 +283,9 @@ mod tests {
     use tokio::task::{LocalSet, unconstrained};
 
     use super::*;
-    use crate::cluster::engine::wall_ms;
+    use crate::cluster::engine::clock::wall_ms;
+    use crate::node::config::sources::config_of;
     use crate::node::shards::shared::SharedState;
-    use crate::node::{CliAction, parse};
 
     /// Runs a test with a connection whose socket buffers hold `room` bytes.
     fn with_connection(
@@ -293,13 +293,9 @@ mod tests {
         room: usize,
         work: impl AsyncFnOnce(&Worker, TcpConnection<DuplexStream>, DuplexStream),
     ) {
-        let words = [&["--listen", "127.0.0.1:0"], flags].concat();
-        let Ok(CliAction::Serve(config)) = parse(words.into_iter().map(Into::into)) else {
-            panic!("the flags are right")
-        };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         LocalSet::new().block_on(&runtime.expect("the system has a clock"), async {
-            let shared = SharedState::new(*config).expect("the system has random bytes");
+            let shared = SharedState::new(config_of(flags)).expect("the system has random bytes");
             let worker = Worker::new(shared, None);
             let (client, server) = duplex(room);
             let connection = TcpConnection::new(&worker, server, IpAddr::from([127, 0, 0, 1]));

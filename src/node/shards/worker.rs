@@ -570,13 +570,12 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::node::{CliAction, parse};
+    use crate::node::config::sources::config_of;
 
     #[test]
     fn a_thread_that_dies_ends_the_server() {
-        let words = ["--listen", "127.0.0.1:0", "--threads", "2"].map(Into::into);
-        let Ok(CliAction::Serve(config)) = parse(words) else { panic!("the flags are right") };
-        let shared = SharedState::new(*config).expect("the system has random bytes");
+        let shared =
+            SharedState::new(config_of(&["--threads=2"])).expect("the system has random bytes");
         let started = WorkerThreads::start(&shared, std::iter::empty());
         let (mut threads, own) = started.expect("the system has threads");
         let (shards, _mail) = own.expect("there are two");
