@@ -47,8 +47,8 @@ impl Tickets {
 
 /// Failed logins by address, within windows of ten seconds.
 ///
-/// Only different tokens count: whoever guesses sends ever new ones, while a client whose token has
-/// been replaced repeats the old one, and must not lock out the others behind its address.
+/// Only different tokens count: an attacker tries new ones, while a client whose token has been
+/// replaced repeats the old one, and must not lock out other clients at its address.
 #[derive(Default)]
 pub(crate) struct FailedLogins {
     from_ms: u64,

@@ -11,12 +11,12 @@
 //!
 //! | folder or file | contents |
 //! |---|---|
-//! | `access`, `clock` | tickets and failed logins; dates |
+//! | `access` | tickets and failed logins |
 //! | `log` | JSON lines on standard error |
-//! | `config` | flags, environment and file, checked |
+//! | `config` | settings, their sources, tokens and TLS |
 //! | `engine`, `state_file` | gateways to Redis, Valkey and NATS; warm restarts |
 //! | `shards` | worker threads, their shards of the keys, messages between them |
-//! | `net` | sockets: listeners, RESP over TCP, `WebSockets`, TLS |
+//! | `net` | connections: RESP over TCP and `WebSockets` |
 //! | `http` | routes, the REST interfaces, metrics |
 //! | `server` | start, accept, drain |
 //!
@@ -38,6 +38,9 @@
 //! All connections of a thread read into one shared buffer and are answered at once, so an idle
 //! connection holds no buffer. `net/session.rs` lists what a busy one may hold. A client that does
 //! not read its replies is disconnected.
+
+// A new command, or any other new variant, needs a decision in every match.
+#![deny(clippy::wildcard_enum_match_arm)]
 
 pub(crate) mod access;
 pub(crate) mod config;

@@ -1,18 +1,22 @@
-//! The server's life: open listeners, serve until a signal, drain connections.
+//! Start and stop: opens the listeners, accepts connections until a signal, and drains them.
+//!
+//! The first thread accepts all connections and hands them to the threads in turn. With
+//! `SO_REUSEPORT` they would be spread unevenly, and a second node could be started at the same
+//! address unnoticed.
 
 use std::future::pending;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use futures::FutureExt;
-use futures::future::{Either, select, select_all};
+use futures::future::{select, select_all};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -23,7 +27,7 @@ use super::http::Routes;
 use super::log::Level;
 use super::net::tcp;
 use super::shards::shared::{OpenSocket, SharedState};
-use super::shards::worker::{Shards, Worker, WorkerThreads};
+use super::shards::worker::{Worker, WorkerThreads};
 use super::state_file::StateFile;
 use super::{http, state_file};
 use crate::cluster::Replica;
@@ -31,20 +35,18 @@ use crate::cluster::session::ShardPlacement;
 
 /// Why the server could not start or had to stop.
 #[derive(Debug)]
-pub struct ServerError {
-    what: String,
-    cause: String,
-}
+pub struct ServerError(String);
 
 impl ServerError {
-    fn of<T>(what: impl fmt::Display, result: io::Result<T>) -> Result<T, Self> {
-        result.map_err(|error| Self { what: what.to_string(), cause: error.to_string() })
+    /// Names what has failed in the error of `result`.
+    fn of<T>(what: &str, result: Result<T, impl fmt::Display>) -> Result<T, Self> {
+        result.map_err(|error| Self(format!("{what}: {error}")))
     }
 }
 
 impl fmt::Display for ServerError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}: {}", self.what, self.cause)
+        out.write_str(&self.0)
     }
 }
 
@@ -60,7 +62,7 @@ impl std::error::Error for ServerError {}
 pub fn check(config: &Config) -> Result<(), ServerError> {
     acceptor(config)?;
     let state_file = config.state_file.as_deref().map_or(Ok(()), state_file::check);
-    ServerError::of(state_file_name(config), state_file)?;
+    ServerError::of(&state_file_name(config), state_file)?;
     occupied(config).map(drop)
 }
 
@@ -74,11 +76,9 @@ pub fn warnings(config: &Config) -> Vec<String> {
 
 /// Opens all listeners and closes them again. Returns the addresses that other programs use.
 fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
-    let runtime =
-        ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())?;
-    runtime.block_on(async {
+    new_runtime()?.block_on(async {
         let (mut open, mut occupied) = (Vec::new(), Vec::new());
-        for (address, _) in wanted(config) {
+        for (address, _) in listen_addresses(config) {
             match bind(address).await {
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => occupied.push(address),
                 bound => open.push(ServerError::of(address, bound)?),
@@ -87,8 +87,8 @@ fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
         drop(open);
         for address in &occupied {
             if bind(address).await.is_ok() {
-                let cause = "another listener of this server has this port".into();
-                return Err(ServerError { what: (*address).into(), cause });
+                let cause = "another listener of this server has this port";
+                return ServerError::of(address, Err(cause));
             }
         }
         Ok(occupied)
@@ -102,8 +102,7 @@ fn occupied(config: &Config) -> Result<Vec<&str>, ServerError> {
 /// A listener, certificate or thread could not be opened, a thread has died, or the state file
 /// could not be read or written.
 pub fn run(config: Config) -> Result<(), ServerError> {
-    let runtime =
-        ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())?;
+    let runtime = new_runtime()?;
     raise_file_limit();
     let (acceptor, name) = (acceptor(&config)?, state_file_name(&config));
     // Before the start time is read: the process that had the lock may have answered until now.
@@ -119,11 +118,10 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     let (mut threads, own) =
         ServerError::of("a worker thread", WorkerThreads::start(&shared, restored))?;
     let (shards, messages) = own.unzip();
-    let worker = Worker::new(shared, shards);
-    worker.resume(first);
+    let worker = Worker::new(shared, shards, first);
     let local = LocalSet::new();
     let serving = serve(Rc::clone(&worker), acceptor, signals, file.as_ref());
-    // No task of its own: a panic there has to end the process, before anything is saved.
+    // Not a separate task: a panic there has to end the process, before anything is saved.
     let processing = async {
         if let Some(messages) = messages {
             Rc::clone(&worker).process_messages(messages).await;
@@ -136,10 +134,14 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     drop(local);
     let mut replicas = threads.stop();
     replicas.push(worker.take_replica());
-    // A start that fails, such as at an address in use, puts back what it has taken.
+    // A failed start, such as at an address in use, saves the entries that it has restored.
     let is_saved = replicas.len() == worker.config().threads && (served.is_ok() || is_warm);
     let saved = file.filter(|_| is_saved).map_or(Ok(()), |file| file.save(&replicas));
-    served.and(ServerError::of(name, saved))
+    served.and(ServerError::of(&name, saved))
+}
+
+fn new_runtime() -> Result<Runtime, ServerError> {
+    ServerError::of("the runtime", Builder::new_current_thread().enable_all().build())
 }
 
 /// Returns the replica of each thread from the state file; none if the node starts empty.
@@ -160,7 +162,10 @@ async fn serve(
     mut signals: StopSignals,
     state_file: Option<&StateFile>,
 ) -> Result<(), ServerError> {
-    let listeners = bind_all(worker.config()).await?;
+    let mut listeners = Vec::new();
+    for (address, kind) in listen_addresses(worker.config()) {
+        listeners.push((ServerError::of(address, bind(address).await)?, kind));
+    }
     if let Some(engine) = &worker.engine {
         spawn_local(Rc::clone(engine).poll_health(worker.log));
         spawn_local(Rc::clone(engine).watch());
@@ -172,35 +177,13 @@ async fn serve(
         let at = ServerError::of("the address", listener.local_addr())?;
         let fields = [("at", at.to_string().into()), ("speaks", kind.name().into())];
         worker.log.line(Level::Info, "listening", &fields);
-        let tls = acceptor.clone();
-        // The text that Redis sends.
-        let refusal: &[u8] = match kind {
-            ListenerKind::Resp if tls.is_none() => b"-ERR max number of clients reached\r\n",
-            _ => b"",
-        };
-        let serve = move |worker: &Rc<Worker>, stream, from, socket| {
-            spawn_local(serve_connection(
-                Rc::clone(worker),
-                stream,
-                from,
-                kind,
-                tls.clone(),
-                socket,
-            ));
-        };
-        let task = accept(Rc::clone(&worker), listener, refusal, serve);
-        accepting.push(spawn_local(task));
+        accepting.push(spawn_local(accept(Rc::clone(&worker), listener, kind, acceptor.clone())));
     }
-    let signal =
-        match select(pin!(next_signal(&mut signals)), pin!(worker.shared.thread_died.notified()))
-            .await
-        {
-            Either::Left((signal, _)) => signal,
-            Either::Right(_) => {
-                let cause = "it has died, and its entries are lost".into();
-                return Err(ServerError { what: "a worker thread".into(), cause });
-            }
-        };
+    let thread_died = worker.shared.thread_died.notified().map(|()| None);
+    let signal = next_signal(&mut signals).map(Some);
+    let Some(signal) = select(pin!(signal), pin!(thread_died)).await.factor_first().0 else {
+        return ServerError::of("a worker thread", Err("it has died, and its entries are lost"));
+    };
     state_file.inspect(|file| file.announce_stop());
     let sockets = worker.shared.sockets();
     let fields = [("signal", signal.into()), ("sockets", sockets.into())];
@@ -215,11 +198,8 @@ async fn serve(
         select(pin!(worker.shared.all_closed()), pin!(next_signal(&mut signals))).await;
     });
     let is_late = drained.await.is_err();
-    worker.log.line(
-        Level::Info,
-        "stopped",
-        &[("sockets", worker.shared.sockets().into()), ("late", is_late.into())],
-    );
+    let fields = [("sockets", worker.shared.sockets().into()), ("late", is_late.into())];
+    worker.log.line(Level::Info, "stopped", &fields);
     Ok(())
 }
 
@@ -247,19 +227,19 @@ impl ListenerKind {
 async fn serve_connection(
     worker: Rc<Worker>,
     stream: TcpStream,
-    from: SocketAddr,
+    from: IpAddr,
     kind: ListenerKind,
     tls: Option<TlsAcceptor>,
     socket: OpenSocket,
 ) {
     match (tls, kind) {
-        (None, ListenerKind::Resp) => tcp::serve(worker, stream, from.ip()).await,
+        (None, ListenerKind::Resp) => tcp::serve(worker, stream, from).await,
         (None, ListenerKind::Web(routes)) => http::serve(worker, stream, from, routes).await,
         (Some(tls), _) => {
             // A failed or slow handshake gets no reply.
             let Ok(Ok(stream)) = timeout(tcp::HANDSHAKE, tls.accept(stream)).await else { return };
             match kind {
-                ListenerKind::Resp => tcp::serve(worker, stream, from.ip()).await,
+                ListenerKind::Resp => tcp::serve(worker, stream, from).await,
                 ListenerKind::Web(routes) => http::serve(worker, stream, from, routes).await,
             }
         }
@@ -269,20 +249,17 @@ async fn serve_connection(
 
 fn log_start(worker: &Worker) {
     let config = worker.config();
-    worker.log.line(
-        Level::Info,
-        "starting",
-        &[
-            ("version", env!("CARGO_PKG_VERSION").into()),
-            ("id", config.id.as_str().into()),
-            ("epoch", config.epoch.into()),
-            ("max_weight", config.max_weight.into()),
-            ("threads", config.threads.into()),
-            ("tokens", config.tokens.len().into()),
-            ("tls", config.tls.is_some().into()),
-            ("engine", worker.engine.as_ref().map_or("none", |engine| engine.status.name).into()),
-        ],
-    );
+    let fields = [
+        ("version", env!("CARGO_PKG_VERSION").into()),
+        ("id", config.id.as_str().into()),
+        ("epoch", config.epoch.into()),
+        ("max_weight", config.max_weight.into()),
+        ("threads", config.threads.into()),
+        ("tokens", config.tokens.len().into()),
+        ("tls", config.tls.is_some().into()),
+        ("engine", worker.engine.as_ref().map_or("none", |engine| engine.name).into()),
+    ];
+    worker.log.line(Level::Info, "starting", &fields);
     if config.tokens.is_empty() {
         worker.log.line(Level::Warn, "open", &[("why", OPEN.into())]);
     }
@@ -294,7 +271,7 @@ fn log_start(worker: &Worker) {
 const OPEN: &str = "no tokens: everybody who reaches the server may use it";
 
 /// Returns the addresses to listen at, and their protocols.
-fn wanted(config: &Config) -> impl Iterator<Item = (&str, ListenerKind)> {
+fn listen_addresses(config: &Config) -> impl Iterator<Item = (&str, ListenerKind)> {
     let is_shared = config.ws.is_some() && config.ws == config.http;
     let web = |has_frames, has_api| ListenerKind::Web(Routes { has_frames, has_api });
     let all = [
@@ -305,17 +282,9 @@ fn wanted(config: &Config) -> impl Iterator<Item = (&str, ListenerKind)> {
     all.into_iter().filter_map(|(address, kind)| Some((address.as_deref()?, kind)))
 }
 
-async fn bind_all(config: &Config) -> Result<Vec<(TcpListener, ListenerKind)>, ServerError> {
-    let mut listeners = Vec::new();
-    for (address, kind) in wanted(config) {
-        listeners.push((ServerError::of(address, bind(address).await)?, kind));
-    }
-    Ok(listeners)
-}
-
 fn acceptor(config: &Config) -> Result<Option<TlsAcceptor>, ServerError> {
     let Some((cert, key)) = &config.tls else { return Ok(None) };
-    tls::acceptor(cert, key).map(Some).map_err(|cause| ServerError { what: "TLS".into(), cause })
+    ServerError::of("TLS", tls::acceptor(cert, key).map(Some))
 }
 
 /// Raises the limit on open files as far as the system allows: each connection needs one.
@@ -343,23 +312,19 @@ async fn next_signal(signals: &mut StopSignals) -> &'static str {
 }
 
 /// Opens a listener at `HOST:PORT`.
-///
-/// The first thread hands them to all threads in turn. With `SO_REUSEPORT` they would be spread
-/// unevenly, and a second node could be started at the same address unnoticed.
-pub(crate) async fn bind(address: &str) -> io::Result<TcpListener> {
+async fn bind(address: &str) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     // After a restart all clients connect at once, more than the default of 128.
     SockRef::from(&listener).listen(BACKLOG)?;
     Ok(listener)
 }
 
-/// Accepts connections forever and distributes them to the threads. If there are too many, the peer
-/// is sent `refusal`.
-pub(crate) async fn accept(
+/// Accepts connections forever and distributes them to the threads.
+async fn accept(
     worker: Rc<Worker>,
     listener: TcpListener,
-    refusal: &'static [u8],
-    serve: impl Fn(&Rc<Worker>, TcpStream, SocketAddr, OpenSocket) + Clone + Send + 'static,
+    kind: ListenerKind,
+    tls: Option<TlsAcceptor>,
 ) {
     loop {
         let (mut stream, from) = match listener.accept().await {
@@ -373,26 +338,32 @@ pub(crate) async fn accept(
         };
         let Some(socket) = worker.shared.admit() else {
             worker.log.line(Level::Debug, "turned-away", &[("from", from.to_string().into())]);
-            // A new socket has space for one line.
-            let _ = stream.try_write(refusal);
+            if kind == ListenerKind::Resp && tls.is_none() {
+                // The text that Redis sends. A new socket has space for one line.
+                let _ = stream.try_write(b"-ERR max number of clients reached\r\n");
+            }
             let _ = stream.shutdown().await;
             continue;
         };
         if prepare(&stream).is_err() {
             continue;
         }
-        let Some(other) = worker.shards.as_ref().and_then(Shards::next_thread) else {
-            serve(&worker, stream, from, socket);
-            continue;
+        let tls = tls.clone();
+        let serve = move |worker: &Rc<Worker>, stream| {
+            spawn_local(serve_connection(Rc::clone(worker), stream, from.ip(), kind, tls, socket));
         };
-        // The stream must be registered with the other thread's runtime.
-        let Ok(stream) = stream.into_std() else { continue };
-        let serve = serve.clone();
-        other.run(move |worker| {
-            if let Ok(stream) = TcpStream::from_std(stream) {
-                serve(worker, stream, from, socket);
+        match worker.shards.as_ref().map(|shards| (shards, shards.next_thread())) {
+            Some((shards, to)) if to != shards.place.at => {
+                // The stream must be registered with the other thread's runtime.
+                let Ok(stream) = stream.into_std() else { continue };
+                shards.run(to, move |worker| {
+                    if let Ok(stream) = TcpStream::from_std(stream) {
+                        serve(worker, stream);
+                    }
+                });
             }
-        });
+            _ => serve(&worker, stream),
+        }
     }
 }
 

@@ -1,8 +1,8 @@
-//! PEM that has been through mail, variables and CI: with line breaks lost, escaped or foreign, in
-//! quotes, or encoded as base64 again.
+//! TLS for all listeners: the certificates and the key.
 //!
-//! Libraries read only PEM with its line breaks. Errors never contain the text, which may be the
-//! key.
+//! PEM that has been through mail, variables or CI may have lost or escaped its line breaks, stand
+//! in quotes, or be encoded as base64 again. The reader of rustls needs the line breaks, and its
+//! errors quote the text, which may be the key. So the sections are split here.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -39,18 +39,18 @@ impl Pem {
     }
 
     /// Returns the certificates in their order.
-    pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, String> {
         self.read(|text| {
             let all = sections(text)?;
             let found = all.iter().filter(|section| section.label == "CERTIFICATE");
             let found: Vec<_> =
                 found.map(|it| it.bytes().map(Into::into)).collect::<Result<_, _>>()?;
-            if found.is_empty() { Err(what_else("a certificate", &all)) } else { Ok(found) }
+            if found.is_empty() { Err(describe_mismatch("a certificate", &all)) } else { Ok(found) }
         })
     }
 
     /// Returns the first private key.
-    pub(crate) fn private_key(&self) -> Result<PrivateKeyDer<'static>, String> {
+    fn private_key(&self) -> Result<PrivateKeyDer<'static>, String> {
         self.read(|text| {
             let all = sections(text)?;
             let found = all.iter().find_map(|section| {
@@ -62,7 +62,7 @@ impl Pem {
                 };
                 Some(section.bytes().map(key))
             });
-            found.unwrap_or_else(|| Err(what_else("a private key", &all)))
+            found.unwrap_or_else(|| Err(describe_mismatch("a private key", &all)))
         })
     }
 
@@ -72,7 +72,7 @@ impl Pem {
             Self::File(path) => (files::read_lossy(path)?, files::name_of(path) + ": "),
             Self::Text(text) => (text.clone(), String::new()),
         };
-        let whole = unpacked(&text).unwrap_or(text);
+        let whole = decode_outer_base64(&text).unwrap_or(text);
         by(&whole).map_err(|what| place + &what)
     }
 }
@@ -104,13 +104,13 @@ impl PemSection<'_> {
 
 /// Whether a setting is PEM text, perhaps encoded as base64, rather than a path.
 pub(crate) fn is_text(text: &str) -> bool {
-    text.contains(BEGIN) || text.trim_start_matches(is_between).starts_with(PACKED)
+    text.contains(BEGIN) || text.trim_start_matches(is_between).starts_with(BEGIN_BASE64)
 }
 
 /// Decodes PEM that was encoded as base64 again.
-fn unpacked(text: &str) -> Option<String> {
+fn decode_outer_base64(text: &str) -> Option<String> {
     let letters: String = text.chars().filter(|letter| !is_between(*letter)).collect();
-    let bytes = letters.starts_with(PACKED).then(|| decode_base64(&letters)).flatten()?;
+    let bytes = letters.starts_with(BEGIN_BASE64).then(|| decode_base64(&letters)).flatten()?;
     String::from_utf8(bytes).ok()
 }
 
@@ -132,7 +132,7 @@ fn sections(text: &str) -> Result<Vec<PemSection<'_>>, String> {
 }
 
 /// Describes what was found instead of `wanted`.
-fn what_else(wanted: &str, all: &[PemSection<'_>]) -> String {
+fn describe_mismatch(wanted: &str, all: &[PemSection<'_>]) -> String {
     let has = |label: &str| all.iter().any(|section| section.label.ends_with(label));
     let found = if has("ENCRYPTED PRIVATE KEY") {
         return ENCRYPTED.into();
@@ -154,7 +154,7 @@ fn what_else(wanted: &str, all: &[PemSection<'_>]) -> String {
 
 const BEGIN: &str = "-----BEGIN ";
 /// `-----BEGIN ` in base64, without the last letters, which depend on what follows.
-const PACKED: &str = "LS0tLS1CRUdJT";
+const BEGIN_BASE64: &str = "LS0tLS1CRUdJT";
 const ENCRYPTED: &str = "the key is encrypted, and the server cannot ask for a passphrase; \
     decrypt it with openssl pkey -in OLD -out NEW";
 
@@ -174,22 +174,21 @@ pub(crate) fn acceptor(cert: &Pem, key: &Pem) -> Result<TlsAcceptor, String> {
     }
     match own.keys_match() {
         Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => {}
-        Err(MISMATCH) => return Err(ANOTHERS.into()),
+        Err(MISMATCH) => return Err(OTHER_CERTIFICATE.into()),
         Err(error) => return Err(format!("tls_cert: {error}")),
     }
-    let mut config = ServerConfig::builder_with_provider(provider)
+    let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?
         .with_no_client_auth()
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-    config.alpn_protocols = Vec::new();
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 /// The key does not match the first certificate.
 const MISMATCH: Error = Error::InconsistentKeys(InconsistentKeys::KeyMismatch);
-const ANOTHERS: &str = "tls_key belongs to another certificate; tls_cert must begin with the \
-    server's own certificate, followed by its issuers";
+const OTHER_CERTIFICATE: &str = "tls_key belongs to another certificate; tls_cert must begin \
+    with the server's own certificate, followed by its issuers";
 
 #[cfg(test)]
 mod tests {

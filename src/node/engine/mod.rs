@@ -2,72 +2,96 @@
 //! limits.
 //!
 //! The [`Session`](crate::cluster::session::Session) passes on commands on entries. Each runs in a
-//! task of its own, and `replies.rs` puts the replies in order. The format of
-//! entries is that of the npm package, so that servers with `tidecache/redis` or `tidecache/nats`
-//! and clients of this gateway share one cache (docs/node.md).
+//! task of its own, `locks.rs` orders those on the same key, and `replies.rs` orders the replies.
+//! The format of entries is that of the npm package, so that servers with `tidecache/redis` or
+//! `tidecache/nats` and clients of this gateway share one cache (docs/node.md).
 //!
-//! `commands.rs` runs the commands on any [`EntryStore`]. A gateway keeps no copies of entries, and
-//! no writes that wait.
+//! A gateway keeps no copies of entries, and no writes that wait.
 
-pub(crate) mod commands;
-pub(crate) mod locks;
-pub(crate) mod replies;
-pub(crate) mod status;
+mod locks;
+mod replies;
 
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::join_all;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use crate::cluster::engine::address::Address;
+use crate::cluster::engine::changes::{ChangeFeed, OnChange};
+use crate::cluster::engine::gateway::decide;
+use crate::cluster::engine::header::{
+    HEADER_BYTES, LONG, PLAIN_BYTES_MAX, VersionGenerator, decode, has_header,
+};
 use crate::cluster::engine::window::within;
-use crate::cluster::engine::{EngineError, EntryStore};
-use crate::cluster::wire::{Encoder, Protocol};
+use crate::cluster::engine::{
+    EngineError, EngineResult, EntryStore, StoredEntry, WriteCondition, wall_ms,
+};
+use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
+use crate::cluster::wire::{
+    Command, Decoder, ENGINE_PROTOCOL, Encoder, EngineCommand, KeyScan, Protocol, Target, Update,
+    UpdateReply, Words,
+};
+use crate::node::config::Config;
 use crate::node::log::{Level, Log};
-use locks::KeyLock;
 pub(crate) use locks::KeyLocks;
+use locks::{KeyAccess, KeyLock};
 pub(crate) use replies::ReplyQueue;
-use status::EngineStatus;
 
-/// An engine and its health.
+/// An engine, its health and its statistics.
 pub(crate) struct Engine {
-    pub(crate) status: EngineStatus,
-    limit: Duration,
+    pub(crate) name: &'static str,
+    pub(crate) calls: Cell<u64>,
+    pub(crate) failures: Cell<u64>,
+    /// Whether the last health check succeeded.
+    pub(crate) is_up: Cell<bool>,
     store: EntryStore,
+    /// The prefix of all keys.
+    prefix: Vec<u8>,
+    /// The timeout of a command.
+    limit: Duration,
+    versions: RefCell<VersionGenerator>,
+    changes: ChangeFeed<Box<dyn OnChange>>,
+    /// Notified when a client asks for changes.
+    subscribed: Notify,
 }
 
 impl Engine {
-    /// Returns an engine that connects when it is first used. `publish` receives the keys of
-    /// changed entries, or `None` if any entry may have changed.
-    pub(crate) fn new(
-        address: Address,
-        prefix: &str,
-        limit: Duration,
-        publish: impl Fn(Option<&[u8]>) + 'static,
-    ) -> Self {
-        let name = address.name();
-        let store = EntryStore::new(address, prefix).expect("a server has all engines");
-        Self { status: EngineStatus::new(name, prefix, Box::new(publish)), limit, store }
+    /// Returns the engine of a gateway, which connects when it is first used. `publish` receives
+    /// the keys of changed entries, or `None` if any entry may have changed.
+    pub(crate) fn new(config: &Config, publish: impl Fn(Option<&[u8]>) + 'static) -> Option<Self> {
+        let address = config.engine.clone()?;
+        Some(Self {
+            name: address.name(),
+            calls: Cell::new(0),
+            failures: Cell::new(0),
+            is_up: Cell::new(false),
+            store: EntryStore::new(address, &config.prefix).expect("a server has all engines"),
+            prefix: config.prefix.clone().into(),
+            limit: Duration::from_millis(config.max_timeout_ms),
+            versions: RefCell::default(),
+            changes: ChangeFeed::new(Box::new(publish)),
+            subscribed: Notify::new(),
+        })
     }
 
     /// Runs the command in `frame` and returns its reply, within the longest timeout of operations.
     pub(crate) async fn run(&self, frame: &[u8], mut lock: KeyLock, protocol: Protocol) -> Vec<u8> {
-        let status = &self.status;
-        status.calls.set(status.calls.get() + 1);
+        self.calls.set(self.calls.get() + 1);
         let mut answer = Vec::new();
         let work = async {
             lock.acquired().await;
-            commands::run(status, &self.store, frame, protocol, &mut answer).await
+            self.run_command(frame, protocol, &mut answer).await
         };
-        let done = within(self.limit, work).await;
-        let error = match done {
+        let error = match within(self.limit, work).await {
             Ok(Ok(())) => return answer,
             Ok(Err(error)) => error,
             Err(_) => {
                 EngineError::failure(format!("no answer within {} ms", self.limit.as_millis()))
             }
         };
-        status.failures.set(status.failures.get() + u64::from(error.is_failure));
+        self.failures.set(self.failures.get() + u64::from(error.is_failure));
         answer.clear();
         Encoder::new(&mut answer, protocol).error(error.text.as_bytes());
         answer
@@ -75,9 +99,8 @@ impl Engine {
 
     /// Watches changes from the first subscription on, forever.
     pub(crate) async fn watch(self: Rc<Self>) {
-        let EngineStatus { changes, subscribed, .. } = &self.status;
-        subscribed.notified().await;
-        changes.run(self.store.watch(changes)).await;
+        self.subscribed.notified().await;
+        self.changes.run(self.store.watch(&self.changes)).await;
     }
 
     /// Checks the engine's health forever, and logs changes.
@@ -85,7 +108,7 @@ impl Engine {
         let mut last = None;
         loop {
             let is_up = self.store.is_reachable().await;
-            self.status.is_up.set(is_up);
+            self.is_up.set(is_up);
             if last.replace(is_up) != Some(is_up) {
                 let level = if is_up { Level::Info } else { Level::Warn };
                 log.line(level, "engine", &[("up", is_up.into())]);
@@ -93,7 +116,383 @@ impl Engine {
             sleep_until(Instant::now() + HEALTH_INTERVAL).await;
         }
     }
+
+    /// Runs the command in `frame`, which the session has parsed before, and appends its reply.
+    async fn run_command(
+        &self,
+        mut frame: &[u8],
+        protocol: Protocol,
+        out: &mut Vec<u8>,
+    ) -> EngineResult<()> {
+        let mut decoder = Decoder::of_commands();
+        let command = decoder.decode(&mut frame).ok().flatten().map(Command::parse);
+        let Some(Ok(command)) = command else {
+            return Err(EngineError::unsupported("ERR syntax error"));
+        };
+        let out = &mut Encoder::new(out, protocol);
+        let store = &self.store;
+        match command {
+            Command::Engine(command) => return self.run_engine(command, protocol, out).await,
+            Command::Get { key } => match store.find(key).await? {
+                Some(found) => {
+                    let stored =
+                        decode(&found.stored).ok_or_else(|| EngineError::of(&found.stored))?;
+                    out.bulk(stored.value);
+                }
+                None => out.null(),
+            },
+            Command::MGet { keys } => self.get_many(keys, out).await?,
+            Command::Set { value, .. } if value.len() > PLAIN_BYTES_MAX => {
+                out.error(LONG.as_bytes());
+            }
+            Command::Set { key, value, ttl, condition } => {
+                let ttl_ms = ttl.map(|ttl| ttl.as_millis() as u64);
+                let is_set = store.put(key, &self.encoded(value), ttl_ms, condition.into()).await?;
+                if is_set { out.ok() } else { out.null() }
+            }
+            Command::MSet { pairs } if pairs.iter().any(|word| word.len() > PLAIN_BYTES_MAX) => {
+                out.error(LONG.as_bytes());
+            }
+            Command::MSet { pairs } => self.set_many(pairs, out).await?,
+            Command::Del { keys } => out.integer(count(keys, |key| store.remove(key)).await?),
+            Command::Exists { keys } => out.integer(count(keys, |key| store.has(key)).await?),
+            Command::Expire { key, ttl } => {
+                out.integer(i64::from(store.extend(key, Some(ttl.as_millis() as u64)).await?));
+            }
+            Command::Ttl { key } => {
+                let left_ms = store.left(key).await?;
+                out.integer(if left_ms < 0 { left_ms } else { (left_ms + 500) / 1000 });
+            }
+            Command::PTtl { key } => out.integer(store.left(key).await?),
+            Command::Scan(request) => self.scan(request, out).await?,
+            Command::Keys(request) => self.keys(request, out).await?,
+            Command::Update(update) => self.run_update(&update).await?.encode(out),
+            Command::FlushDb => {
+                store.wipe(b"").await?;
+                out.ok();
+            }
+            Command::Info { .. } => out.verbatim(*b"txt", self.info().as_bytes()),
+            Command::DbSize => out.error(NO_COUNT),
+            // The session answers all but the first.
+            Command::Request(_)
+            | Command::Nodes(_)
+            | Command::Ping { .. }
+            | Command::Hello { .. }
+            | Command::Auth(_)
+            | Command::Transaction(_)
+            | Command::Time
+            | Command::Catalog { .. }
+            | Command::Client(_)
+            | Command::Select
+            | Command::Quit => out.error(NO_NODE),
+        }
+        Ok(())
+    }
+
+    async fn run_engine(
+        &self,
+        command: EngineCommand<'_>,
+        protocol: Protocol,
+        out: &mut Encoder<'_>,
+    ) -> EngineResult<()> {
+        let store = &self.store;
+        match command {
+            EngineCommand::Hello { protocol } => self.hello(protocol, out).await?,
+            EngineCommand::Fetch { keys } => self.fetch(keys, out).await?,
+            EngineCommand::Store { stored, .. } | EngineCommand::Fill { stored, .. }
+                if !has_header(stored) =>
+            {
+                out.error(NO_HEADER);
+            }
+            EngineCommand::Store { key, stored, ttl_ms, condition } => {
+                out.integer(i64::from(store.put(key, stored, ttl_ms, condition.into()).await?));
+            }
+            EngineCommand::Fill { key, stored, ttl_ms, ticket } => {
+                let condition = WriteCondition::IfGuarded(ticket);
+                out.integer(store.put(key, stored, ttl_ms, condition).await?.into());
+            }
+            EngineCommand::Guard { key } => {
+                out.bulk_or_null(store.guard(key).await?.as_ref().map(|ticket| &ticket[..]));
+            }
+            EngineCommand::Unguard { key, ticket } => {
+                out.integer(i64::from(store.unguard(key, ticket).await?));
+            }
+            EngineCommand::Hold { key, token, ttl_ms } => {
+                out.integer(i64::from(store.renew(key, token, ttl_ms).await?));
+            }
+            EngineCommand::Extend { key, ttl_ms } => {
+                out.integer(i64::from(store.extend(key, ttl_ms).await?));
+            }
+            EngineCommand::Claim { key, token, ttl_ms } => {
+                out.integer(i64::from(store.claim(key, token, ttl_ms).await?));
+            }
+            EngineCommand::Yield { key, token } => {
+                out.integer(i64::from(store.release(key, token).await?));
+            }
+            EngineCommand::Wipe { prefix } => {
+                store.wipe(prefix).await?;
+                out.ok();
+            }
+            EngineCommand::Watch { .. } if protocol == Protocol::Resp2 => {
+                out.error(b"NOPROTO pushes need HELLO 3");
+            }
+            EngineCommand::Watch { .. } => {
+                self.subscribed.notify_one();
+                self.changes.completed().await;
+                out.ok();
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a command such as `INCR`. One that only reads works on a read-only engine, too.
+    async fn run_update(&self, update: &Update<'_>) -> EngineResult<UpdateReply> {
+        if update.writes() {
+            let header = self.versions.borrow_mut().header(0);
+            return self.store.update(update, header).await;
+        }
+        let found = self.store.read(update.key).await?;
+        Ok(decide(update, wall_ms(), found.as_deref().map(|stored| (stored, None)))?.1)
+    }
+
+    /// Adds a header to a plain value.
+    fn encoded(&self, value: &[u8]) -> Vec<u8> {
+        self.versions.borrow_mut().encode(value).0
+    }
+
+    /// Reads many keys, some at a time. Returns `None` if the entries, each with `overhead` bytes,
+    /// are longer than `max` together.
+    async fn find_all(
+        &self,
+        keys: Words<'_>,
+        overhead: usize,
+        max: usize,
+    ) -> EngineResult<Option<Vec<Option<StoredEntry>>>> {
+        let keys: Vec<_> = keys.iter().collect();
+        let (mut all, mut bytes) = (Vec::with_capacity(keys.len()), 0);
+        while all.len() < keys.len() {
+            let are_small = !all.is_empty() && bytes / all.len() < SMALL_BYTES;
+            let count = if are_small { PARALLEL_SMALL_READS } else { PARALLEL_READS };
+            let some = keys[all.len()..].iter().take(count);
+            for found in join_all(some.map(|key| self.store.find(key))).await {
+                let found = found?;
+                bytes += found.as_ref().map_or(NULL_BYTES, |found| found.stored.len() + overhead);
+                all.push(found);
+            }
+            if bytes > max {
+                return Ok(None);
+            }
+        }
+        Ok(Some(all))
+    }
+
+    async fn fetch(&self, keys: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
+        let all = self.find_all(keys, ENTRY_BYTES, FRAME_BYTES_MAX).await?;
+        let all = all.ok_or_else(|| EngineError::unsupported(LONG_ENTRIES))?;
+        out.array(keys.len());
+        for found in all {
+            match found {
+                None => out.null(),
+                Some(found) if !has_header(&found.stored) => {
+                    out.error(EngineError::of(&found.stored).text.as_bytes());
+                }
+                Some(found) => {
+                    out.array(2);
+                    out.bulk(&found.stored);
+                    out.integer(found.ttl_left_ms);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn get_many(&self, keys: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
+        // Values lose their header, which is longer than the framing that they gain.
+        let all = self.find_all(keys, 0, VALUES_BYTES_MAX).await?;
+        let all = all.ok_or_else(|| EngineError::unsupported(LONG_VALUES))?;
+        out.array(keys.len());
+        for found in all {
+            // Redis also replies with null for keys that are not strings.
+            let stored = found.as_ref().and_then(|found| decode(&found.stored));
+            out.bulk_or_null(stored.map(|stored| stored.value));
+        }
+        Ok(())
+    }
+
+    async fn set_many(&self, pairs: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
+        let pairs: Vec<_> = pairs.pairs().collect();
+        for some in pairs.chunks(PARALLEL_WRITES) {
+            let sets = some.iter().map(async |(key, value)| {
+                self.store.put(key, &self.encoded(value), None, WriteCondition::Always).await
+            });
+            join_all(sets).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        }
+        out.ok();
+        Ok(())
+    }
+
+    async fn scan(&self, mut request: KeyScan<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
+        request.count = request.count.min(SCANNED_MAX);
+        let (next, keys) =
+            if request.has_strings { self.store.scan(request).await? } else { (0, Vec::new()) };
+        out.array(2);
+        out.bulk(next.to_string().as_bytes());
+        write_keys(&keys, out);
+        Ok(())
+    }
+
+    /// Returns all keys that match.
+    async fn keys(&self, mut request: KeyScan<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
+        let (mut all, mut bytes) = (Vec::new(), 0);
+        loop {
+            let (next, keys) = self.store.scan(request).await?;
+            bytes += keys.iter().map(Vec::len).sum::<usize>();
+            all.extend(keys);
+            if bytes > VALUES_BYTES_MAX {
+                out.error(b"ERR the keys are longer than 16 MiB together; use SCAN");
+                return Ok(());
+            }
+            request.cursor = next;
+            if next == 0 {
+                break;
+            }
+        }
+        // A scan of an engine may return a key twice.
+        all.sort_unstable();
+        all.dedup();
+        write_keys(&all, out);
+        Ok(())
+    }
+
+    /// Describes the engine; fails if no server can be reached.
+    async fn hello(&self, protocol: u64, out: &mut Encoder<'_>) -> EngineResult<()> {
+        if protocol != ENGINE_PROTOCOL {
+            let error = format!(
+                "UNSUPPORTED this gateway speaks version {ENGINE_PROTOCOL} of the engines' \
+                 commands, the client {protocol}; upgrade the older"
+            );
+            out.error(error.as_bytes());
+            return Ok(());
+        }
+        let info = self.store.info().await?;
+        out.map(11);
+        let texts: [(&str, &[u8]); 3] = [
+            ("engine", info.name.as_bytes()),
+            ("version", info.version.as_bytes()),
+            ("prefix", &self.prefix),
+        ];
+        for (name, text) in texts {
+            out.bulk(name.as_bytes());
+            out.bulk(text);
+        }
+        let numbers = [
+            ("protocol", ENGINE_PROTOCOL),
+            ("wall", wall_ms()),
+            ("min_ttl", self.store.limits().ttl_ms_min),
+            ("max_value", self.store.limits().stored_bytes_max as u64),
+            ("watch", 1),
+        ];
+        for (name, number) in numbers {
+            out.bulk(name.as_bytes());
+            out.unsigned(number);
+        }
+        // Entries may live forever.
+        out.bulk(b"max_ttl");
+        out.integer(-1);
+        out.bulk(b"servers");
+        out.array(info.servers.len());
+        for (name, is_up) in &info.servers {
+            out.array(2);
+            out.bulk(name.as_bytes());
+            out.bulk(if *is_up { b"up" } else { b"down" });
+        }
+        // The gateway has `TC.HOLD`, `TC.GUARD`, `TC.FILL` and `TC.UNGUARD`.
+        out.bulk(b"guards");
+        out.integer(1);
+        Ok(())
+    }
+
+    /// Returns the text of `INFO`.
+    fn info(&self) -> String {
+        let (calls, failures) = (self.calls.get(), self.failures.get());
+        format!(
+            "# Server\r\ntidecache_version:{}\r\nredis_version:7.0.0\r\nloading:0\r\n\r\n\
+             # Engine\r\nengine:{}\r\nengine_up:{}\r\nengine_calls:{calls}\r\n\
+             engine_failures:{failures}\r\n",
+            env!("CARGO_PKG_VERSION"),
+            self.name,
+            u8::from(self.is_up.get()),
+        )
+    }
 }
 
+/// Returns the keys that a command reads or writes, and an estimate of the memory that it takes
+/// beside its own bytes; `None` if the session answers the command, as it does for logins.
+pub(crate) fn usage<'a>(command: &'a Command<'_>) -> Option<(KeyAccess<'a>, usize)> {
+    let access = command.access();
+    let keys = match access.target {
+        Target::Connection | Target::Clients => return None,
+        Target::Server => return Some((KeyAccess::None, KEY_BYTES)),
+        // Earlier writes must be visible, and later ones must not be affected.
+        Target::Prefix(_) | Target::Namespace(_) | Target::Pattern(_) => {
+            return Some((KeyAccess::WritesAll, KEY_BYTES));
+        }
+        Target::Key(key) => vec![key],
+        Target::Keys(words, step) => words.iter().step_by(step).collect(),
+    };
+    let gets_number =
+        matches!(command, Command::Exists { .. } | Command::Ttl { .. } | Command::PTtl { .. });
+    let gets_value = access.reads && !gets_number || matches!(command, Command::Update(_));
+    let bytes = (keys.len() * KEY_BYTES).max(if gets_value { READ_BYTES } else { 0 });
+    Some((if access.writes { KeyAccess::Writes(keys) } else { KeyAccess::Reads(keys) }, bytes))
+}
+
+fn write_keys(keys: &[Vec<u8>], out: &mut Encoder<'_>) {
+    out.array(keys.len());
+    for key in keys {
+        out.bulk(key);
+    }
+}
+
+/// Returns for how many keys `of` is true, checking some at a time.
+async fn count<'a, F>(keys: Words<'a>, of: impl Fn(&'a [u8]) -> F) -> EngineResult<i64>
+where
+    F: Future<Output = EngineResult<bool>>,
+{
+    let mut sum = 0;
+    for some in keys.iter().collect::<Vec<_>>().chunks(PARALLEL_WRITES) {
+        for holds in join_all(some.iter().map(|key| of(key))).await {
+            sum += i64::from(holds?);
+        }
+    }
+    Ok(sum)
+}
+
+/// Parallel reads of one call.
+const PARALLEL_READS: usize = 16;
+/// Parallel reads, if the entries so far had fewer than [`SMALL_BYTES`] on average.
+const PARALLEL_SMALL_READS: usize = 64;
+const SMALL_BYTES: usize = 1024;
+/// Parallel calls that return no values.
+const PARALLEL_WRITES: usize = 512;
+/// The longest framing of an entry in a reply; an error in its place is not longer.
+const ENTRY_BYTES: usize = 128;
+const NULL_BYTES: usize = 5;
+/// A reply can hold this many keys of any length.
+const SCANNED_MAX: usize = 500;
+/// The overhead of each key of a command.
+const KEY_BYTES: usize = 64;
+/// The estimate for a reply that has not arrived. A connection may have 64 reads under way, with at
+/// most 64 MiB of replies.
+const READ_BYTES: usize = 64 << 10;
+const NO_NODE: &[u8] = b"UNSUPPORTED this is a gateway to an engine, not a node of a cluster; \
+    use redisEngine({ url })";
+const NO_COUNT: &[u8] = b"UNSUPPORTED engines cannot count the keys below a prefix";
+const NO_HEADER: &[u8] =
+    b"ERR a stored value must begin with a header of 20 bytes, see docs/redis.md";
+const LONG_ENTRIES: &str = "ERR the values are longer than 1 MiB together, get fewer of them";
+const LONG_VALUES: &str = "ERR the values are longer than a reply may be, get fewer of them";
 /// The interval of health checks.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
+
+const _: () = assert!(HEADER_BYTES == 20, "as the texts say");

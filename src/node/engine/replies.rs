@@ -95,7 +95,7 @@ impl ReplySlot {
 }
 
 /// Calls of one connection that may run at the same time.
-pub(crate) const CALLS_MAX: usize = 256;
+const CALLS_MAX: usize = 256;
 /// The bytes that may wait for a connection before reading from it stops.
 const BYTES_MAX: usize = 4 * FRAME_BYTES_MAX;
 

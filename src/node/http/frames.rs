@@ -8,21 +8,19 @@ use hyper::{Method, Response, StatusCode};
 use tokio::task::spawn_local;
 
 use super::reply::{
-    HandlerResult, ResponseBody, full, method_not_allowed, refusal, set_header, unavailable,
-    upgrade_required,
+    HandlerResult, ResponseBody, error_response, full, method_not_allowed, refusal, set_header,
 };
 use super::request::RequestContext;
 use crate::cluster::wire::Protocol;
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
-use crate::node::net::session::ClientSession;
 
 const FRAMES_TYPE: &str = "application/vnd.tidecache.resp3";
 
 /// Executes the commands of a request body. The response is complete if all replies fit one frame.
-pub(crate) async fn answer(context: RequestContext) -> HandlerResult {
+pub(crate) async fn answer(mut context: RequestContext) -> HandlerResult {
     match *context.request.method() {
         Method::POST => {}
-        Method::GET => return Err(upgrade_required()),
+        Method::GET => return Err(error_response(StatusCode::UPGRADE_REQUIRED)),
         _ => return Err(method_not_allowed("POST, GET")),
     }
     let trust = context.trust()?;
@@ -32,10 +30,8 @@ pub(crate) async fn answer(context: RequestContext) -> HandlerResult {
         let why = format!("the content-type must be {FRAMES_TYPE}");
         return Err(refusal(StatusCode::UNSUPPORTED_MEDIA_TYPE, &why));
     }
-    let (worker, from) = (context.worker, context.from.ip());
-    let body = RequestContext::body(context.request, FRAME_BYTES_MAX).await?;
-    let session = ClientSession::open(&worker, from, trust, Protocol::Resp3);
-    let (mut session, mut out) = (session.ok_or_else(unavailable)?, Vec::new());
+    let body = context.body(FRAME_BYTES_MAX).await?;
+    let (mut session, mut out) = (context.session(trust, Protocol::Resp3)?, Vec::new());
     session.receive(&body, &mut out);
     session.settle(&mut out).await;
     let body = if session.is_settled() {

@@ -5,6 +5,9 @@
 //! returns 304 for a current `If-None-Match`, and 404 for a missing entry. `PUT` stores the body,
 //! for the time of `Cache-Control: max-age`. `DELETE` removes the entry. `If-Match` and
 //! `If-None-Match: *` are checked atomically, but on this node only.
+//!
+//! A gateway has the same interface, and its engine checks the preconditions of a `PUT`. It refuses
+//! a `DELETE` with a precondition, since engines have no such command.
 
 use std::num::NonZeroU64;
 use std::rc::Rc;
@@ -16,7 +19,6 @@ use hyper::header::{
 use hyper::{Method, Response, StatusCode};
 use percent_encoding::percent_decode_str;
 
-use super::reply;
 use super::reply::{
     HandlerResult, HttpResponse, empty_response, error_response, full, method_not_allowed, refusal,
     set_header, unavailable,
@@ -25,37 +27,35 @@ use super::request::RequestContext;
 use crate::cluster::engine::header::{PLAIN_BYTES_MAX, VersionGenerator, decode};
 use crate::cluster::engine::{WriteCondition, wall_ms};
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::cluster::wire::{Decoder, Protocol, ReplicaRecord, Reply as WireReply, Request, Value};
+use crate::cluster::wire::{Decoder, Protocol, Reply as WireReply, Request, Value};
 use crate::node::net::session::ClientSession;
 use crate::node::shards::worker::Worker;
 
 /// Handles a request for one entry. `key` is escaped as in the path.
-pub(crate) async fn answer(context: RequestContext, key: &str) -> HandlerResult {
+pub(crate) async fn answer(mut context: RequestContext, key: &str) -> HandlerResult {
     let trust = context.trust()?;
     let key = unescaped(key).filter(|key| key.len() <= KEY_BYTES_MAX);
     let key = key.ok_or_else(|| refusal(StatusCode::BAD_REQUEST, KEY))?;
-    let (worker, from) = (context.worker, context.from.ip());
     let (method, headers) = (context.request.method().clone(), context.request.headers().clone());
     let body = match method {
-        Method::PUT => RequestContext::body(context.request, FRAME_BYTES_MAX).await?,
+        Method::PUT => context.body(FRAME_BYTES_MAX).await?,
         _ => bytes::Bytes::new(),
     };
     if body.len() > VALUE_BYTES_MAX {
         return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE));
     }
-    if worker.engine.is_some() {
-        let session = ClientSession::open(&worker, from, trust, Protocol::Resp3);
-        let session = session.ok_or_else(unavailable)?;
+    if context.worker.engine.is_some() {
+        let session = context.session(trust, Protocol::Resp3)?;
         return EngineEntry { session, key, headers }.answer(&method, &body).await;
     }
     // On the thread that owns the key, nothing runs between a check and the write.
-    let owned_key = key.clone();
+    let (owned_key, from) = (key.clone(), context.from);
     let task = move |worker: &Rc<Worker>| {
         let session = ClientSession::open(worker, from, trust, Protocol::Resp3);
         let (session, epoch) = (session.ok_or_else(unavailable)?, worker.config().epoch);
         NodeEntry { session, epoch, key, headers }.answer(&method, &body)
     };
-    worker.run_at_key(&owned_key, task).await.ok_or_else(unavailable)?
+    context.worker.run_at_key(&owned_key, task).await.ok_or_else(unavailable)?
 }
 
 /// A request for an entry of this node.
@@ -69,17 +69,7 @@ struct NodeEntry {
 impl NodeEntry {
     fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
         match *method {
-            Method::GET | Method::HEAD => {
-                let entry = self.read(false)?;
-                let entry = entry.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
-                let found = Found {
-                    tag: tag(entry.version.to_bytes()),
-                    flags: entry.flags,
-                    ttl_seconds: entry.expires_at_ms.saturating_sub(wall_ms()) / 1000,
-                    value: entry.value.unwrap_or_default(),
-                };
-                Ok(found.response(&self.headers))
-            }
+            Method::GET | Method::HEAD => found(self.read(false)?, &self.headers),
             Method::PUT => self.put(body),
             Method::DELETE => {
                 self.check()?;
@@ -98,8 +88,7 @@ impl NodeEntry {
         }
         check_reply(&self.session.run_now(Protocol::Resp3, &words))?;
         // A token without the right to read gets no version.
-        let entry = self.read(true).ok().flatten();
-        Ok(stored(entry.map(|entry| tag(entry.version.to_bytes()))))
+        Ok(stored(self.read(true).ok().flatten().map(|entry| entry.version)))
     }
 
     /// Checks the preconditions of a write.
@@ -107,7 +96,7 @@ impl NodeEntry {
         if !self.headers.contains_key(IF_MATCH) && !self.headers.contains_key(IF_NONE_MATCH) {
             return Ok(());
         }
-        let tag = self.read(true)?.map(|entry| tag(entry.version.to_bytes()));
+        let tag = self.read(true)?.map(|entry| tag(entry.version));
         let is_named = |header: &HeaderName| {
             tag.as_ref().is_some_and(|tag| matches_tag(&self.headers, header, tag))
         };
@@ -117,7 +106,7 @@ impl NodeEntry {
     }
 
     /// Reads the entry; with `digest`, the value may be left out.
-    fn read(&mut self, digest: bool) -> Result<Option<ReplicaRecord>, HttpResponse> {
+    fn read(&mut self, digest: bool) -> Result<Option<Entry>, HttpResponse> {
         let mut bytes = Vec::new();
         let hello = Request::Hello { epoch: self.epoch, pushes: false };
         let get = Request::Get { key: self.key.clone(), digest };
@@ -130,7 +119,12 @@ impl NodeEntry {
             last = WireReply::decode(frame).ok();
         }
         match last {
-            Some(WireReply::Held(entry)) => Ok(Some(entry)),
+            Some(WireReply::Held(entry)) => Ok(Some(Entry {
+                version: entry.version.to_bytes(),
+                flags: entry.flags,
+                ttl_seconds: entry.expires_at_ms.saturating_sub(wall_ms()) / 1000,
+                value: entry.value.unwrap_or_default(),
+            })),
             Some(WireReply::Gone { .. } | WireReply::Forgot { .. }) => Ok(None),
             Some(WireReply::Refused { reason }) => Err(reply_error(&reason)),
             _ => Err(unavailable()),
@@ -151,63 +145,62 @@ const KEY: &str = "the path must end with a key of 1 to 1024 bytes, escaped as i
 const _: () = assert!(KEY_BYTES_MAX == 1024, "as the text says");
 
 /// A value with its metadata.
-pub(crate) struct Found {
-    pub(crate) tag: HeaderValue,
-    /// The codec of the value; 1 is text.
-    pub(crate) flags: u32,
-    pub(crate) ttl_seconds: u64,
-    pub(crate) value: Vec<u8>,
+struct Entry {
+    version: [u8; 16],
+    /// The codec of the value, for clients of a cluster: 0 is bytes, 1 is text.
+    flags: u32,
+    ttl_seconds: u64,
+    value: Vec<u8>,
 }
 
-impl Found {
-    /// Returns the response to a `GET` or `HEAD` with these headers. For `HEAD`, hyper sends only
-    /// the length of the body.
-    pub(crate) fn response(self, headers: &HeaderMap) -> HttpResponse {
-        let mut reply = if matches_tag(headers, &IF_NONE_MATCH, &self.tag) {
-            empty_response(StatusCode::NOT_MODIFIED)
-        } else {
-            Response::new(full(self.value))
-        };
-        let kind = if self.flags == 1 { "text/plain; charset=utf-8" } else { BYTES };
-        set_header(&mut reply, CONTENT_TYPE, kind);
-        set_header(&mut reply, X_CONTENT_TYPE_OPTIONS, "nosniff");
-        let headers = reply.headers_mut();
-        headers.insert(ETAG, self.tag);
-        headers.insert(FLAGS, HeaderValue::from(self.flags));
-        // Caches must revalidate before each use, since the entry may change any time.
-        if let Ok(text) = HeaderValue::try_from(format!("no-cache, max-age={}", self.ttl_seconds)) {
-            headers.insert(CACHE_CONTROL, text);
-        }
-        reply
+/// Returns the response to a `GET` or `HEAD` with these headers. For `HEAD`, hyper sends only the
+/// length of the body.
+fn found(entry: Option<Entry>, headers: &HeaderMap) -> HandlerResult {
+    let entry = entry.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
+    let tag = tag(entry.version);
+    let mut reply = if matches_tag(headers, &IF_NONE_MATCH, &tag) {
+        empty_response(StatusCode::NOT_MODIFIED)
+    } else {
+        Response::new(full(entry.value))
+    };
+    let kind =
+        if entry.flags == 1 { "text/plain; charset=utf-8" } else { "application/octet-stream" };
+    set_header(&mut reply, CONTENT_TYPE, kind);
+    set_header(&mut reply, X_CONTENT_TYPE_OPTIONS, "nosniff");
+    let headers = reply.headers_mut();
+    headers.insert(ETAG, tag);
+    headers.insert("tidecache-flags", entry.flags.into());
+    // Caches must revalidate before each use, since the entry may change any time.
+    if let Ok(text) = HeaderValue::try_from(format!("no-cache, max-age={}", entry.ttl_seconds)) {
+        headers.insert(CACHE_CONTROL, text);
     }
+    Ok(reply)
 }
 
 /// Returns the response to a `DELETE` for the reply to `DEL`.
-pub(crate) fn deleted(reply: &[u8]) -> HandlerResult {
+fn deleted(reply: &[u8]) -> HandlerResult {
     check_reply(reply)?;
-    let is_missing = reply == b":0\r\n";
-    Ok(if is_missing {
-        error_response(StatusCode::NOT_FOUND)
-    } else {
-        empty_response(StatusCode::NO_CONTENT)
-    })
+    if reply == b":0\r\n" {
+        return Err(error_response(StatusCode::NOT_FOUND));
+    }
+    Ok(empty_response(StatusCode::NO_CONTENT))
 }
 
 /// Returns the response to a `PUT` that has stored this version.
-pub(crate) fn stored(tag: Option<HeaderValue>) -> HttpResponse {
+fn stored(version: Option<[u8; 16]>) -> HttpResponse {
     let mut reply = empty_response(StatusCode::NO_CONTENT);
-    reply.headers_mut().extend(tag.map(|tag| (ETAG, tag)));
+    reply.headers_mut().extend(version.map(|version| (ETAG, tag(version))));
     reply
 }
 
 /// Returns the `ETag` of a version.
-pub(crate) fn tag(version: [u8; 16]) -> HeaderValue {
+fn tag(version: [u8; 16]) -> HeaderValue {
     let text = format!("\"{:032x}\"", u128::from_be_bytes(version));
     HeaderValue::try_from(text).unwrap_or_else(|_| HeaderValue::from_static("\"\""))
 }
 
 /// Whether a header contains this tag or `*`.
-pub(crate) fn matches_tag(headers: &HeaderMap, header: &HeaderName, tag: &HeaderValue) -> bool {
+fn matches_tag(headers: &HeaderMap, header: &HeaderName, tag: &HeaderValue) -> bool {
     let values = headers.get_all(header).into_iter();
     let mut tags = values.flat_map(|value| value.as_bytes().split(|&byte| byte == b','));
     tags.any(|text| {
@@ -218,18 +211,15 @@ pub(crate) fn matches_tag(headers: &HeaderMap, header: &HeaderName, tag: &Header
 }
 
 /// Returns the HTTP response for a RESP error.
-pub(crate) fn check_reply(answer: &[u8]) -> Result<(), HttpResponse> {
-    match answer.strip_prefix(b"-") {
-        Some(reason) => Err(reply_error(reason)),
-        None => Ok(()),
-    }
+fn check_reply(answer: &[u8]) -> Result<(), HttpResponse> {
+    answer.strip_prefix(b"-").map_or(Ok(()), |reason| Err(reply_error(reason)))
 }
 
 /// Returns the HTTP response for the text of a RESP error, which it repeats.
-pub(crate) fn reply_error(reason: &[u8]) -> HttpResponse {
+fn reply_error(reason: &[u8]) -> HttpResponse {
     let mut reply = match reason.split(|&byte| byte == b' ').next().unwrap_or_default() {
         b"NOPERM" => error_response(StatusCode::FORBIDDEN),
-        b"NOAUTH" | b"WRONGPASS" => reply::unauthorized(),
+        b"NOAUTH" | b"WRONGPASS" => error_response(StatusCode::UNAUTHORIZED),
         b"TRYAGAIN" | b"BUSY" | b"ENGINE" => unavailable(),
         _ => error_response(StatusCode::BAD_REQUEST),
     };
@@ -238,7 +228,7 @@ pub(crate) fn reply_error(reason: &[u8]) -> HttpResponse {
 }
 
 /// Returns the seconds of `Cache-Control: max-age`; 400 if they are no number above 0.
-pub(crate) fn max_age(headers: &HeaderMap) -> Result<Option<NonZeroU64>, HttpResponse> {
+fn max_age(headers: &HeaderMap) -> Result<Option<NonZeroU64>, HttpResponse> {
     let Some(text) = headers.get(CACHE_CONTROL) else { return Ok(None) };
     let invalid = || {
         refusal(StatusCode::BAD_REQUEST, "max-age must be a whole number of seconds, at least 1")
@@ -249,41 +239,27 @@ pub(crate) fn max_age(headers: &HeaderMap) -> Result<Option<NonZeroU64>, HttpRes
 }
 
 /// The methods of `/v1/kv/KEY`.
-pub(crate) const METHODS: &str = "GET, HEAD, PUT, DELETE";
-
-const BYTES: &str = "application/octet-stream";
-
-/// The codec of a value for clients of a cluster; 0 is bytes.
-const FLAGS: HeaderName = HeaderName::from_static("tidecache-flags");
+const METHODS: &str = "GET, HEAD, PUT, DELETE";
 
 /// A request for an entry of an engine.
-///
-/// The engine checks `If-Match` and `If-None-Match: *` of a `PUT` atomically. `DELETE` with a
-/// precondition is refused, since engines have no such command.
-pub(crate) struct EngineEntry {
-    pub(crate) session: ClientSession,
-    pub(crate) key: Vec<u8>,
-    pub(crate) headers: HeaderMap,
+struct EngineEntry {
+    session: ClientSession,
+    key: Vec<u8>,
+    headers: HeaderMap,
 }
 
 impl EngineEntry {
-    pub(crate) async fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
+    async fn answer(mut self, method: &Method, body: &[u8]) -> HandlerResult {
         match *method {
-            Method::GET | Method::HEAD => {
-                let found = self.read().await?;
-                let found = found.ok_or_else(|| error_response(StatusCode::NOT_FOUND))?;
-                Ok(found.1.response(&self.headers))
-            }
+            Method::GET | Method::HEAD => found(self.read().await?, &self.headers),
             Method::PUT => self.put(body).await,
-            Method::DELETE => match self.condition()? {
-                WriteCondition::Always => {
-                    deleted(&self.session.run(Protocol::Resp3, &[b"DEL", &self.key]).await)
-                }
-                _ => Err(refusal(
-                    StatusCode::BAD_REQUEST,
-                    "engines have no deletes with If-Match or If-None-Match",
-                )),
-            },
+            Method::DELETE if matches!(self.condition()?, WriteCondition::Always) => {
+                deleted(&self.session.run(Protocol::Resp3, &[b"DEL", &self.key]).await)
+            }
+            Method::DELETE => {
+                let why = "engines have no deletes with If-Match or If-None-Match";
+                Err(refusal(StatusCode::BAD_REQUEST, why))
+            }
             _ => Err(method_not_allowed(METHODS)),
         }
     }
@@ -300,18 +276,18 @@ impl EngineEntry {
         let mut condition = self.condition()?;
         if let WriteCondition::IfPresent = condition {
             // `*` stands for any version, so use the current one.
-            condition = WriteCondition::IfVersion(self.read().await?.ok_or_else(failed)?.0);
+            condition = WriteCondition::IfVersion(self.read().await?.ok_or_else(failed)?.version);
         }
         let (bytes, version) = VersionGenerator::default().encode(value);
         let mut words: Vec<&[u8]> = vec![b"TC.STORE", &self.key, &bytes, ttl_ms.as_bytes()];
-        match &condition {
-            WriteCondition::IfAbsent => words.push(b"NX"),
-            WriteCondition::IfVersion(version) => words.extend([&b"IF"[..], version]),
-            _ => {}
+        if let WriteCondition::IfVersion(version) = &condition {
+            words.extend([&b"IF"[..], version]);
+        } else if let WriteCondition::IfAbsent = condition {
+            words.push(b"NX");
         }
         let reply = self.session.run(Protocol::Resp3, &words).await;
         check_reply(&reply)?;
-        if reply == b":0\r\n" { Err(failed()) } else { Ok(stored(Some(tag(version)))) }
+        if reply == b":0\r\n" { Err(failed()) } else { Ok(stored(Some(version))) }
     }
 
     /// Returns the condition of a write, from the request's headers.
@@ -337,8 +313,8 @@ impl EngineEntry {
         }
     }
 
-    /// Reads the entry with its version.
-    async fn read(&mut self) -> Result<Option<([u8; 16], Found)>, HttpResponse> {
+    /// Reads the entry.
+    async fn read(&mut self) -> Result<Option<Entry>, HttpResponse> {
         let reply = self.session.run(Protocol::Resp3, &[b"TC.FETCH", &self.key]).await;
         check_reply(&reply)?;
         let (mut decoder, mut input) = (Decoder::of_replies(), reply.as_slice());
@@ -354,14 +330,13 @@ impl EngineEntry {
             return Err(unavailable());
         };
         let entry = decode(stored).ok_or_else(unavailable)?;
-        let found = Found {
-            tag: tag(entry.version),
+        Ok(Some(Entry {
+            version: entry.version,
             flags: entry.flags.into(),
             // HTTP has no value for forever; caches keep nothing longer than a year.
             ttl_seconds: u64::try_from(*ttl_ms).map_or(31_536_000, |ttl_ms| ttl_ms / 1000),
             value: entry.value.to_vec(),
-        };
-        Ok(Some((entry.version, found)))
+        }))
     }
 }
 

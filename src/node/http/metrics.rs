@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use futures::future::join_all;
+
 use crate::cluster::session::Host;
 use crate::node::shards::worker::Worker;
 
@@ -12,16 +14,16 @@ pub(crate) async fn text(worker: &Worker) -> String {
     };
     let (mut totals, mut weight, mut evictions) = worker.with(figures);
     if let Some(shards) = &worker.shards {
-        for other in shards.call_others(move |worker| worker.with(figures)).await {
+        let calls = shards.other_threads().map(|to| shards.call(to, move |it| it.with(figures)));
+        for other in join_all(calls).await.into_iter().flatten() {
             totals.add(other.0);
             (weight, evictions) = (weight + other.1, evictions + other.2);
         }
     }
     let stats = totals.stats;
     let config = worker.config();
-    let engine = worker.engine.as_ref().map(|engine| &engine.status);
     let rejected = worker.shared.turned_away() + stats.turned_away;
-    let all = [
+    let mut all = vec![
         ("sockets", "Open connections.", worker.shared.sockets() as u64),
         ("sessions", "Open sessions.", stats.sessions),
         ("entries", "Entries with a value.", totals.held),
@@ -39,18 +41,13 @@ pub(crate) async fn text(worker: &Worker) -> String {
         ("wrong_logins_total", "Logins with a wrong token.", stats.wrong_logins),
         ("pushes_total", "Invalidations that were queued.", stats.pushes),
         ("pushes_skipped_total", "Invalidations dropped for slow clients.", stats.skipped),
-        ("engine_calls_total", "Calls to the engine.", engine.map_or(0, |it| it.calls.get())),
-        (
-            "engine_failures_total",
-            "Calls that have failed.",
-            engine.map_or(0, |it| it.failures.get()),
-        ),
     ];
+    if let Some(engine) = &worker.engine {
+        all.push(("engine_calls_total", "Calls to the engine.", engine.calls.get()));
+        all.push(("engine_failures_total", "Calls that have failed.", engine.failures.get()));
+    }
     let mut text = String::new();
-    let has_engine = engine.is_some();
-    for (name, help, value) in
-        all.into_iter().filter(|(name, ..)| has_engine || !name.starts_with("engine_"))
-    {
+    for (name, help, value) in all {
         let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
         // Writing to a string cannot fail.
         let _ = writeln!(text, "# HELP tidecache_{name} {help}");

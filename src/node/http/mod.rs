@@ -15,41 +15,38 @@
 // An error is the response itself. There is one per request, so boxing it saves nothing.
 #![allow(clippy::result_large_err)]
 
-pub(crate) mod frames;
-pub(crate) mod kv;
-pub(crate) mod metrics;
-pub(crate) mod reply;
-pub(crate) mod request;
-pub(crate) mod upgrade;
-pub(crate) mod upstash;
+mod frames;
+mod kv;
+mod metrics;
+mod reply;
+mod request;
+mod upgrade;
+mod upstash;
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::rc::Rc;
-use std::time::Duration;
 
-use hyper::body::Incoming;
-use hyper::header::{
-    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, CONNECTION, HeaderValue, ORIGIN,
-    VARY,
-};
+use futures::future::{Either, select};
+use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONNECTION, ORIGIN, UPGRADE, VARY};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::node::net::tcp;
 use crate::node::shards::worker::Worker;
 use reply::{
-    HandlerResult, HttpResponse, error_response, method_not_allowed, text_response, unavailable,
+    HandlerResult, HttpResponse, error_response, method_not_allowed, set_header, text_response,
+    unavailable,
 };
 use request::RequestContext;
 pub(crate) use request::Routes;
 
 /// Serves a connection until it ends.
-pub(crate) async fn serve<S>(worker: Rc<Worker>, stream: S, from: SocketAddr, routes: Routes)
+pub(crate) async fn serve<S>(worker: Rc<Worker>, stream: S, from: IpAddr, routes: Routes)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -60,20 +57,16 @@ where
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADERS)
+        .header_read_timeout(tcp::HANDSHAKE)
         .max_buf_size(HEADER_BYTES_MAX)
         .max_headers(HEADERS_MAX)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
     let mut connection = pin!(connection);
-    let drained = pin!(worker.drained());
-    match futures::future::select(connection.as_mut(), drained).await {
-        // I/O errors end the connection; there is nobody to report them to.
-        futures::future::Either::Left(_) => {}
-        futures::future::Either::Right(_) => {
-            connection.as_mut().graceful_shutdown();
-            let _ = connection.await;
-        }
+    // I/O errors end the connection; there is nobody to report them to.
+    if let Either::Right(_) = select(connection.as_mut(), pin!(worker.drained())).await {
+        connection.as_mut().graceful_shutdown();
+        let _ = connection.await;
     }
 }
 
@@ -85,29 +78,21 @@ impl RequestContext {
         if path == "/healthz" {
             return self.health();
         }
-        let is_allowed = request::is_allowed(self.worker.config(), self.request.headers());
-        let mut reply = if !is_allowed {
-            error_response(StatusCode::FORBIDDEN)
-        } else if is_upgrade(&self.request) && self.routes.has_frames {
-            upgrade::answer(self)
-        } else if is_upgrade(&self.request) {
-            upgrade::refuse(self.request)
-        } else {
+        let is_allowed = self.is_allowed();
+        let mut reply = if is_allowed {
             self.route(&path).await.unwrap_or_else(|refusal| refusal)
+        } else {
+            error_response(StatusCode::FORBIDDEN)
         };
         // Also without an origin, or a cache would give that response to pages.
-        reply::set_header(&mut reply, VARY, "origin");
+        set_header(&mut reply, VARY, "origin");
         if let Some(origin) = origin.filter(|_| is_allowed) {
             reply.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-            reply::set_header(
-                &mut reply,
-                ACCESS_CONTROL_EXPOSE_HEADERS,
-                "etag, retry-after, tidecache-flags",
-            );
+            let exposed = "etag, retry-after, tidecache-flags";
+            set_header(&mut reply, "access-control-expose-headers", exposed);
         }
-        if reply.status().is_client_error() && may_have_unread_body(reply.status()) {
-            // The request's body was not read.
-            reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        if may_have_unread_body(reply.status()) {
+            set_header(&mut reply, CONNECTION, "close");
         }
         reply
     }
@@ -119,6 +104,11 @@ impl RequestContext {
             return Ok(reply::preflight());
         }
         let Routes { has_frames, has_api } = self.routes;
+        let upgrade = self.request.headers().get(UPGRADE);
+        let is_socket = upgrade.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
+        if is_socket && *method == Method::GET {
+            return if has_frames { upgrade::answer(self) } else { upgrade::refuse(self) };
+        }
         match path {
             "/v1/frames" if has_frames => frames::answer(self).await,
             "/v1/tickets" if has_frames => {
@@ -154,7 +144,7 @@ impl RequestContext {
         }
         // Without its engine a gateway cannot serve any request.
         if self.worker.is_draining()
-            || self.worker.engine.as_ref().is_some_and(|it| !it.status.is_up.get())
+            || self.worker.engine.as_ref().is_some_and(|it| !it.is_up.get())
         {
             return unavailable();
         }
@@ -162,22 +152,12 @@ impl RequestContext {
     }
 }
 
-fn is_upgrade(request: &Request<Incoming>) -> bool {
-    let upgrade = request.headers().get(hyper::header::UPGRADE);
-    *request.method() == Method::GET
-        && upgrade.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
-}
-
-/// Whether a refused request may have an unread body.
+/// Whether a request with this response was refused, perhaps before its body was read.
 fn may_have_unread_body(status: StatusCode) -> bool {
-    !matches!(
-        status,
-        StatusCode::NOT_FOUND | StatusCode::PRECONDITION_FAILED | StatusCode::UPGRADE_REQUIRED
-    )
+    let others =
+        [StatusCode::NOT_FOUND, StatusCode::PRECONDITION_FAILED, StatusCode::UPGRADE_REQUIRED];
+    status.is_client_error() && !others.contains(&status)
 }
-
-/// The time for a request's headers to arrive.
-const HEADERS: Duration = tcp::HANDSHAKE;
 
 const HEADER_BYTES_MAX: usize = 16 << 10;
 const HEADERS_MAX: usize = 64;

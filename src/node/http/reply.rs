@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http_body_util::channel::Channel;
 use http_body_util::{Either, Full};
-use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, IntoHeaderName};
 use hyper::{Response, StatusCode};
 
 pub(crate) type HttpResponse = Response<ResponseBody>;
@@ -46,7 +46,7 @@ pub(crate) fn refusal(status: StatusCode, why: &str) -> HttpResponse {
     reply
 }
 
-/// Returns an error response with the explanation of its status.
+/// Returns an error response with the explanation and the headers of its status.
 pub(crate) fn error_response(status: StatusCode) -> HttpResponse {
     let why = match status {
         StatusCode::BAD_REQUEST => "invalid request, see docs/node.md\n",
@@ -60,14 +60,17 @@ pub(crate) fn error_response(status: StatusCode) -> HttpResponse {
         StatusCode::PRECONDITION_FAILED => "the entry does not match the precondition\n",
         _ => "try again later\n",
     };
-    text_response(status, "text/plain; charset=utf-8", why)
-}
-
-/// Returns 426 with the protocol to use.
-pub(crate) fn upgrade_required() -> HttpResponse {
-    let mut reply = error_response(StatusCode::UPGRADE_REQUIRED);
-    set_header(&mut reply, hyper::header::UPGRADE, "websocket");
-    set_header(&mut reply, hyper::header::CONNECTION, "upgrade");
+    let headers: &[_] = match status {
+        StatusCode::UNAUTHORIZED => &[("www-authenticate", "Bearer")],
+        StatusCode::UPGRADE_REQUIRED => &[("upgrade", "websocket"), ("connection", "upgrade")],
+        StatusCode::TOO_MANY_REQUESTS => &[("retry-after", "10")],
+        StatusCode::SERVICE_UNAVAILABLE => &[("retry-after", "1")],
+        _ => &[],
+    };
+    let mut reply = text_response(status, "text/plain; charset=utf-8", why);
+    for (name, value) in headers {
+        set_header(&mut reply, *name, value);
+    }
     reply
 }
 
@@ -78,46 +81,23 @@ pub(crate) fn method_not_allowed(methods: &'static str) -> HttpResponse {
     reply
 }
 
-/// Returns 401.
-pub(crate) fn unauthorized() -> HttpResponse {
-    let mut reply = error_response(StatusCode::UNAUTHORIZED);
-    set_header(&mut reply, hyper::header::WWW_AUTHENTICATE, "Bearer");
-    reply
-}
-
 /// Returns 503.
 pub(crate) fn unavailable() -> HttpResponse {
-    let mut reply = error_response(StatusCode::SERVICE_UNAVAILABLE);
-    set_header(&mut reply, RETRY_AFTER, "1");
-    reply
-}
-
-/// Returns 429.
-pub(crate) fn too_many_requests() -> HttpResponse {
-    let mut reply = error_response(StatusCode::TOO_MANY_REQUESTS);
-    set_header(&mut reply, RETRY_AFTER, "10");
-    reply
+    error_response(StatusCode::SERVICE_UNAVAILABLE)
 }
 
 /// Returns the response to a CORS preflight request of an allowed origin.
 pub(crate) fn preflight() -> HttpResponse {
     let mut reply = empty_response(StatusCode::NO_CONTENT);
-    let headers = [
-        ("access-control-allow-methods", "GET, HEAD, PUT, POST, DELETE"),
-        // Clients such as Upstash's send varying headers of their own. `*` does not include
-        // `authorization`.
-        (
-            "access-control-allow-headers",
-            "authorization, cache-control, content-type, if-match, if-none-match, *",
-        ),
-        ("access-control-max-age", "600"),
-    ];
-    for (name, value) in headers {
-        set_header(&mut reply, HeaderName::from_static(name), value);
-    }
+    // Clients such as Upstash's send varying headers of their own. `*` does not include
+    // `authorization`.
+    let headers = "authorization, cache-control, content-type, if-match, if-none-match, *";
+    set_header(&mut reply, "access-control-allow-headers", headers);
+    set_header(&mut reply, "access-control-allow-methods", "GET, HEAD, PUT, POST, DELETE");
+    set_header(&mut reply, "access-control-max-age", "600");
     reply
 }
 
-pub(crate) fn set_header(reply: &mut HttpResponse, name: HeaderName, value: &'static str) {
+pub(crate) fn set_header(reply: &mut HttpResponse, name: impl IntoHeaderName, value: &'static str) {
     reply.headers_mut().insert(name, HeaderValue::from_static(value));
 }

@@ -8,13 +8,13 @@ use data_encoding::BASE64;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response, unavailable};
+use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response};
 use super::request::RequestContext;
 use crate::cluster::wire::{Decoder, Protocol, Value as RespValue};
 use crate::node::net::session::ClientSession;
 
 /// Executes the commands of a request body.
-pub(crate) async fn answer(context: RequestContext, path: &str) -> HandlerResult {
+pub(crate) async fn answer(mut context: RequestContext, path: &str) -> HandlerResult {
     if *context.request.method() != Method::POST {
         return Err(method_not_allowed("POST"));
     }
@@ -25,18 +25,15 @@ pub(crate) async fn answer(context: RequestContext, path: &str) -> HandlerResult
     })?;
     let is_base64 = context.request.headers().get("upstash-encoding");
     let is_base64 = is_base64.is_some_and(|value| value.as_bytes() == b"base64");
-    let (worker, from) = (context.worker, context.from.ip());
-    let body = RequestContext::body(context.request, BODY_BYTES_MAX).await;
-    let body = body.map_err(|response| match response.status() {
+    let body = context.body(BODY_BYTES_MAX).await.map_err(|response| match response.status() {
         StatusCode::PAYLOAD_TOO_LARGE => error(StatusCode::PAYLOAD_TOO_LARGE, LONG_BODY),
         _ => response,
     })?;
     // The parser refuses deep nesting.
     let Ok(Value::Array(given)) = serde_json::from_slice(&body) else {
-        return Err(error(StatusCode::BAD_REQUEST, "ERR a command must be a JSON array"));
+        return Err(error(StatusCode::BAD_REQUEST, NO_ARRAY));
     };
-    let session = ClientSession::open(&worker, from, trust, Protocol::Resp2);
-    let mut runner = CommandRunner { session: session.ok_or_else(unavailable)?, is_base64 };
+    let mut runner = CommandRunner { session: context.session(trust, Protocol::Resp2)?, is_base64 };
     if path == "/" {
         let result = runner.answer(&given).await;
         let result = result.map_err(|text| error(StatusCode::BAD_REQUEST, &text))?;
@@ -62,13 +59,10 @@ impl CommandRunner {
     async fn answer_all(&mut self, given: &[Value]) -> String {
         let mut text = String::from("[");
         for (at, command) in given.iter().enumerate() {
-            let answer = match command {
-                _ if text.len() > REPLIES_BYTES_MAX => {
-                    Err("ERR the replies are longer than 4 MiB together; send fewer commands"
-                        .into())
-                }
-                Value::Array(words) => self.answer(words).await,
-                _ => Err("ERR a command must be a JSON array".into()),
+            let answer = match command.as_array() {
+                _ if text.len() > REPLIES_BYTES_MAX => Err(LONG_REPLIES.into()),
+                Some(words) => self.answer(words).await,
+                None => Err(NO_ARRAY.into()),
             };
             if at > 0 {
                 text.push(',');
@@ -147,8 +141,9 @@ fn json_response(status: StatusCode, value: &Value) -> HttpResponse {
 /// The longest body: a value in JSON is up to six times as long, and a pipeline has several.
 const BODY_BYTES_MAX: usize = 10 << 20;
 const LONG_BODY: &str = "ERR the commands of a request are longer than 10 MiB together; send fewer";
-
 const REPLIES_BYTES_MAX: usize = 4 << 20;
+const LONG_REPLIES: &str = "ERR the replies are longer than 4 MiB together; send fewer commands";
+const NO_ARRAY: &str = "ERR a command must be a JSON array";
 
 /// The largest number of commands in a pipeline.
 const COMMANDS_MAX: usize = 1024;

@@ -1,4 +1,4 @@
-//! Sockets: listeners, RESP over TCP, `WebSockets` and TLS.
+//! Connections: RESP over TCP and over `WebSockets`.
 
 pub(crate) mod misdirected;
 pub(crate) mod session;

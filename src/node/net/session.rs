@@ -2,7 +2,7 @@
 //!
 //! A session holds at most one partial command of up to a frame, one reply that did not fit the
 //! last frame, and the input of the last read while replies wait to be sent. It gets no more input
-//! until those are sent. `shards/merge.rs` and `engine/replies.rs` limit what else may wait.
+//! until those are sent. `shards/batch.rs` and `engine/replies.rs` limit what else may wait.
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -18,7 +18,7 @@ use crate::cluster::session::{
 };
 use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::cluster::wire::{Command, Encoder, EngineCommand, Protocol};
-use crate::node::engine::{Engine, KeyLocks, ReplyQueue, commands};
+use crate::node::engine::{Engine, KeyLocks, ReplyQueue, usage};
 use crate::node::shards::batch::ReplyMerger;
 use crate::node::shards::worker::{Notifier, Worker};
 
@@ -210,7 +210,7 @@ impl ClientSession {
             // The notifier wakes the task when the engine has replied.
             SessionStatus::More if self.replies.is_full() => SessionStatus::Open,
             SessionStatus::Ended if !self.replies.is_empty() => SessionStatus::Open,
-            status => status,
+            SessionStatus::Open | SessionStatus::More | SessionStatus::Ended => self.status,
         }
     }
 
@@ -306,7 +306,7 @@ impl CommandInterceptor for EngineDispatcher<'_> {
                 return Intercepted::Yes;
             }
         }
-        let Some((keys, bytes)) = commands::usage(&context.command) else { return Intercepted::No };
+        let Some((keys, bytes)) = usage(&context.command) else { return Intercepted::No };
         self.replies.push(std::mem::take(out));
         let mut frame = Vec::new();
         context.frame.append_to(&mut frame);

@@ -283,7 +283,7 @@ mod tests {
     use tokio::task::{LocalSet, unconstrained};
 
     use super::*;
-    use crate::cluster::engine::clock::wall_ms;
+    use crate::cluster::engine::wall_ms;
     use crate::node::config::sources::config_of;
     use crate::node::shards::shared::SharedState;
 
@@ -296,7 +296,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         LocalSet::new().block_on(&runtime.expect("the system has a clock"), async {
             let shared = SharedState::new(config_of(flags)).expect("the system has random bytes");
-            let worker = Worker::new(shared, None);
+            let worker = Worker::new(shared, None, None);
             let (client, server) = duplex(room);
             let connection = TcpConnection::new(&worker, server, IpAddr::from([127, 0, 0, 1]));
             unconstrained(work(&worker, connection.expect("there is capacity"), client)).await;

@@ -59,7 +59,6 @@ enum SocketEvent {
     Message(Message),
     Pushes,
     Timeout,
-    Drain,
     Closed(CloseCode),
 }
 
@@ -91,7 +90,6 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
                 }
                 continue;
             }
-            SocketEvent::Drain => return CloseCode::Away,
             SocketEvent::Closed(code) => return code,
         }
         loop {
@@ -141,21 +139,18 @@ async fn next_event(
         if session.poll_output(context).is_ready() {
             return Poll::Ready(SocketEvent::Pushes);
         }
-        let message =
-            if session.is_full() { Poll::Pending } else { socket.poll_next_unpin(context) };
-        match message {
-            Poll::Ready(Some(Ok(message))) => return Poll::Ready(SocketEvent::Message(message)),
-            Poll::Ready(Some(Err(Error::Capacity(_)))) => {
-                return Poll::Ready(SocketEvent::Closed(CloseCode::Size));
-            }
-            Poll::Ready(Some(Err(_))) => {
-                return Poll::Ready(SocketEvent::Closed(CloseCode::Protocol));
-            }
-            Poll::Ready(None) => return Poll::Ready(SocketEvent::Closed(CloseCode::Normal)),
-            Poll::Pending => {}
+        if !session.is_full()
+            && let Poll::Ready(message) = socket.poll_next_unpin(context)
+        {
+            return Poll::Ready(match message {
+                Some(Ok(message)) => SocketEvent::Message(message),
+                Some(Err(Error::Capacity(_))) => SocketEvent::Closed(CloseCode::Size),
+                Some(Err(_)) => SocketEvent::Closed(CloseCode::Protocol),
+                None => SocketEvent::Closed(CloseCode::Normal),
+            });
         }
         if session.worker.is_draining() && !session.has_partial_command() && !session.is_waiting() {
-            return Poll::Ready(SocketEvent::Drain);
+            return Poll::Ready(SocketEvent::Closed(CloseCode::Away));
         }
         late.as_mut().poll(context).map(|()| SocketEvent::Timeout)
     })

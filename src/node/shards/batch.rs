@@ -1,9 +1,8 @@
-//! Splits the commands of a connection by shard.
+//! Splits a batch of commands by shard, and merges the replies in the order of the commands.
 //!
 //! A command with one key is forwarded as it is. One with several keys becomes one command for each
-//! shard, and one without keys goes to all shards; `merge.rs` merges their replies. Commands for
-//! the thread's own shard run at once, in their order among the commands that the session answers
-//! itself.
+//! shard, and one without keys goes to all shards. Commands for the thread's own shard run at once,
+//! in their order among the commands that the session answers itself.
 
 use super::worker::{ShardRequest, ShardResponse, ShardResponses, Shards, ThreadMessage, Worker};
 use crate::cluster::engine::wall_ms;
@@ -15,29 +14,88 @@ use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUE_BYTES_MAX, VALUES_BYTE
 use crate::cluster::wire::{Access, Command, Encoder, Frame, Merge, Protocol, Target, Words};
 
 /// The commands that were taken out of one batch.
-pub(crate) struct CommandSplitter<'a> {
-    pub(crate) shards: &'a Shards<Worker>,
+struct CommandSplitter<'a> {
+    shards: &'a Shards,
     /// The session at the first of these commands, and at the current one.
-    pub(crate) first: RemoteSession,
+    first: RemoteSession,
     now: RemoteSession,
     /// The replies to expect from shards, in the order of the commands.
-    pub(crate) pending: Vec<PendingReply>,
+    pending: Vec<PendingReply>,
     /// The commands for each shard.
-    pub(crate) requests: Vec<Vec<u8>>,
+    requests: Vec<Vec<u8>>,
     /// Replies of the own shard to commands for several shards.
-    pub(crate) own: Replies,
+    own: Replies,
 }
 
 /// A reply that shards will give.
-pub(crate) struct PendingReply {
+struct PendingReply {
     /// Its position in the session's own replies.
-    pub(crate) at: usize,
-    pub(crate) protocol: Protocol,
-    pub(crate) source: ReplySource,
+    at: usize,
+    protocol: Protocol,
+    source: ReplySource,
+}
+
+impl PendingReply {
+    fn is_ready(&self, shards: &[ShardReplies]) -> bool {
+        match &self.source {
+            ReplySource::Shard(at) => !shards[usize::from(*at)].replies.is_empty(),
+            ReplySource::Joined(joined) => {
+                let mut needed = (0..).zip(shards).filter(|(at, _)| joined.0 >> at & 1 == 1);
+                needed.all(|(_, shard)| !shard.replies.is_empty())
+            }
+        }
+    }
+
+    fn write(&self, worker: &Worker, shards: &mut [ShardReplies], out: &mut Vec<u8>) {
+        let (sources, rule) = match &self.source {
+            ReplySource::Shard(at) => {
+                return out.extend_from_slice(shards[usize::from(*at)].replies.take());
+            }
+            ReplySource::Joined(joined) => &**joined,
+        };
+        let mut replies: Vec<&[u8]> = vec![&[]; shards.len()];
+        for (at, shard) in shards.iter_mut().enumerate().filter(|(at, _)| sources >> at & 1 == 1) {
+            replies[at] = shard.replies.take();
+        }
+        let present = || replies.iter().filter(|reply| !reply.is_empty());
+        if let Some(error) = present().find(|reply| matches!(reply[0], b'-' | b'!')) {
+            return out.extend_from_slice(error);
+        }
+        let encoder = &mut Encoder::new(out, self.protocol);
+        match rule {
+            MergeRule::Count => encoder.integer(present().map(|reply| number(reply)).sum()),
+            MergeRule::Done => encoder.ok(),
+            MergeRule::Clear => {
+                // A newer version is an array; the other replies are OK.
+                let newest = present().filter(|reply| reply[0] == b'*').max();
+                out.extend_from_slice(newest.copied().unwrap_or(b"+OK\r\n"));
+            }
+            MergeRule::Values(routes) => values(&mut replies, routes, self.protocol, out),
+            MergeRule::Keys => {
+                encoder.array(present().map(|reply| number(reply)).sum::<i64>() as usize);
+                for mut keys in present().copied() {
+                    first_line(&mut keys);
+                    out.extend_from_slice(keys);
+                }
+            }
+            MergeRule::Info(sections) => {
+                let mut totals = HostTotals::default();
+                present().for_each(|reply| totals.add(HostTotals::from_bytes(text(reply))));
+                worker.with(|host| host.info(wall_ms(), &totals, *sections, encoder));
+            }
+            MergeRule::Names => {
+                let lists: Vec<&[u8]> = present().map(|reply| text(reply)).collect();
+                let all = lists.concat();
+                let room = all.len().min(VALUE_BYTES_MAX);
+                let end = all[..room].iter().rposition(|&byte| byte == b'\n');
+                encoder.verbatim(*b"txt", &all[..end.map_or(0, |end| end + 1)]);
+            }
+        }
+    }
 }
 
 /// Where a reply comes from.
-pub(crate) enum ReplySource {
+enum ReplySource {
     /// The next reply of this shard.
     Shard(u8),
     /// The next reply of each shard whose bit is set, merged.
@@ -45,7 +103,7 @@ pub(crate) enum ReplySource {
 }
 
 /// How replies of several shards become one.
-pub(crate) enum MergeRule {
+enum MergeRule {
     /// The sum.
     Count,
     /// `OK`, if all are.
@@ -78,13 +136,7 @@ impl MergeRule {
     }
 }
 
-impl<'a> CommandSplitter<'a> {
-    pub(crate) fn of(shards: &'a Shards<Worker>, session: u64) -> Self {
-        let (pending, requests, own) = (Vec::new(), Vec::new(), Replies::default());
-        let remote = RemoteSession { session, protocol: Protocol::Resp2 };
-        Self { shards, first: remote, now: remote, pending, requests, own }
-    }
-
+impl CommandSplitter<'_> {
     /// Forwards a whole command to shard `to`, unless that is the own one.
     fn forward(&mut self, to: usize, frame: Frame<'_>, out: &[u8]) -> Intercepted {
         if to == self.shards.place.at {
@@ -97,7 +149,7 @@ impl<'a> CommandSplitter<'a> {
 
     fn commands_for(&mut self, to: usize) -> &mut Vec<u8> {
         if self.requests.is_empty() {
-            self.requests.resize_with(self.shards.senders.len(), Vec::new);
+            self.requests.resize_with(self.shards.place.hosts, Vec::new);
         }
         let commands = &mut self.requests[to];
         if commands.capacity() == 0 {
@@ -122,7 +174,7 @@ impl<'a> CommandSplitter<'a> {
         }
         let name = context.frame.words().ok().and_then(|words| words.get(0)).unwrap_or_default();
         let mut shards = 0;
-        for to in 0..self.shards.senders.len() {
+        for to in 0..self.shards.place.hosts {
             let count = routes.iter().filter(|&&route| usize::from(route) == to).count();
             if count == 0 {
                 continue;
@@ -155,10 +207,10 @@ impl<'a> CommandSplitter<'a> {
     ) -> Intercepted {
         let mut command = Vec::new();
         context.frame.append_to(&mut command);
-        for to in 0..self.shards.senders.len() {
+        for to in 0..self.shards.place.hosts {
             self.send(host, to, &command);
         }
-        self.expect_merged(u64::MAX >> (64 - self.shards.senders.len()), rule, out)
+        self.expect_merged(u64::MAX >> (64 - self.shards.place.hosts), rule, out)
     }
 
     fn send(&mut self, host: &mut Host, to: usize, command: &[u8]) {
@@ -193,7 +245,7 @@ impl<'a> CommandSplitter<'a> {
             return;
         }
         let version: &[u8] = if protocol == Protocol::Resp3 { b"3" } else { b"2" };
-        for to in (0..self.shards.senders.len()).filter(|&to| to != self.shards.place.at) {
+        for to in self.shards.other_threads() {
             Encoder::new(self.commands_for(to), protocol).command(&[b"HELLO", version]);
         }
     }
@@ -257,13 +309,17 @@ impl ReplyMerger {
     /// Executes `input` and sends commands for other shards to their threads. If there are any, all
     /// replies are in the merger, else in `out`.
     pub(crate) fn receive(
-        (worker, shards): (&Worker, &Shards<Worker>),
+        (worker, shards): (&Worker, &Shards),
         (session, transaction): (&mut Session, &mut OpenTransaction),
         responses: &ShardResponses,
         input: &mut &[u8],
         out: &mut Vec<u8>,
     ) -> (SessionStatus, Option<Box<Self>>) {
-        let (mut splitter, start) = (CommandSplitter::of(shards, session.id()), out.len());
+        let remote = RemoteSession { session: session.id(), protocol: Protocol::Resp2 };
+        let (pending, requests, own) = Default::default();
+        let mut splitter =
+            CommandSplitter { shards, first: remote, now: remote, pending, requests, own };
+        let start = out.len();
         let status = worker.with(|host| {
             let mut collector = Collector { transaction, inner: &mut splitter };
             session.receive_with(host, wall_ms(), input, out, &mut collector)
@@ -286,11 +342,11 @@ impl ReplyMerger {
         for reply in &mut pending {
             reply.at -= start;
         }
-        let mut shards: Vec<ShardReplies> = Vec::with_capacity(requests.len());
-        shards.extend(requests.into_iter().map(|commands| ShardReplies {
+        let shards = requests.into_iter().map(|commands| ShardReplies {
             replies: Replies::default(),
             rest: (!commands.is_empty()).then_some((first, commands)),
-        }));
+        });
+        let mut shards: Vec<_> = shards.collect();
         shards[to.place.at].replies = own;
         let own = out[start..].to_vec();
         out.truncate(start);
@@ -300,16 +356,14 @@ impl ReplyMerger {
     }
 
     /// Sends the remaining commands of each shard whose replies are all written.
-    fn send_requests(&mut self, to: &Shards<Worker>, responses: &ShardResponses) {
+    fn send_requests(&mut self, to: &Shards, responses: &ShardResponses) {
         for (at, shard) in self.shards.iter_mut().enumerate() {
             if shard.replies.is_empty()
                 && let Some((remote, commands)) = shard.rest.take()
             {
                 responses.missing.set(responses.missing.get() + 1);
-                to.send(
-                    at,
-                    ThreadMessage::Request(ShardRequest { origin: to.place.at, remote, commands }),
-                );
+                let request = ShardRequest { origin: to.place.at, remote, commands };
+                to.send(at, ThreadMessage::Request(request));
             }
         }
     }
@@ -332,7 +386,7 @@ impl ReplyMerger {
         let start = out.len();
         while let Some(reply) = self.pending.get(self.written) {
             let is_full = out.len() - start > FRAME_BYTES_MAX;
-            if is_full || !reply.source.is_ready(&self.shards) {
+            if is_full || !reply.is_ready(&self.shards) {
                 break;
             }
             out.extend_from_slice(&self.own[self.own_written..reply.at]);
@@ -350,69 +404,6 @@ impl ReplyMerger {
             self.send_requests(shards, responses);
         }
         false
-    }
-}
-
-impl ReplySource {
-    fn is_ready(&self, shards: &[ShardReplies]) -> bool {
-        match self {
-            Self::Shard(at) => !shards[usize::from(*at)].replies.is_empty(),
-            Self::Joined(joined) => {
-                let mut needed = (0..).zip(shards).filter(|(at, _)| joined.0 >> at & 1 == 1);
-                needed.all(|(_, shard)| !shard.replies.is_empty())
-            }
-        }
-    }
-}
-
-impl PendingReply {
-    fn write(&self, worker: &Worker, shards: &mut [ShardReplies], out: &mut Vec<u8>) {
-        let (sources, rule) = match &self.source {
-            ReplySource::Shard(at) => {
-                return out.extend_from_slice(shards[usize::from(*at)].replies.take());
-            }
-            ReplySource::Joined(joined) => &**joined,
-        };
-        let mut replies: Vec<&[u8]> = vec![&[]; shards.len()];
-        for (at, shard) in shards.iter_mut().enumerate().filter(|(at, _)| sources >> at & 1 == 1) {
-            replies[at] = shard.replies.take();
-        }
-        let present = || replies.iter().filter(|reply| !reply.is_empty());
-        if let Some(error) = present().find(|reply| matches!(reply[0], b'-' | b'!')) {
-            return out.extend_from_slice(error);
-        }
-        let encoder = &mut Encoder::new(out, self.protocol);
-        match rule {
-            MergeRule::Count => encoder.integer(present().map(|reply| number(reply)).sum()),
-            MergeRule::Done => encoder.ok(),
-            MergeRule::Clear => {
-                // A newer version is an array; the other replies are OK.
-                let newest = present().filter(|reply| reply[0] == b'*').max();
-                out.extend_from_slice(newest.copied().unwrap_or(b"+OK\r\n"));
-            }
-            MergeRule::Values(routes) => {
-                values(&mut replies, routes, self.protocol, out);
-            }
-            MergeRule::Keys => {
-                encoder.array(present().map(|reply| number(reply)).sum::<i64>() as usize);
-                for mut keys in present().copied() {
-                    first_line(&mut keys);
-                    out.extend_from_slice(keys);
-                }
-            }
-            MergeRule::Info(sections) => {
-                let mut totals = HostTotals::default();
-                present().for_each(|reply| totals.add(HostTotals::from_bytes(text(reply))));
-                worker.with(|host| host.info(wall_ms(), &totals, *sections, encoder));
-            }
-            MergeRule::Names => {
-                let lists: Vec<&[u8]> = present().map(|reply| text(reply)).collect();
-                let all = lists.concat();
-                let room = all.len().min(VALUE_BYTES_MAX);
-                let end = all[..room].iter().rposition(|&byte| byte == b'\n');
-                encoder.verbatim(*b"txt", &all[..end.map_or(0, |end| end + 1)]);
-            }
-        }
     }
 }
 

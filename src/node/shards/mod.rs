@@ -2,9 +2,9 @@
 //!
 //! Each thread owns a replica with its part of the keys and the capacity, and its own connections.
 //! When a connection has read a batch of commands, it runs those for its own shard at once and
-//! sends all others in one message to each thread (`split.rs`). When all replies are back, it
-//! writes them in the order of the commands (`merge.rs`) and reads the next batch. So a pipeline
-//! costs one message per thread, whatever its length, and no thread waits for a lock.
+//! sends all others in one message to each thread. When all replies are back, it writes them in the
+//! order of the commands and reads the next batch (`batch.rs`). So a pipeline costs one message per
+//! thread, whatever its length, and no thread waits for a lock.
 //!
 //! # Guarantees across shards
 //!

@@ -1,4 +1,4 @@
-//! The state of one worker thread, which its connections share.
+//! Worker threads: the state that the connections of one share, and messages between them.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -36,7 +36,7 @@ pub(crate) struct Worker {
     /// The engine, if this is a gateway.
     pub(crate) engine: Option<Rc<Engine>>,
     /// The thread's shard, if there are several threads.
-    pub(crate) shards: Option<Shards<Self>>,
+    pub(crate) shards: Option<Shards>,
     host: RefCell<Host>,
     notifiers: RefCell<HashMap<u64, Rc<Notifier>>>,
     /// Set when the server stops.
@@ -55,7 +55,7 @@ pub(crate) struct Notifier {
 }
 
 impl Notifier {
-    /// Has later calls wake the current task.
+    /// Registers the current task, to be woken later.
     pub(crate) fn wait(&self, context: &Context<'_>) {
         let mut waker = self.waker.borrow_mut();
         match &mut *waker {
@@ -75,7 +75,7 @@ impl Notifier {
         self.wake();
     }
 
-    pub(crate) fn wake(&self) {
+    fn wake(&self) {
         if let Some(waker) = &*self.waker.borrow() {
             waker.wake_by_ref();
         }
@@ -83,12 +83,12 @@ impl Notifier {
 }
 
 impl Worker {
-    /// Returns a worker without entries.
-    pub(crate) fn new(shared: Arc<SharedState>, shards: Option<Shards<Self>>) -> Rc<Self> {
-        Rc::new_cyclic(|worker| Self::of(shared, shards, worker))
-    }
-
-    fn of(shared: Arc<SharedState>, shards: Option<Shards<Self>>, this: &Weak<Self>) -> Self {
+    /// Returns a worker with a restored replica, or without entries.
+    pub(crate) fn new(
+        shared: Arc<SharedState>,
+        shards: Option<Shards>,
+        restored: Option<Replica>,
+    ) -> Rc<Self> {
         let config = &shared.config;
         let place = shards.as_ref().map(|shards| shards.place);
         let at = place.map_or(0, |place| place.at);
@@ -106,32 +106,27 @@ impl Worker {
         if let Some(place) = place {
             host.set_shard(place);
         }
-        let engine = config.engine.clone().map(|address| {
-            let (limit, this) = (Duration::from_millis(config.max_timeout_ms), Weak::clone(this));
+        if let Some(replica) = restored {
+            *host.replica_mut() = replica;
+        }
+        Rc::new_cyclic(|this: &Weak<Self>| {
+            let this = Weak::clone(this);
             let publish = move |key: Option<&[u8]>| {
                 if let Some(worker) = this.upgrade() {
                     worker.with(|host| host.announce(wall_ms(), key));
                 }
             };
-            Rc::new(Engine::new(address, &config.prefix, limit, publish))
-        });
-        Self {
-            log: Log::new(config.log),
-            engine,
-            shards,
-            host: RefCell::new(host),
-            notifiers: RefCell::default(),
-            draining: SetOnce::new(),
-            cleared: Notify::new(),
-            shared,
-        }
-    }
-
-    /// Continues with a replica that was restored, if there is one. Call it before any session.
-    pub(crate) fn resume(&self, restored: Option<Replica>) {
-        if let Some(replica) = restored {
-            *self.host.borrow_mut().replica_mut() = replica;
-        }
+            Self {
+                log: Log::new(shared.config.log),
+                engine: Engine::new(&shared.config, publish).map(Rc::new),
+                shards,
+                host: RefCell::new(host),
+                notifiers: RefCell::default(),
+                draining: SetOnce::new(),
+                cleared: Notify::new(),
+                shared,
+            }
+        })
     }
 
     /// Takes the replica out. No task of this thread may run afterwards.
@@ -189,10 +184,6 @@ impl Worker {
         notifier
     }
 
-    pub(crate) fn notifier_of(&self, session: u64) -> Option<Rc<Notifier>> {
-        self.notifiers.borrow().get(&session).map(Rc::clone)
-    }
-
     /// Removes a session.
     pub(crate) fn close(&self, session: &Session) {
         self.notifiers.borrow_mut().remove(&session.id());
@@ -204,7 +195,7 @@ impl Worker {
         self.draining.initialized()
     }
 
-    /// Has all connections end after replying to what they have received.
+    /// Makes all connections end after replying to what they have received.
     pub(crate) fn drain(&self) {
         // A drain begins once.
         let _ = self.draining.set(());
@@ -217,6 +208,73 @@ impl Worker {
     pub(crate) async fn drained(&self) {
         self.draining.wait().await;
     }
+
+    /// Runs a task on every thread, on this one at once.
+    pub(crate) fn run_on_all(self: &Rc<Self>, task: impl Fn(&Rc<Self>) + Clone + Send + 'static) {
+        task(self);
+        if let Some(shards) = &self.shards {
+            shards.other_threads().for_each(|to| shards.run(to, task.clone()));
+        }
+    }
+
+    /// Runs a task on the thread that owns `key`; `None` if that thread has ended.
+    pub(crate) async fn run_at_key<T: Send + 'static>(
+        self: &Rc<Self>,
+        key: &[u8],
+        task: impl FnOnce(&Rc<Self>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let other = self.shards.as_ref().map(|shards| (shards, shards.place.of_key(key)));
+        match other.filter(|(shards, at)| *at != shards.place.at) {
+            None => Some(task(self)),
+            Some((shards, at)) => shards.call(at, task).await,
+        }
+    }
+
+    /// Processes messages until [`ThreadMessage::Stop`].
+    pub(crate) async fn process_messages(
+        self: Rc<Self>,
+        mut messages: UnboundedReceiver<ThreadMessage>,
+    ) {
+        let Some(shards) = &self.shards else { return };
+        while let Some(message) = messages.recv().await {
+            match message {
+                ThreadMessage::Request(request) => self.execute(shards, request),
+                ThreadMessage::Response(response) => self.deliver(response),
+                ThreadMessage::Changes(changes) => self.receive_changes(shards, &changes),
+                ThreadMessage::Task(task) => task(&self),
+                ThreadMessage::Stop => return,
+            }
+        }
+    }
+
+    /// Executes commands of another thread's session and sends the replies.
+    fn execute(&self, shards: &Shards, request: ShardRequest) {
+        let ShardRequest { origin, mut remote, commands } = request;
+        let (mut input, room) = (commands.as_slice(), FRAME_BYTES_MAX / shards.place.hosts);
+        let mut executor = shards.executor.borrow_mut();
+        let replies =
+            self.with(|host| executor.receive(host, &mut remote, wall_ms(), &mut input, room));
+        let response =
+            ShardResponse { shard: shards.place.at, remote, replies, rest: input.to_vec() };
+        shards.send(origin, ThreadMessage::Response(response));
+    }
+
+    /// Passes changes of other shards to this thread's subscribers.
+    fn receive_changes(&self, shards: &Shards, changes: &Invalidations) {
+        self.with(|host| host.push_changes(wall_ms(), changes));
+        if shards.finish_changes(changes.len()) {
+            self.with(|host| host.push_gap(wall_ms()));
+        }
+    }
+
+    fn deliver(&self, response: ShardResponse) {
+        // The session may have ended meanwhile.
+        if let Some(notifier) = self.notifiers.borrow().get(&response.remote.session)
+            && notifier.responses.add(response)
+        {
+            notifier.wake();
+        }
+    }
 }
 
 /// A step of the sweep, which takes up to about a millisecond, and the pause after it.
@@ -227,9 +285,9 @@ const SWEEP_PAUSE: Duration = Duration::from_millis(1);
 const CHANGES_MAX: usize = 1 << 16;
 
 /// The shard of one thread, and channels to all threads.
-pub(crate) struct Shards<T> {
+pub(crate) struct Shards {
     pub(crate) place: ShardPlacement,
-    pub(crate) senders: Vec<UnboundedSender<ThreadMessage<T>>>,
+    senders: Vec<UnboundedSender<ThreadMessage>>,
     subscriptions: Arc<Subscriptions>,
     has_subscribers: Cell<bool>,
     pub(crate) executor: RefCell<ShardExecutor>,
@@ -252,14 +310,8 @@ struct ChangeQueue {
     has_dropped: AtomicBool,
 }
 
-/// A reference to another thread.
-pub(crate) struct OtherThread<'a, T> {
-    shards: &'a Shards<T>,
-    to: usize,
-}
-
 /// A message to a thread.
-pub(crate) enum ThreadMessage<T> {
+pub(crate) enum ThreadMessage {
     /// Commands on its keys.
     Request(ShardRequest),
     /// Replies to such commands.
@@ -267,11 +319,11 @@ pub(crate) enum ThreadMessage<T> {
     /// Changes for its subscribers.
     Changes(Arc<Invalidations>),
     /// Anything else.
-    Task(ThreadTask<T>),
+    Task(ThreadTask),
     Stop,
 }
 
-pub(crate) type ThreadTask<T> = Box<dyn FnOnce(&Rc<T>) + Send>;
+type ThreadTask = Box<dyn FnOnce(&Rc<Worker>) + Send>;
 
 /// Commands that a session of thread `origin` has sent.
 pub(crate) struct ShardRequest {
@@ -298,7 +350,7 @@ pub(crate) struct ShardResponses {
 
 impl ShardResponses {
     /// Adds a response; returns whether it was the last one missing.
-    pub(crate) fn add(&self, response: ShardResponse) -> bool {
+    fn add(&self, response: ShardResponse) -> bool {
         self.received.borrow_mut().push(response);
         self.missing.set(self.missing.get() - 1);
         self.missing.get() == 0
@@ -309,12 +361,9 @@ impl ShardResponses {
     }
 }
 
-impl<T> Shards<T> {
+impl Shards {
     /// Returns one shard for each thread, with the receiver of its messages.
-    pub(crate) fn of(
-        threads: usize,
-        hash_key: HashKey,
-    ) -> Vec<(Self, UnboundedReceiver<ThreadMessage<T>>)> {
+    fn of(threads: usize, hash_key: HashKey) -> Vec<ShardAndReceiver> {
         let (senders, receivers): (Vec<_>, Vec<_>) =
             (0..threads).map(|_| unbounded_channel()).unzip();
         let each = (0..threads).map(|_| ChangeQueue::default()).collect();
@@ -333,19 +382,19 @@ impl<T> Shards<T> {
         shards.collect()
     }
 
-    pub(crate) fn send(&self, to: usize, message: ThreadMessage<T>) {
+    pub(crate) fn send(&self, to: usize, message: ThreadMessage) {
         // If a thread has ended, the server is about to end, too.
         let _ = self.senders[to].send(message);
     }
 
     /// Whether another thread has subscribers.
-    pub(crate) fn has_remote_subscribers(&self) -> bool {
+    fn has_remote_subscribers(&self) -> bool {
         self.subscriptions.subscribed.load(Ordering::SeqCst) & !(1 << self.place.at) != 0
     }
 
     /// Sends the changes in `host` to threads with subscribers, and publishes whether this thread
     /// has any.
-    pub(crate) fn publish(&self, host: &mut Host) {
+    fn publish(&self, host: &mut Host) {
         if host.has_subscribers() != self.has_subscribers.get() {
             self.has_subscribers.set(host.has_subscribers());
             self.subscriptions.subscribed.fetch_xor(1 << self.place.at, Ordering::SeqCst);
@@ -355,9 +404,7 @@ impl<T> Shards<T> {
         }
         let changes = Arc::new(host.take_changes());
         let subscribed = self.subscriptions.subscribed.load(Ordering::SeqCst);
-        for OtherThread { to, .. } in
-            self.other_threads().filter(|thread| subscribed >> thread.to & 1 == 1)
-        {
+        for to in self.other_threads().filter(|to| subscribed >> to & 1 == 1) {
             let ChangeQueue { queued, has_dropped } = &self.subscriptions.each[to];
             if queued.load(Ordering::SeqCst) < CHANGES_MAX {
                 queued.fetch_add(changes.len(), Ordering::SeqCst);
@@ -374,56 +421,35 @@ impl<T> Shards<T> {
     }
 
     /// Counts changes as processed; returns whether others were dropped.
-    pub(crate) fn finish_changes(&self, count: usize) -> bool {
+    fn finish_changes(&self, count: usize) -> bool {
         let ChangeQueue { queued, has_dropped } = &self.subscriptions.each[self.place.at];
         queued.fetch_sub(count, Ordering::SeqCst);
         has_dropped.swap(false, Ordering::SeqCst)
     }
 
-    /// Returns the thread that gets the next connection; `None` if it is this one.
-    pub(crate) fn next_thread(&self) -> Option<OtherThread<'_, T>> {
-        let to = self.next.get();
-        self.next.set((to + 1) % self.senders.len());
-        (to != self.place.at).then(|| self.thread(to))
+    /// Returns the thread that gets the next connection.
+    pub(crate) fn next_thread(&self) -> usize {
+        self.next.replace((self.next.get() + 1) % self.place.hosts)
     }
 
-    pub(crate) const fn thread(&self, to: usize) -> OtherThread<'_, T> {
-        OtherThread { shards: self, to }
+    pub(crate) fn other_threads(&self) -> impl Iterator<Item = usize> {
+        (0..self.place.hosts).filter(|&to| to != self.place.at)
     }
 
-    pub(crate) fn other_threads(&self) -> impl Iterator<Item = OtherThread<'_, T>> {
-        (0..self.senders.len()).filter(|&to| to != self.place.at).map(|to| self.thread(to))
+    /// Runs a task on another thread.
+    pub(crate) fn run(&self, to: usize, task: impl FnOnce(&Rc<Worker>) + Send + 'static) {
+        self.send(to, ThreadMessage::Task(Box::new(task)));
     }
 
-    /// Runs a task on every other thread and returns the results.
-    pub(crate) async fn call_others<A: Send + 'static>(
+    /// Runs a task on another thread and returns its result; `None` if that thread has ended.
+    pub(crate) async fn call<T: Send + 'static>(
         &self,
-        task: impl Fn(&Rc<T>) -> A + Clone + Send + 'static,
-    ) -> Vec<A> {
-        let results: Vec<_> =
-            self.other_threads().map(|thread| thread.call(task.clone())).collect();
-        let mut all = Vec::with_capacity(results.len());
-        for result in results {
-            all.extend(result.await.ok());
-        }
-        all
-    }
-}
-
-impl<T> OtherThread<'_, T> {
-    /// Runs a task on that thread.
-    pub(crate) fn run(self, task: impl FnOnce(&Rc<T>) + Send + 'static) {
-        self.shards.send(self.to, ThreadMessage::Task(Box::new(task)));
-    }
-
-    /// Runs a task on that thread and returns its result.
-    pub(crate) fn call<A: Send + 'static>(
-        self,
-        task: impl FnOnce(&Rc<T>) -> A + Send + 'static,
-    ) -> oneshot::Receiver<A> {
+        to: usize,
+        task: impl FnOnce(&Rc<Worker>) -> T + Send + 'static,
+    ) -> Option<T> {
         let (sender, result) = oneshot::channel();
-        self.run(move |worker| drop(sender.send(task(worker))));
-        result
+        self.run(to, move |worker| drop(sender.send(task(worker))));
+        result.await.ok()
     }
 }
 
@@ -431,11 +457,11 @@ impl<T> OtherThread<'_, T> {
 #[derive(Default)]
 pub(crate) struct WorkerThreads {
     threads: Vec<JoinHandle<Replica>>,
-    senders: Vec<UnboundedSender<ThreadMessage<Worker>>>,
+    senders: Vec<UnboundedSender<ThreadMessage>>,
 }
 
 /// A thread's shard and the receiver of its messages.
-type ShardAndReceiver = (Shards<Worker>, UnboundedReceiver<ThreadMessage<Worker>>);
+type ShardAndReceiver = (Shards, UnboundedReceiver<ThreadMessage>);
 
 impl WorkerThreads {
     /// Starts all threads but the first, and returns the shard of the first; `None` if there is
@@ -449,18 +475,16 @@ impl WorkerThreads {
         if shared.config.threads < 2 {
             return Ok((threads, None));
         }
-        let mut shards_and_receivers =
-            Shards::of(shared.config.threads, shared.shard_key()).into_iter();
-        let own = shards_and_receivers.next();
-        for (shards, messages) in shards_and_receivers {
+        let mut all = Shards::of(shared.config.threads, shared.shard_key()).into_iter();
+        let own = all.next();
+        for (shards, messages) in all {
             let (shared, at) = (Arc::clone(shared), shards.place.at);
             threads.senders.push(shards.senders[at].clone());
             let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
             let restored = restored.next();
             let task = move || {
                 let _guard = StopOnPanic(Arc::clone(&shared));
-                let worker = Worker::new(shared, Some(shards));
-                worker.resume(restored);
+                let worker = Worker::new(shared, Some(shards), restored);
                 LocalSet::new().block_on(&runtime, Rc::clone(&worker).process_messages(messages));
                 worker.take_replica()
             };
@@ -482,75 +506,6 @@ impl WorkerThreads {
 impl Drop for WorkerThreads {
     fn drop(&mut self) {
         self.stop();
-    }
-}
-
-impl Worker {
-    /// Runs a task on every thread, on this one at once.
-    pub(crate) fn run_on_all(self: &Rc<Self>, task: impl Fn(&Rc<Self>) + Clone + Send + 'static) {
-        task(self);
-        if let Some(shards) = &self.shards {
-            shards.other_threads().for_each(|thread| thread.run(task.clone()));
-        }
-    }
-
-    /// Runs a task on the thread that owns `key`; `None` if that thread has ended.
-    pub(crate) async fn run_at_key<T: Send + 'static>(
-        self: &Rc<Self>,
-        key: &[u8],
-        task: impl FnOnce(&Rc<Self>) -> T + Send + 'static,
-    ) -> Option<T> {
-        let other = self.shards.as_ref().map(|shards| (shards, shards.place.of_key(key)));
-        match other.filter(|(shards, at)| *at != shards.place.at) {
-            None => Some(task(self)),
-            Some((shards, at)) => shards.thread(at).call(task).await.ok(),
-        }
-    }
-
-    /// Processes messages until [`ThreadMessage::Stop`].
-    pub(crate) async fn process_messages(
-        self: Rc<Self>,
-        mut messages: UnboundedReceiver<ThreadMessage<Worker>>,
-    ) {
-        let Some(shards) = &self.shards else { return };
-        while let Some(message) = messages.recv().await {
-            match message {
-                ThreadMessage::Request(request) => self.execute(shards, request),
-                ThreadMessage::Response(response) => self.deliver(response),
-                ThreadMessage::Changes(changes) => self.receive_changes(shards, &changes),
-                ThreadMessage::Task(task) => task(&self),
-                ThreadMessage::Stop => return,
-            }
-        }
-    }
-
-    /// Executes commands of another thread's session and sends the replies.
-    fn execute(&self, shards: &Shards<Self>, request: ShardRequest) {
-        let ShardRequest { origin, mut remote, commands } = request;
-        let (mut input, room) = (commands.as_slice(), FRAME_BYTES_MAX / shards.senders.len());
-        let mut executor = shards.executor.borrow_mut();
-        let replies =
-            self.with(|host| executor.receive(host, &mut remote, wall_ms(), &mut input, room));
-        let response =
-            ShardResponse { shard: shards.place.at, remote, replies, rest: input.to_vec() };
-        shards.send(origin, ThreadMessage::Response(response));
-    }
-
-    /// Passes changes of other shards to this thread's subscribers.
-    fn receive_changes(&self, shards: &Shards<Self>, changes: &Invalidations) {
-        self.with(|host| host.push_changes(wall_ms(), changes));
-        if shards.finish_changes(changes.len()) {
-            self.with(|host| host.push_gap(wall_ms()));
-        }
-    }
-
-    fn deliver(&self, response: ShardResponse) {
-        // The session may have ended meanwhile.
-        if let Some(notifier) = self.notifier_of(response.remote.session)
-            && notifier.responses.add(response)
-        {
-            notifier.wake();
-        }
     }
 }
 
@@ -578,13 +533,9 @@ mod tests {
             SharedState::new(config_of(&["--threads=2"])).expect("the system has random bytes");
         let started = WorkerThreads::start(&shared, std::iter::empty());
         let (mut threads, own) = started.expect("the system has threads");
-        let (shards, _mail) = own.expect("there are two");
+        let (shards, _messages) = own.expect("there are two");
         assert!(shared.thread_died.notified().now_or_never().is_none());
-        let thread = shards
-            .next_thread()
-            .or_else(|| shards.next_thread())
-            .expect("one of two is another one");
-        thread.run(|_| panic!("as a mistake of ours would"));
+        shards.run(1, |_| panic!("a bug"));
         assert!(threads.stop().is_empty());
         assert!(shared.thread_died.notified().now_or_never().is_some());
     }

@@ -1,6 +1,6 @@
 //! Warm restarts: the file in which a node keeps its replicas from a stop to the next start.
 //!
-//! A node must never return to older memory, since it may have acknowledged newer writes. So:
+//! A node must never restore an outdated state, since it may have acknowledged newer writes. So:
 //!
 //! 1. [`StateFile::lock`]: one process at a time uses a path. Otherwise one that is still stopping
 //!    could write the file after the next one has started without it.
@@ -26,7 +26,7 @@ use crate::node::config::Config;
 use crate::node::log::{Level, Log};
 use format::{Header, MAGIC, Reader, VERSION};
 
-/// The right of this process to read and write the file at a path.
+/// The path of a state file, locked by this process.
 pub(crate) struct StateFile {
     path: PathBuf,
     /// `PATH.lock`. It is empty while its holder serves, and not while that one stops.
@@ -37,7 +37,7 @@ pub(crate) struct StateFile {
 }
 
 /// How long a start waits for a process that has the file and has not begun to stop.
-const PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 const RETRY: Duration = Duration::from_millis(10);
 
@@ -91,7 +91,7 @@ impl StateFile {
                 log.line(Level::Info, "waiting", &[("why", IN_USE.into())]);
                 Instant::now()
             });
-            if since.elapsed() > PATIENCE && lock.metadata()?.len() == 0 {
+            if since.elapsed() > LOCK_TIMEOUT && lock.metadata()?.len() == 0 {
                 return Err(io::Error::other(format!(
                     "{IN_USE}; each node needs a path of its own"
                 )));
@@ -128,7 +128,7 @@ impl StateFile {
         Ok(read.unwrap_or_default())
     }
 
-    /// Has the next process wait for this one, however long it takes to stop.
+    /// Makes the next process wait for this one, however long it takes to stop.
     pub(crate) fn announce_stop(&self) {
         // If this fails, the next process may give up early, and says so.
         let _ = self.lock.set_len(1);
@@ -174,7 +174,7 @@ impl StateFile {
         shard_of: impl Fn(&[u8]) -> usize,
     ) -> io::Result<Result<Vec<Replica>, (Level, String)>> {
         let (header, now_ms) = (reader.header()?, wall_ms());
-        if let Some(why) = self.objection(&header, &configs[0], now_ms) {
+        if let Some(why) = self.why_unusable(&header, &configs[0], now_ms) {
             return Ok(Err(why));
         }
         // A replica forgets keys older than `max_ttl` without raising a floor. If that setting is
@@ -190,7 +190,7 @@ impl StateFile {
     }
 
     /// Returns why this node must not continue from a file.
-    fn objection(
+    fn why_unusable(
         &self,
         header: &Header,
         config: &ReplicaConfig,
