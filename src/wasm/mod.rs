@@ -1,4 +1,4 @@
-//! The exports to JavaScript: the only room that uses `wasm-bindgen`.
+//! The exports to JavaScript.
 //!
 //! Seven WebAssembly modules are built from it, each with one feature and `bare`, without std:
 //!
@@ -15,7 +15,7 @@
 //! No module calls JavaScript. A call changes the state and returns. Further results are in memory
 //! that TypeScript reads through views. Callbacks run after the call, so they may use the cache.
 //! The numbers that both sides use are defined in Rust, and `cargo xtask numbers` writes them for
-//! TypeScript.
+//! TypeScript. An unknown number traps.
 
 #[cfg(all(feature = "bare", target_arch = "wasm32"))]
 mod bare;

@@ -1,4 +1,4 @@
-//! Parsers for the values of settings.
+//! Parsers for the values of settings. No dependency reads sizes or durations with units.
 
 use std::path::PathBuf;
 

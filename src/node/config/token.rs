@@ -113,6 +113,7 @@ const TOKEN_NAMES: [&str; 5] = ["secret", "file", "prefix", "access", "expires"]
 const SECRET_BYTES_MAX: usize = 1024;
 
 /// Converts a date and time with its offset; `None` without one, and for times before 1970.
+/// Unlike the text that `time::date::parse` reads, a time of TOML may lack its seconds.
 fn utc_ms(at: &Datetime) -> Option<u64> {
     let (date, time) = (at.date?, at.time?);
     let offset_minutes = match at.offset? {

@@ -2,7 +2,8 @@
 //!
 //! They get the reason in a form that they show: `tidecache/cluster` as the first reply over a
 //! WebSocket or `/v1/frames`, others as text. Nothing of their request is executed, since a page
-//! may have made a browser send it.
+//! may have made a browser send it. The answers are fixed bytes, so they need no HTTP or WebSocket
+//! library on this connection.
 
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 

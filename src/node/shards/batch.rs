@@ -424,7 +424,8 @@ fn values(replies: &mut [&[u8]], routes: &[u8], protocol: Protocol, out: &mut Ve
     }
 }
 
-/// Splits off the next element of an array.
+/// Splits off the next element of an array. Replies of shards are valid and only copied, so they
+/// need no decoder.
 fn value<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
     let whole = *rest;
     let line = first_line(rest);
