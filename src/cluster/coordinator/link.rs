@@ -109,7 +109,7 @@ impl NodeLink {
         let keep_ms = if self.greeting.is_some() { known.keep_ms } else { 0 };
         let known = &KnownNodes { keep_ms, ..*known };
         let split = if sent.is_hello {
-            // The link's own greeting has priority: it may have no pushes, whatever is asked for.
+            // A link with its own greeting sends that, since it may be unable to carry pushes.
             self.batch.greeting(self.greeting.as_ref().unwrap_or(message), known)?
         } else {
             self.start_frame(known)?;

@@ -464,7 +464,7 @@ impl Coordinator {
         self.exchange.abandon(id);
         match operation.task {
             Task::Hello(node) => {
-                // It is unanswered, and no probe will send another one.
+                // Repeats an unanswered greeting. With an open breaker, a probe does that.
                 let Node { link, health, .. } = &self.exchange.nodes[node as usize];
                 if *link == LinkState::Greeted && !health.is_open() {
                     self.greet(node);

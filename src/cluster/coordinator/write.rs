@@ -217,6 +217,7 @@ impl Write {
     fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let rules = exchange.config.rules;
         let counts_superseded = self.round > 1 || !rules.holds(Rule::SupersededNoAck);
+        // Counts replicas, not answers, so that repeated answers cannot make a quorum.
         let mut tally = AckCount::default();
         for replica in &self.replicas {
             match replica.state {

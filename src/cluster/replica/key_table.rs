@@ -325,7 +325,8 @@ impl KeyTable {
         self.slots.clear_removals();
     }
 
-    /// Removes the value and the slot of the key at `found`, if it has them.
+    /// Removes the value and the slot of the key at `found`, if it has them. `is_dead`: the value
+    /// has expired; otherwise it is evicted, and other replicas may still serve it.
     pub(super) fn remove_value(&mut self, found: KeyPosition, is_dead: bool) {
         if self.is_held(found) {
             self.leave(found);

@@ -64,6 +64,7 @@ impl ShardExecutor {
         let (bytes, ends) = (Vec::with_capacity(512), Vec::with_capacity(16));
         let mut replies = Replies { bytes, ends, taken: 0 };
         let mut prefetcher = Prefetcher::default();
+        // The host of the session has checked its token, database and greeting for each command.
         let mut session = SessionState::new(remote.session, Trust::Known, remote.protocol);
         session.has_greeted = true;
         while replies.bytes.len() < room {

@@ -9,7 +9,7 @@
 //!
 //! A new command needs a variant of [`Command`], its syntax in [`Command::parse`] and a row of
 //! `COMMAND` in this file. The compiler then asks for its access, and for its execution by a node
-//! (`session/commands.rs`) and by a gateway (`node/engine/commands.rs`).
+//! (`session/commands.rs`) and by a gateway (`node/engine/mod.rs`).
 //!
 //! [1] "Redis commands", <https://redis.io/docs/latest/commands/>.
 
