@@ -8,6 +8,8 @@ import realTest from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 
+import { WebSocket, WebSocketServer } from 'ws';
+
 import { until } from '../../lib/wait.mjs';
 import { ask, bearer, Client, FRAME_BYTES_MAX, PROTOCOL } from '../lib/node-clients.mjs';
 import { load, project } from '../lib/package.mjs';
@@ -254,6 +256,23 @@ test('a node that is closed while it begins to listen does not go on listening',
     await node[Symbol.asyncDispose]();
     assert.deepEqual(await listening, { code: 'ERR_CACHE_CLOSED' });
   }
+});
+
+test('a node works with ws before 8.3, whose sockets cannot be paused', async (t) => {
+  class EarlySocket extends WebSocket {
+    pause = undefined;
+    resume = undefined;
+  }
+  class EarlyServer extends WebSocketServer {
+    constructor(options) {
+      super({ ...options, WebSocket: EarlySocket });
+    }
+  }
+  const node = new CacheNode();
+  t.after(() => node[Symbol.asyncDispose]());
+  const { url } = await node.listen({ ws: { WebSocketServer: EarlyServer } });
+  const client = await Client.open(url);
+  assert.deepEqual(await client.ask(['PING']), ['PONG']);
 });
 
 realTest('without the package ws a node answers HTTP and says so', async (t) => {

@@ -68,7 +68,6 @@ export async function listen(node: NodeHost, options: ListenOptions): Promise<Ru
   }
   await node.start();
   const { Bun, Deno } = globalThis as { Bun?: BunLike; Deno?: DenoLike };
-  const http = nodeBuiltin('http') as HttpModule | undefined;
   try {
     if (typeof Deno?.serve === 'function') {
       return listenOnDeno(node, Deno, host, port);
@@ -76,6 +75,7 @@ export async function listen(node: NodeHost, options: ListenOptions): Promise<Ru
     if (typeof Bun?.serve === 'function') {
       return listenOnBun(node, Bun, host, port);
     }
+    const http = nodeBuiltin('http') as HttpModule | undefined;
     if (http !== undefined) {
       const sockets = (ws ?? optionalPackage('ws')) as SocketModule | undefined;
       return await listenOnNode(node, http, sockets, host, port);

@@ -20,8 +20,9 @@ export interface SocketLike {
 
 /** A WebSocket of the package `ws`. */
 export interface NodeSocket extends SocketLike {
-  pause(): void;
-  resume(): void;
+  /** Missing before version 8.3, as is `resume`. */
+  pause?(): void;
+  resume?(): void;
   ping(): void;
   terminate(): void;
   on(name: string, listener: (...values: unknown[]) => void): unknown;
@@ -80,8 +81,8 @@ export function acceptNodeSocket(node: NodeHost, socket: NodeSocket, trust: numb
         clearTimeout(timer);
       });
     },
-    pause: socket.pause.bind(socket),
-    resume: socket.resume.bind(socket),
+    pause: () => socket.pause?.(),
+    resume: () => socket.resume?.(),
     ping: socket.ping.bind(socket),
   };
   const connection = node.open(frameSocket, trust);
