@@ -126,7 +126,7 @@ test('a store that several Keyvs have is cleared for all of them, with a warning
     console.warn = warn;
   }
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0], /give each a keyvStore/);
+  assert.match(warnings[0], /cannot tell which Keyv asks; give each a keyvStore/);
 });
 
 test('a Keyv whose namespace is changed clears the new one', async () => {

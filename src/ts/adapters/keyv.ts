@@ -73,7 +73,7 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
       keys.forEach((key) => {
         namespaces.note(key);
       });
-      const found = await cache.getMany?.(keys);
+      const found = cache.getMany && (await cache.getMany(keys));
       const values = found
         ? keys.map((key) => found.get(key))
         : await Promise.all(keys.map((key) => cache.get(key)));
@@ -97,7 +97,7 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     },
     async clear() {
       if (namespaces.isShared) {
-        warnOnce('clear() cannot respond which Keyv asks; give each a keyvStore(cache) of its own');
+        warnOnce('clear() cannot tell which Keyv asks; give each a keyvStore(cache) of its own');
       }
       if (namespaces.isAll) {
         await cache.clear();
