@@ -245,6 +245,17 @@ test('a plugin may refuse to store, change what is stored, and refuse to serve',
   assert.deepEqual([await strict.text(origin.url), await strict.text(origin.url)], ['4', '5']);
 });
 
+test('a response whose body a plugin has used up is refused, which is no error', async (t) => {
+  const origin = await counting(t);
+  const events = [];
+  const cacheWillUpdate = async ({ response }) => (await response.text(), response);
+  const { text } = cached(new CacheFirst({ plugins: [{ cacheWillUpdate }] }), {
+    on: ({ type }) => events.push(type),
+  });
+  assert.equal(await text(origin.url), '1');
+  assert.deepEqual(events, ['miss', 'refused']);
+});
+
 test('cacheWillUpdate is asked about other statuses, and what it returns is stored', async (t) => {
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'content-length': 9, 'x-from': 'origin' }, 'not found', 404),

@@ -262,8 +262,10 @@ async function putStream(
   const isEncoded =
     response.type === 'cors' || fieldOf(record.headers, 'content-encoding') !== undefined;
   const length = isEncoded ? 0 : Number(fieldOf(record.headers, 'content-length'));
-  const buffered = new BufferedBody(body, length, bucket.records.maxBytes);
+  let buffered: BufferedBody;
   try {
+    // This throws if a plugin has read the body.
+    buffered = new BufferedBody(body, length, bucket.records.maxBytes);
     await buffered.buffer();
   } catch (error) {
     return error instanceof TooLong ? TOO_LONG : 'the body ended early';
