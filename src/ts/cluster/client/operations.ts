@@ -37,7 +37,7 @@ import { CALLS_MAX, Round } from './round.js';
 
 /** The longest time for which a near copy is used without asking, in milliseconds. */
 const COPY_MS_MAX = 60_000;
-/** The pauses between the rounds of `getOrSetMany` double from the first to the second. */
+/** The pauses between the rounds of `getOrSetMany` double from the minimum to the maximum. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 250];
 
 /** The operations of one cache, on checked arguments. */

@@ -305,7 +305,7 @@ export class HttpCache {
     });
   }
 
-  /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is no strategy, or has other limits. */
+  /** Throws if it is not a strategy, or if another one has given its bucket other limits. */
   #register(strategy: Strategy): void {
     this.#state.register(planOf(strategy).config);
   }

@@ -88,7 +88,7 @@ export function isQuota(error: unknown): boolean {
   return ['QuotaExceededError', 'ENOSPC', 'EDQUOT'].includes(code) || name === 'QuotaExceededError';
 }
 
-/** Calls `work` for all items, {@link BATCH_SIZE} at a time. An error ends it after its batch. */
+/** Calls `work` for all items, {@link BATCH_SIZE} at a time. No batch follows an error. */
 export async function inBatches<T>(all: readonly T[], work: (one: T) => unknown): Promise<void> {
   for (let at = 0; at < all.length; at += BATCH_SIZE) {
     await Promise.all(all.slice(at, at + BATCH_SIZE).map(work));

@@ -135,6 +135,7 @@ const SKIP_WAITING =
  * serves that build's pages, so no code of the app can remove it. But the browser looks for a new
  * version after each navigation and finds this one, which removes itself and reloads the tabs.
  * Unlike `removeWorker` it needs no build, and leaves the caches for the next preview.
+ * It drops the fragment, because a navigation to the same URL with one would only scroll.
  */
 export const REMOVING_WORKER = `// tidecache/vite: there is no service worker in development.
 addEventListener('install', () => skipWaiting());
