@@ -1,8 +1,4 @@
-//! Decodes a module from the text in which its entry contains it.
-//!
-//! JavaScript that runs once is interpreted and takes 0.1 µs for each character. This module is a
-//! hundred times smaller than those that it decodes, is compiled, and takes a fifth of the time
-//! (`src/ts/wasm/module-text.ts`).
+//! Decodes a module from the text in which its entry contains it: see `src/ts/wasm/module-text.ts`.
 //!
 //! It reads eight characters at a time, in two functions, so that neither becomes hot while it
 //! decodes `core.wasm`. Else V8 starts its optimising compiler, which costs a process 3 MB and more

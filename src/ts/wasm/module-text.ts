@@ -15,8 +15,8 @@ interface Digits {
  * Returns the bytes of a module that xtask/js/module-text.mjs has written as text.
  *
  * The digits are the characters from `#` to `~` without the backslash. A byte below 89, as most
- * are, is one digit; others are two, the first of which is 89 or 90. A small module decodes them,
- * because JavaScript that runs only once takes five times as long.
+ * are, is one digit; others are two, the first of which is 89 or 90. `src/wasm/digits.rs` decodes
+ * them, because JavaScript that runs only once takes five times as long.
  */
 export function readModuleText(text: string): Uint8Array<ArrayBuffer> {
   const decoder = new WebAssembly.Instance(new WebAssembly.Module(new Uint8Array(digits)));

@@ -87,24 +87,19 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
       }
     },
     async compileLater(load) {
-      while (!self.linearMemory) {
-        // A call with its own module does not wait for another, which may fail or never end.
-        const isOwn = load !== undefined || !self.underWay;
-        if (isOwn) {
-          const own = compile(load).finally(() => {
-            if (self.underWay === own) {
-              self.underWay = undefined;
-            }
-          });
-          self.underWay = own;
-        }
+      // A call with its own module does not wait for another, which may fail or never end.
+      while (!load && self.underWay && !self.linearMemory) {
         try {
           await self.underWay;
-        } catch (error) {
-          if (isOwn) {
-            throw error;
-          }
+        } catch {
+          // Its own caller gets the error, and this call tries again.
         }
+      }
+      if (!self.linearMemory) {
+        const own = compile(load).finally(() => {
+          self.underWay = self.underWay === own ? undefined : self.underWay;
+        });
+        await (self.underWay = own);
       }
     },
   };

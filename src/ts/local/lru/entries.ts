@@ -33,18 +33,12 @@ export class Pending<V> {
 }
 
 /** Node's diagnostics channels, on which lru-cache publishes its operations. */
-export const channels = nodeBuiltin('diagnostics_channel') as
-  Record<'channel' | 'tracingChannel', (name: string) => Channel> | undefined;
+const channels = nodeBuiltin('diagnostics_channel') as
+  Record<'channel' | 'tracingChannel', (name: string) => { hasSubscribers: boolean }> | undefined;
 const metrics = channels?.channel('lru-cache:metrics');
-
-export interface Channel {
-  readonly hasSubscribers: boolean;
-}
-
-/** Warns that subscribers of lru-cache's channels get nothing. */
-export function warnOfChannels(): void {
-  warnOnce("LRUCache does not publish on lru-cache's diagnostics channels; use status");
-}
+/** Created at the first fetch, because that would slow down every import. */
+let tracing: typeof metrics;
+const UNPUBLISHED = "LRUCache does not publish on lru-cache's diagnostics channels; use status";
 
 /** The entries of one cache. */
 export class Entries<K, V> {
@@ -113,7 +107,7 @@ export class Entries<K, V> {
 
   /** Records a read of a fresh entry. */
   use(slot: number, options: GetOptions | undefined): void {
-    this.slots.useSlot(slot);
+    this.slots.use(slot);
     if (this.ages !== undefined && (options?.updateAgeOnGet ?? this.cache.updateAgeOnGet)) {
       this.ages.renew(slot);
     }
@@ -122,7 +116,7 @@ export class Entries<K, V> {
   /** Stores a value or fetch, unless it is too large. `ended` is the fetch whose value it is. */
   set(key: K, kept: V | Pending<V>, options?: SetOptions<K, V>, ended?: Pending<V>): void {
     const { cache, slots } = this;
-    if (metrics?.hasSubscribers) warnOfChannels();
+    if (metrics?.hasSubscribers) warnOnce(UNPUBLISHED);
     const mayHaveSize = this.sizes ?? options ?? cache.sizeCalculation;
     const size = mayHaveSize ? this.#sizeOf(key, kept, options) : 0;
     if (size !== 0 && cache.maxEntrySize !== 0 && size > cache.maxEntrySize) {
@@ -156,6 +150,8 @@ export class Entries<K, V> {
 
   /** Replaces the value of `key` by a fetch. Not a use. */
   setPending(key: K, pending: Pending<V>, size: number): void {
+    tracing ??= channels?.tracingChannel?.('lru-cache');
+    if (tracing?.hasSubscribers) warnOnce(UNPUBLISHED);
     this.#hasFetched = true;
     this.callbacks ??= new Callbacks(this.cache, {});
     const slot = pending.stale === undefined ? undefined : this.slots.find(key);

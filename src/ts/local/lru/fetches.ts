@@ -8,11 +8,8 @@
 
 import { DELAY_MAX_MS, onAbort } from '../../base/waiting.js';
 import { unref } from '../../base/clock.js';
-import { channels, Pending, warnOfChannels, type Channel, type Entries } from './entries.js';
+import { Pending, type Entries } from './entries.js';
 import type { Fetcher, FetchOptions, LRUStatus } from './types.js';
-
-/** Created at the first fetch, since that would slow down every import. */
-let tracing: Channel | undefined;
 
 /** Returns the value of `key` if it is fresh or may be returned stale, else its fetch's Promise. */
 export function fetchValue<K, V, FC>(
@@ -80,8 +77,6 @@ class Fetch<K, V, FC> extends Pending<V> {
 
   /** Calls the method, and puts the fetch into the slot of its key. */
   begin(method: Fetcher<K, V, FC>, context: FC): this {
-    tracing ??= channels?.tracingChannel?.('lru-cache');
-    if (tracing?.hasSubscribers) warnOfChannels();
     const { controller } = this;
     const { signal } = this.#options;
     const abort = (): void => {

@@ -28,7 +28,7 @@ export class LruSlots extends SlotTable<unknown> {
       policy,
       maxSize: max || Infinity,
       maxWeight: maxSize || Infinity,
-      // The table only asks whether there is one.
+      // `SlotTable` only checks whether this is set.
       weigh: maxSize === 0 ? undefined : Number,
       random: Math.random,
     } as unknown as Config<unknown>);
@@ -53,10 +53,9 @@ export class LruSlots extends SlotTable<unknown> {
     this.pairs[2 * slot + 1] = value;
   }
 
-  /** Records a use. */
-  useSlot(slot: number): void {
-    this.use(slot);
-    if (this.#order !== undefined && this.policy === LRU) {
+  override use(slot: number): void {
+    super.use(slot);
+    if (this.policy === LRU) {
       this.#noteNewest(slot);
     }
   }
@@ -83,8 +82,7 @@ export class LruSlots extends SlotTable<unknown> {
     } else if (this.replace(this.keyAt(slot), value, slot, 0, Infinity, weight) === NO_SLOT) {
       this.#order?.remove(slot);
       return false;
-    }
-    if (this.policy === LRU) {
+    } else if (this.policy === LRU) {
       this.#noteNewest(slot);
     }
     return true;

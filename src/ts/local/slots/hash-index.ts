@@ -88,10 +88,10 @@ export class HashIndex implements KeyIndex {
   isSampling = true;
   /** In step 1 the distance of the sample's last character from the end of a key, else 0. */
   back = 1;
-  /** That distance for each sample, or its negative index; empty until the first change. */
+  /** That distance for each sample, or minus its index in a key; empty until the first change. */
   samples: number[] = [];
   score = 0;
-  penalty = PENALTY;
+  readonly penalty: number;
   /** The hash of the last miss that collided. */
   collidedHash = 0;
   /** The key of the last miss, which is often inserted next, and its hash. */
@@ -110,9 +110,7 @@ export class HashIndex implements KeyIndex {
     this.seed = seed;
     // The other policies that recognise keys need hashes of whole keys in the records.
     this.sharesHash = !!owner && (owner.policy === ADAPTIVE || !KNOWS_HASHES[owner.policy]);
-    if (owner?.policy === ADAPTIVE) {
-      this.penalty = PENALTY_ADAPTIVE;
-    }
+    this.penalty = owner?.policy === ADAPTIVE ? PENALTY_ADAPTIVE : PENALTY;
     if (this.#planned > SAMPLED_BUCKETS_MAX) {
       this.#hashWhole(FIRST_BUCKETS);
     }
@@ -386,7 +384,7 @@ function hashSample(key: string, back: number, seed: number): number {
   return Math.imul(seeded ^ (seeded >>> 13), 0x9e3779b1);
 }
 
-/** Returns a hash of several samples; of the whole key if that is no longer, or without them. */
+/** Returns a hash of `samples`; of the whole key if it is shorter, or if there is at most one. */
 function hashSamples(key: string, samples: readonly number[], seed: number): number {
   const { length } = key;
   if (samples.length < 2 || length < 3 * samples.length) {

@@ -19,8 +19,11 @@ export class MapIndex implements KeyIndex {
   }
 
   find(key: string): number | undefined {
-    const slot = this.map.get(key);
-    return slot === undefined && this.full.length !== 0 ? this.findInFull(key) : slot;
+    let slot = this.map.get(key);
+    for (let at = 0; slot === undefined && at < this.full.length; at++) {
+      slot = this.full[at]!.get(key);
+    }
+    return slot;
   }
 
   put(key: string, slot: number): void {
@@ -42,15 +45,5 @@ export class MapIndex implements KeyIndex {
   clear(): void {
     this.map = new Map();
     this.full = [];
-  }
-
-  private findInFull(key: string): number | undefined {
-    for (const map of this.full) {
-      const slot = map.get(key);
-      if (slot !== undefined) {
-        return slot;
-      }
-    }
-    return undefined;
   }
 }
