@@ -9,7 +9,7 @@ import type { Key } from './types.js';
 import { onAbort, reasonOf } from './waiting.js';
 
 /** Second argument of the loader of `getOrSetMany`. */
-export interface BatchContext<C> {
+interface BatchContext<C> {
   /** Aborts when no caller waits for any of the keys any more. */
   readonly signal: AbortSignal;
   /** Returns what the loader of `getOrSet` gets for this key: `setOptions`, `skip`, `stale`. */

@@ -1,6 +1,7 @@
 /** Checks the options of a cache once and converts them for the store. */
 
 import { MonotonicClock } from './clock.js';
+import { copyOf } from './clone.js';
 import { describe, wrongNumber, wrongType } from './errors.js';
 import type { Attachable, Extension } from './extension.js';
 import { milliseconds, readWindow } from './inputs.js';
@@ -89,11 +90,11 @@ const NAMES = /* @__PURE__ */ Object.keys({
 const OFF = { maxSize: 1, maxWeight: 1, weigh: () => 2, storage: undefined, extensions: [] };
 
 /**
- * Returns the checked options. `copy` makes the copies of `clone: true`.
+ * Returns the checked options.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
  */
-export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V): Config<V> {
+export function readOptions<V>(options: CacheOptions<V>): Config<V> {
   checkNames(options, NAMES);
   const { maxSize = Infinity, jitter = 0, cleanupInterval = 60_000 } = options;
   const { defaultTtl = 300_000, evictionPolicy = EvictionPolicy.LRU, name = 'cache' } = options;
@@ -123,7 +124,7 @@ export function readOptions<V>(options: CacheOptions<V>, copy?: (value: V) => V)
     ifAbsent: false,
     jitter,
     // Bytes mode makes its own copies.
-    clone: storage?.copy ?? readClone(clone, copy),
+    clone: storage?.copy ?? readClone(clone),
     hasOwnClone: typeof clone === 'function',
     clock: options.clock === undefined ? undefined : new MonotonicClock(options.clock),
     random: options.random?.bind(options) ?? Math.random,
@@ -271,12 +272,9 @@ function readReasons(reasons: readonly RemovalReason[]): ReadonlySet<RemovalReas
   return new Set(reasons);
 }
 
-function readClone<V>(
-  clone: boolean | ((value: V) => V),
-  copy: ((value: V) => V) | undefined,
-): ((value: V) => V) | undefined {
+function readClone<V>(clone: NonNullable<CacheOptions<V>['clone']>): Config<V>['clone'] {
   if (typeof clone === 'function') {
     return clone;
   }
-  return readFlag(clone, 'clone') ? copy : undefined;
+  return readFlag(clone, 'clone') ? copyOf : undefined;
 }

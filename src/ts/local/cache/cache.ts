@@ -7,7 +7,6 @@
  * or `clear` does not wait for them, and cancels the sets of its keys whose hooks still run.
  */
 
-import { copyOf } from '../../base/clone.js';
 import {
   CacheError,
   CacheKeyError,
@@ -175,7 +174,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     const scope =
       options instanceof Scope
         ? (options as Scope<V>)
-        : new Scope(new LazyStore(readOptions(options, copyOf)));
+        : new Scope(new LazyStore(readOptions(options)));
     if (scope.config.storage !== undefined && typeof options.clone === 'function') {
       warnOnce('storage: bytes() copies values itself and never calls clone; leave clone out');
     }

@@ -107,11 +107,13 @@ export class Member implements Extension {
         this.#note(kind, kind === 'tag' ? path[0]! : textOf(path));
       }
     });
-    // A page in the browser's back-forward cache receives no messages.
+    // A page in the back-forward cache receives no messages, so it returns with an empty cache.
     const onPageShow = (event: Event): void => {
       const member = self.deref();
       if (member !== undefined && (event as Partial<PageTransitionEvent>).persisted === true) {
-        member.#clearLocally();
+        member.#apply(SET, () => {
+          member.#host.drop('clear', ['']);
+        });
       }
     };
     const scope = globalThis as Scope;
@@ -273,15 +275,6 @@ export class Member implements Extension {
     const kept = readSnapshot(snapshot);
     const versions = kept.map(({ path }) => this.#versions.of(textOf(path)));
     this.#post({ type: 'state', from: this.#self, to, snapshot, versions });
-  }
-
-  #clearLocally(): void {
-    if (!this.#isClosed) {
-      // Persisted entries are not removed.
-      this.#apply(SET, () => {
-        this.#host.drop('clear', ['']);
-      });
-    }
   }
 
   #apply(change: RemoteChange, work: () => unknown): void {
