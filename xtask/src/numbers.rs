@@ -34,6 +34,7 @@ const FILES: [(&str, &[(&str, Source)]); 7] = [
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
             ("src/policy/mod.rs", Constants(&["STAMP_LIMIT", "ENTRIES_MAX"])),
+            ("src/local/store/entry.rs", Variants("RemovalReason", &["Expired"])),
             ("src/wasm/local.rs", Constants(&[])),
             ("src/wasm/local.rs", Board),
         ],
@@ -211,10 +212,11 @@ fn board(rust: &str) -> String {
     text
 }
 
-/// Returns the variants of an enum without fields.
+/// Returns the variants of an enum without fields, whose numbers must count up from 0.
 fn variants<'a>(rust: &'a str, name: &str) -> impl Iterator<Item = &'a str> {
     let lines = block(rust, &format!("pub enum {name} {{")).collect::<Vec<_>>().into_iter();
-    lines.filter(|line| line.starts_with(char::is_uppercase)).map(|line| line.trim_end_matches(','))
+    let lines = lines.filter(|line| line.starts_with(char::is_uppercase));
+    lines.filter_map(|line| line.split([' ', ',']).next())
 }
 
 fn numbers(rust: &str, name: &str, chosen: &[&str]) -> String {

@@ -12,6 +12,7 @@ import {
   EVICT,
   EVICTED,
   EXPIRE,
+  EXPIRED,
   FIFO,
   HELD,
   HIT_LOG,
@@ -24,7 +25,6 @@ import {
   NEXT_DEADLINE,
   NO_SLOT,
   POLICIES,
-  REASONS,
   RECORDS,
   REMOVALS,
   REMOVE,
@@ -158,8 +158,8 @@ export class SlotTable<V> {
   }
 
   /**
-   * Evicts the next victim and gives its record to a new entry, as `Slots::insert` would. Returns
-   * the slot, or `undefined` if this needs a call.
+   * Evicts the next victim and gives its record to a new entry, as `Slots::insert_hashed` would.
+   * Returns the slot, or `undefined` if this needs a call.
    */
   #reuseVictim(hash: number, now: number, deadline: number): number | undefined {
     const { board, stamp } = this;
@@ -281,7 +281,8 @@ export class SlotTable<V> {
     this.records = words[board + RECORDS]! >>> 3;
     const removed = words[board + REMOVED]!;
     for (let at = words[board + REMOVALS]! >>> 2, n = 0; n < removed; n++, at += 3) {
-      this.#drop(words[at]!, REASONS[words[at + 1]!]!, words[at + 2]! | 0);
+      const reason = words[at + 1] === EXPIRED ? 'expired' : 'evicted';
+      this.#drop(words[at]!, reason, words[at + 2]! | 0);
     }
   }
 

@@ -1,6 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
 // src/policy/mod.rs,
+// src/local/store/entry.rs,
 // src/wasm/local.rs.
 
 /** No slot: marks the end of a list or an absent result. */
@@ -13,6 +14,8 @@ export const NO_SLOT = 4294967295;
 export const STAMP_LIMIT = 1073741824;
 /** The highest entry limit: half the range of stamps, so that renumbering is rare. */
 export const ENTRIES_MAX = 536870912;
+
+export const EXPIRED = 1;
 
 /** The maximum number of hits in the log. */
 export const HIT_LOG = 64;
