@@ -20,7 +20,7 @@ pub(super) struct Region {
 }
 
 impl Capacity {
-    /// Returns `percent` of the share, with at least `entries_min` entries.
+    /// Returns `percent` of the capacity, with at least `entries_min` entries.
     pub(super) fn part(self, percent: u32, entries_min: u32) -> Self {
         let entries = u64::from(self.entries) * u64::from(percent) / 100;
         let weight = match self.weight {
@@ -31,7 +31,7 @@ impl Capacity {
         Self { entries: (entries as u32).max(entries_min), weight }
     }
 
-    /// Returns the rest of the share without `part`.
+    /// Returns the rest of the capacity without `part`.
     pub(super) fn without(self, part: Self) -> Self {
         let weight = match self.weight {
             u64::MAX => u64::MAX,

@@ -52,7 +52,7 @@ const GHOSTS_PERCENT: u64 = 90;
 const USES_TO_STAY: u32 = 2;
 
 impl S3Fifo {
-    /// Returns the policy of a cache with the capacity `capacity`. Allocates nothing.
+    /// Returns the policy of a cache of this capacity. Allocates nothing.
     pub(super) fn new(capacity: Capacity) -> Self {
         Self {
             links: Links::default(),

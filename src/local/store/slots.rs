@@ -154,8 +154,8 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         self.stats.expirations += 1;
     }
 
-    /// Frees the expired entries among the next [`SWEEP_SLOTS`] slots, and
-    /// returns whether there may be more. Bounded work.
+    /// Frees the expired entries among the next [`SWEEP_SLOTS`] slots, and returns whether there
+    /// may be more. Bounded work.
     pub fn sweep(&mut self, now: T) -> bool {
         if !self.expiry.is_due(now) {
             return false;

@@ -10,7 +10,7 @@
 // incremental sweep (`sweeper`).
 //
 // Each set also lists its loads in flight (`loads`), so a miss and the start of its load take one
-// lock. Threads wait for a load in `blocking`; `tasks` has what the async cache needs for the same.
+// lock. Threads wait for a load in `blocking`; the async cache joins loads through `tasks`.
 //
 // Lock order: the tag index, then a set. Removed entries are dropped, and the listener is called,
 // only after all locks are released, so both may use the cache.

@@ -86,7 +86,7 @@ const EVICTIONS_PER_MOVE: u32 = 4;
 const WEIGHT_ROOT: i32 = 4;
 
 impl Adaptive {
-    /// Returns the policy of a cache with the capacity `capacity`. Allocates nothing.
+    /// Returns the policy of a cache of this capacity. Allocates nothing.
     pub(super) fn new(capacity: Capacity) -> Self {
         Self {
             learner: Learner::new(),

@@ -79,7 +79,7 @@ export class Callbacks<V> {
     return path.length === 1 ? path[0]! : (this.namespaces ??= new Namespaces()).keyOf(path);
   }
 
-  /** Returns a key as users see it: after the names of its namespaces, joined by colons. */
+  /** Returns a key as users see it: the names of its namespaces and the key, joined by colons. */
   displayKey(key: Key): Key {
     return this.namespaces?.path(key).join(':') ?? key;
   }
