@@ -150,7 +150,7 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
         "" => None,
         "ws" | "http" => Some(80),
         "wss" | "https" => Some(443),
-        _ => return Err("is no ws, wss, http or https URL; give Redis or NATS as engine(url)"),
+        _ => return Err("is not a ws, wss, http or https URL; for Redis or NATS use engine(url)"),
     };
     if rest.contains(['@', '?', '#']) {
         return Err("has a user, a query or a fragment in its URL; give a secret as token");

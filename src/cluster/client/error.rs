@@ -86,7 +86,7 @@ pub struct NodeFailure {
     pub node: String,
     /// The kind of failure.
     pub cause: Cause,
-    /// What the node or the connection said, if anything: a TLS error, the node's epoch.
+    /// The reason that the node or the connection gave, if any: a TLS error, the node's epoch.
     pub reason: Option<String>,
     /// How long the node was waited for.
     pub elapsed: Duration,

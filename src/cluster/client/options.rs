@@ -78,7 +78,7 @@ pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
 /// Returns a timeout in whole milliseconds.
 pub(super) fn whole_timeout(timeout: Duration) -> Result<Duration, ClientError> {
     if timeout.is_zero() || timeout > TIMEOUT_MAX {
-        return Err(ClientError::invalid("the timeout is zero or endless; give one such as 1 s"));
+        return Err(ClientError::invalid("the timeout is zero or over 24 h; give one like 1 s"));
     }
     Ok(rounded_up(timeout))
 }

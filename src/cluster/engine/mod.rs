@@ -174,7 +174,7 @@ pub(crate) enum WriteCondition<'a> {
     IfAbsent,
     IfPresent,
     IfVersion([u8; 16]),
-    /// There is no entry, and the guard of this ticket is still there. It ends with the write.
+    /// There is no entry, and the guard of this ticket is still there. The write removes it.
     IfGuarded(&'a [u8]),
 }
 

@@ -699,8 +699,8 @@ impl Peer {
 /// A node with more bytes unsent than this is asked for nothing more.
 const FULL_BYTES: usize = 5 << 19;
 
-const OTHER_PROTOCOL: &str = "it is no node, or speaks another version of the protocol; check the \
-    address, or upgrade the older of the two";
+const OTHER_PROTOCOL: &str = "it is not a node, or speaks another version of the protocol; check \
+    the address, or upgrade the older of the two";
 
 /// Returns the beginning of a node's text without control characters, for a message.
 fn printable(text: &[u8]) -> String {

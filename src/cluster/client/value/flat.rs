@@ -9,7 +9,7 @@ use super::error::{DELETE, ValueError};
 use super::graph::{Binary, Graph, Id, PROTO, Part, Span, TEXT_CLASSES};
 use super::json::{self, LongIntegers, close, write_integer, write_string};
 
-/// What the references -1 to -6 stand for.
+/// The values of the references -1 to -6.
 const CONSTANTS: [Part; 6] = [
     Part::Undefined,
     Part::Hole,

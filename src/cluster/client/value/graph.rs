@@ -10,7 +10,7 @@ use super::error::{DELETE, ValueError};
 pub(super) const DEPTH_MAX: u8 = 128;
 /// `Number.MAX_SAFE_INTEGER`.
 pub(super) const SAFE_MAX: u64 = (1 << 53) - 1;
-/// The only property of the object that stands for `Some` of what is `null` itself.
+/// The only property of the object that encodes `Some` of a value that is `null` itself.
 pub(super) const SOME: &str = "Some";
 /// JavaScript's codec refuses an object with this property.
 pub(super) const PROTO: &str = "__proto__";
@@ -125,7 +125,7 @@ impl Graph<'_> {
         integer.try_into().ok()
     }
 
-    /// Returns what is inside, if the part is the object that stands for `Some`.
+    /// Returns the inner value, if the part is the object that encodes `Some`.
     pub(super) fn inside_some(&self, part: Part) -> Option<Id> {
         let Part::Bare(span) = part else { return None };
         let &[key, inside] = self.links(span) else { return None };
@@ -251,9 +251,9 @@ impl Binary {
 pub(super) struct Budget(core::cell::Cell<usize>);
 
 impl Budget {
-    /// What an item of a collection counts as.
+    /// The cost of an item of a collection.
     pub(super) const ITEM: usize = 32;
-    /// What a map counts as, apart from its entries.
+    /// The cost of a map, apart from its entries.
     pub(super) const MAP: usize = 128;
 
     /// Enough for the longest sparse array, and for any value that shares only short strings.

@@ -7,7 +7,7 @@ use super::error::{DELETE, ValueError};
 use super::float;
 use super::graph::{DEPTH_MAX, Graph, Id, Part, SAFE_MAX, Span};
 
-/// What an integer beyond 2^53 in the text means.
+/// How to read an integer beyond 2^53.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LongIntegers {
     /// The nearest float, as in JavaScript.

@@ -79,7 +79,7 @@ const SIZE_MAX: usize = 1 << 30;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Codec {
-    /// What JavaScript clients write by default: strings and bytes as they are, and all else as
+    /// The default of JavaScript clients, too: strings and bytes as they are, and all else as
     /// JSON with references, which also holds `Date`, `Map`, `Set`, `BigInt` and `NaN`.
     #[default]
     Structured,

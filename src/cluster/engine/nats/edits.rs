@@ -20,7 +20,7 @@ use super::message::{DEADLINE, removal_headers, ttl_headers};
 use crate::cluster::engine::window::{for_call, running_call};
 use crate::cluster::engine::{EngineError, EngineResult, Shared};
 
-/// What a key holds, with the changes of the edits so far.
+/// The entry of a key, with the changes of the edits so far.
 pub(crate) struct Draft {
     /// The server's clock.
     pub(crate) now_ms: u64,

@@ -57,7 +57,7 @@ impl Connector {
         stream: TcpStream,
     ) -> Result<TlsStream<TcpStream>, String> {
         let name = ServerName::try_from(host.to_owned())
-            .map_err(|_| "its host is no name that a certificate can have")?;
+            .map_err(|_| "its host is not a valid name for a certificate; check the address")?;
         let connector = self.tls.get_or_init(|| connector(self.roots.clone())).as_ref();
         let connector = connector.ok_or(NO_ROOTS)?;
         connector.connect(name, stream).await.map_err(|error| explain(&error))

@@ -193,7 +193,7 @@ impl Drop for Events {
 fn received(data: &JsValue) -> Result<Received, LinkFailure> {
     let bytes = bytes_of(data)
         .filter(|bytes| (1..=ANSWER_BYTES_MAX).contains(&(bytes.length() as usize)))
-        .ok_or_else(|| lost("it sent a message that is no frame; see that it is a node"))?;
+        .ok_or_else(|| lost("it sent a message that is not a frame; check that it is a node"))?;
     Ok(Received::Bytes(bytes.to_vec()))
 }
 
@@ -210,7 +210,7 @@ fn bytes_of(data: &JsValue) -> Option<Uint8Array> {
     (is_buffer && length > 0).then(|| Uint8Array::new(data))
 }
 
-/// Returns a property; `undefined` if the value has none, or is no object.
+/// Returns a property; `undefined` if the value has none, or is not an object.
 fn property(of: &JsValue, name: &str) -> JsValue {
     Reflect::get(of, &name.into()).unwrap_or(JsValue::UNDEFINED)
 }
