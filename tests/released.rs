@@ -18,6 +18,20 @@ use std::time::Duration;
 use tidecache::{Cache, CacheBuilder, Clock, PolicyKind, SystemClock, TickingClock, future, sync};
 
 #[test]
+fn the_public_modules_of_0_1_0_keep_their_paths() {
+    use tidecache::http::conditional::{Validation, validates};
+    use tidecache::http::{age, delta, head, serve};
+
+    let times = age::Times { requested_at_ms: 0, received_at_ms: 0 };
+    assert_eq!(serve::headers_to_serve("a:1\nage:10\n", times, 2_500), "a:1\nage:12\n");
+    let (request, stored) = (("GET", "if-none-match:\"a\"\n"), "etag:\"a\"\n");
+    assert_eq!(validates(request, (200, stored), 0), Validation::NotModified);
+    assert_eq!(head::head(stored, 200, stored), head::HeadVerdict::Update);
+    assert_eq!(delta::DELTA_MAX, 1 << 31);
+    assert_eq!(tidecache::wire::limits::KEY_BYTES_MAX, 1024);
+}
+
+#[test]
 fn a_program_of_0_1_0_stores_reads_and_removes() {
     program::an_entry_comes_is_used_and_goes();
     program::an_entry_tells_its_times();

@@ -169,7 +169,7 @@ fn resolve(asked: RequestedRange, total: u64) -> Option<(u64, u64)> {
 }
 
 /// Parses a number of up to 15 digits, which a JavaScript number holds exactly.
-fn position(text: &str) -> Option<u64> {
+pub(super) fn position(text: &str) -> Option<u64> {
     let is_number =
         (1..=15).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.bytes().fold(0, |value, digit| value * 10 + u64::from(digit - b'0')))

@@ -28,7 +28,7 @@ enum Source {
 use Source::{Board, Constants, Names, Policies, Variants};
 
 /// The files in TypeScript, and what stands in each.
-const FILES: [(&str, &[(&str, Source)]); 7] = [
+const FILES: [(&str, &[(&str, Source)]); 8] = [
     (
         "local",
         &[
@@ -83,6 +83,7 @@ const FILES: [(&str, &[(&str, Source)]); 7] = [
         "policies",
         &[("src/policy/mod.rs", Policies(&["knows_hashes", "logs_hits", "lists_victims"]))],
     ),
+    ("wire", &[("src/cluster/wire/limits.rs", Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX"]))]),
 ];
 
 const LINK_NUMBERS: [&str; 10] = [

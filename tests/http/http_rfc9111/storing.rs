@@ -1,6 +1,7 @@
 //! RFC 9111, 3: storing, updating, invalidating.
 
 use tidecache::http::invalidation::invalidates;
+use tidecache::http::partial::{combines, is_complete};
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::{HeadVerdict, head, selects};
 use tidecache::http::{Options, Reason};
@@ -200,4 +201,16 @@ fn an_unsafe_method_invalidates_unless_it_failed() {
     for method in ["GET", "HEAD", "OPTIONS", "TRACE"] {
         assert_eq!(invalidates(method, 200, &response), None, "{method}");
     }
+}
+
+#[test]
+fn what_is_cut_off_is_told_and_parts_join_by_strong_tags() {
+    assert!(is_complete(&lines("content-length: 5"), 5));
+    assert!(!is_complete(&lines("content-length: 5"), 4));
+    assert!(!is_complete(&lines("content-length: x"), 4));
+    assert!(is_complete("", 4));
+    assert!(is_complete(&lines("content-length: 5|content-encoding: gzip"), 40));
+    assert!(combines(&lines("etag:\"a\""), &lines("etag:\"a\"")));
+    assert!(!combines(&lines("etag:W/\"a\""), &lines("etag:W/\"a\"")));
+    assert!(!combines("", ""));
 }
