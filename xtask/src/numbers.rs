@@ -83,7 +83,13 @@ const FILES: [(&str, &[(&str, Source)]); 8] = [
         "policies",
         &[("src/policy/mod.rs", Policies(&["knows_hashes", "logs_hits", "lists_victims"]))],
     ),
-    ("wire", &[("src/cluster/wire/limits.rs", Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX"]))]),
+    (
+        "wire",
+        &[(
+            "src/cluster/wire/limits.rs",
+            Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX"]),
+        )],
+    ),
 ];
 
 const LINK_NUMBERS: [&str; 10] = [
@@ -188,6 +194,7 @@ fn evaluate(value: &str, known: &BTreeMap<String, i64>) -> Option<i64> {
     match value.split(' ').collect::<Vec<_>>()[..] {
         [value] => one(value),
         [a, "<<", b] => Some(one(a)? << one(b)?),
+        [a, "+", b] => Some(one(a)? + one(b)?),
         [a, "-", b] => Some(one(a)? - one(b)?),
         [a, "/", b] => Some(one(a)? / one(b)?),
         _ => None,

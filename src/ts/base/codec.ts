@@ -268,15 +268,12 @@ export const READING: ParseOptions = {
   },
 };
 
-/** The longest key that nodes accept. */
-const KEY_BYTES_MAX = 1024;
-
 /**
  * Encodes a key as nodes store it: in UTF-8.
  * @throws {CacheKeyError} `ERR_CACHE_INVALID_KEY`: not a string, or a string with a lone surrogate,
- * which UTF-8 cannot express. `ERR_CACHE_TOO_LARGE`: longer than 1 KiB.
+ * which UTF-8 cannot express. `ERR_CACHE_TOO_LARGE`: longer than `bytesMax`.
  */
-export function encodeKey(key: unknown): Uint8Array {
+export function encodeKey(key: unknown, bytesMax: number): Uint8Array {
   if (typeof key !== 'string') {
     throw wrongKey(key);
   }
@@ -290,10 +287,10 @@ export function encodeKey(key: unknown): Uint8Array {
       { key },
     );
   }
-  if (bytes.length > KEY_BYTES_MAX) {
+  if (bytes.length > bytesMax) {
     throw new CacheKeyError(
       'ERR_CACHE_TOO_LARGE',
-      `the key ${describe(key)} is ${bytes.length} bytes long; the limit is ${KEY_BYTES_MAX}: ` +
+      `the key ${describe(key)} is ${bytes.length} bytes long; the limit is ${bytesMax}: ` +
         'use a hash of it',
       { key },
     );

@@ -51,8 +51,6 @@ import type { FoundEntry, Lease, StatesListener } from './backend.js';
 import { FrameSender, NodeLink, withReasons, type FrameSource } from './links.js';
 import type { ClusterConfig, Membership } from './options.js';
 
-/** The longest value that nodes take. */
-export const VALUE_BYTES_MAX = 2 ** 20;
 /** The length of a version. */
 const VERSION_BYTES = 16;
 

@@ -12,6 +12,7 @@ import { WeakMembers } from '../../base/platform.js';
 import { endFlight, Flight, lateLoad } from '../../base/single-flight.js';
 import type { Duration, Key } from '../../base/types.js';
 import { abortable, checkAborted, within } from '../../base/waiting.js';
+import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
 import { READ_ONE } from '../../wasm/numbers/client.js';
 import { CacheConnectionError, closedError, tooLarge } from '../links/errors.js';
 import type {
@@ -113,7 +114,7 @@ export class CacheOperations<V> {
   /** Returns an entry as it is sent, or throws. */
   encode(key: Key, value: V): EncodedEntry {
     checkPair(key, value);
-    const keyBytes = encodeKey(key);
+    const keyBytes = encodeKey(key, KEY_BYTES_MAX);
     const { bytes, flags } = encode(key, value, this.#config.codec);
     const { valueBytesMax } = this.backend;
     if (bytes.length > valueBytesMax) {
@@ -432,7 +433,7 @@ async function attempt<T>(use: () => Promise<T>): Promise<T | undefined> {
 
 /** Returns a key as backends take it, or throws. */
 export function encodedKey(key: Key): EncodedKey {
-  return { key, keyBytes: encodeKey(key) };
+  return { key, keyBytes: encodeKey(key, KEY_BYTES_MAX) };
 }
 
 function isEntry(found: FoundEntry | Lease): found is FoundEntry {

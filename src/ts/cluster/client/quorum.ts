@@ -1,5 +1,6 @@
 /** The nodes of a cluster as the backend of a cache: a quorum of them answers each request. */
 
+import { VALUE_BYTES_MAX } from '../../wasm/numbers/wire.js';
 import { initSync } from '../../../../target/wasm/client/client.js';
 import type { Key } from '../../base/types.js';
 import { CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
@@ -20,7 +21,6 @@ import { clientSource, openPool } from './client-source.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
 import {
   Coordinator,
-  VALUE_BYTES_MAX,
   type NodeEntry,
   type NodeLease,
   type NodeRequest,

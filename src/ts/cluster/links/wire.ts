@@ -10,8 +10,7 @@ export const PROTOCOL = 'tidecache.resp3.v1';
 export const BEARER_PROTOCOL = 'bearer.';
 /** The content type of commands and replies. */
 export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
-/** The longest frame: the longest value, its key, and the rest of the command. */
-export const FRAME_BYTES_MAX = 1_052_672;
+export { FRAME_BYTES_MAX } from '../../wasm/numbers/wire.js';
 /** How long connecting may take, and a function that gives the token. */
 export const HANDSHAKE_MS = 5_000;
 

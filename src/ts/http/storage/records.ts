@@ -171,6 +171,6 @@ const slotOf = ({ key, variant, part }: Variant): string =>
 export const policyNames = (): string[] => [...new Set([...Object.keys(RANKS), ...SLOT_POLICIES])];
 
 /** Returns an index with a policy. The name must be valid. */
-export function openIndex(limits: IndexLimits, policy = 'frecency'): ByteIndex {
+function openIndex(limits: IndexLimits, policy = 'frecency'): ByteIndex {
   return openSlots(limits, policy) ?? new RankedIndex(limits, RANKS[policy as keyof typeof RANKS]);
 }

@@ -143,7 +143,7 @@ export class RedisWatch {
  * Opens a connection on which a master reports changes below `prefix`. `end` is called once, when
  * the connection is lost; not after `close`.
  */
-export async function listen(
+async function listen(
   master: RedisMaster,
   prefix: string,
   onChange: ChangeListener,
