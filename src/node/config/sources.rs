@@ -199,26 +199,27 @@ fn read_toml(given: &mut RawSettings, file: &str, text: &str) -> Result<(), Stri
         let Some(name) = names().find(|name| name == key) else {
             return Err(place + &unknown_setting(key));
         };
-        let text = text_of(value);
-        let text = text.ok_or_else(|| format!("{place}{name} must be a string or a number"))?;
+        let text = text_of(value).map_err(|what| format!("{place}{name} {what}"))?;
         given.offer(name, &text, &place);
     }
     Ok(())
 }
 
 /// Returns a value in the form of a flag: lists are joined by commas.
-fn text_of(value: &DeValue<'_>) -> Option<String> {
-    match value {
+fn text_of(value: &DeValue<'_>) -> Result<String, &'static str> {
+    let text = match value {
         DeValue::String(text) => Some(text.to_string()),
         DeValue::Integer(number) => {
-            Some(i64::from_str_radix(number.as_str(), number.radix()).ok()?.to_string())
+            let number = i64::from_str_radix(number.as_str(), number.radix());
+            Some(number.map_err(|_| "has a number that does not fit in 64 bits")?.to_string())
         }
         DeValue::Array(values) => {
             let texts: Option<Vec<_>> = values.iter().map(|it| it.get_ref().as_str()).collect();
-            Some(texts?.join(","))
+            texts.map(|texts| texts.join(","))
         }
         DeValue::Float(_) | DeValue::Boolean(_) | DeValue::Datetime(_) | DeValue::Table(_) => None,
-    }
+    };
+    text.ok_or("must be a string or a number")
 }
 
 /// Describes an unknown setting of the file.
@@ -340,6 +341,7 @@ mod tests {
                 "file: line 1: unknown setting `token`; did you mean `tokens`?",
             ),
             ("log = false", "file: line 1: log must be a string or a number"),
+            ("epoch = 99999999999999999999", "file: line 1: epoch has a number that does not fit"),
             ("tokens = 'a'", "file: line 1: write each token as a table"),
             (
                 "[[tokens]]\nsecret = 'a'\n\n[[tokens]]\nsecret = 'a b'",
