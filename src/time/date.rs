@@ -90,7 +90,7 @@ fn field(rest: &mut &[u8], before: &[u8], most: i64) -> Option<i64> {
     digits(rest, 2).filter(|&number| number <= most)
 }
 
-/// Returns the days from 1970 to a date.
+/// Returns the days from 1970 to a date. Years count from March, so that the leap day is last.
 pub(crate) const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
     let year = if month < 3 { year - 1 } else { year };
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;

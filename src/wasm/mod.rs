@@ -15,7 +15,7 @@
 //! No module calls JavaScript. A call changes the state and returns. Further results are in memory
 //! that TypeScript reads through views. Callbacks run after the call, so they may use the cache.
 //! The numbers that both sides use are defined in Rust, and `cargo xtask numbers` writes them for
-//! TypeScript. An unknown number traps.
+//! TypeScript. An unknown number traps, except in `LocalCore`.
 
 #[cfg(all(feature = "bare", target_arch = "wasm32"))]
 mod bare;

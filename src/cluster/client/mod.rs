@@ -109,7 +109,6 @@ struct Counts {
 impl Client {
     fn with_backend(backend: Box<dyn Backend>, options: &Options) -> Self {
         let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
-
         let (sender, receiver) = oneshot::channel();
         let inner = Arc::new(Inner {
             backend,

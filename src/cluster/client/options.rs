@@ -116,7 +116,6 @@ impl Token {
             Self::Fixed(token) => Some(token.clone()),
             Self::Asked(ask) => ask().await,
         };
-
         token
             .as_deref()
             .and_then(plain)

@@ -55,7 +55,7 @@ impl RequestContext {
     }
 
     /// Returns the rights of a request for a WebSocket. Its token or ticket may also stand among
-    /// the subprotocols, as base64url; anything else there is a wrong token.
+    /// the subprotocols, as base64url. One that cannot be decoded counts as a wrong token.
     pub(crate) fn socket_trust(&self) -> Result<Trust, HttpResponse> {
         self.check_logins()?;
         let offered = self.subprotocols().find_map(|text| text.strip_prefix("bearer."));

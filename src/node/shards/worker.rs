@@ -1,4 +1,4 @@
-//! Worker threads: the state that the connections of one share, and messages between them.
+//! Worker threads: the state that a thread's connections share, and messages between threads.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;

@@ -216,7 +216,7 @@ impl Nodes {
 /// A call yields after so many near hits, so that the tasks can receive invalidations.
 const NEAR_HITS_PER_YIELD: u64 = 64;
 
-/// Lets other tasks run. That of tokio does not exist in browsers.
+/// Lets other tasks run. Tokio's `yield_now` is not available in browsers.
 async fn yield_now() {
     let mut has_yielded = false;
     poll_fn(|context| {

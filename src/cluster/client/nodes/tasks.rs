@@ -164,7 +164,6 @@ impl Link {
     async fn serve(&self, connection: Box<dyn Connection>) -> LinkFailure {
         let is_ordered = connection.is_ordered();
         self.nodes.change(|state| state.link_up(self.task, is_ordered));
-
         let (unanswered, readiness, mut alarm) =
             (VecDeque::new(), Readiness::Ready, Alarm::default());
         let mut open = OpenLink { link: self, connection, unanswered, sent: 0, readiness };

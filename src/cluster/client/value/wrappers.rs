@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use crate::time::date;
 
 /// The names of the newtypes, by which the codec knows them. No type of Rust has such a name.
+/// The attributes of [`JsSet`] and [`JsMap`] repeat them, since serde takes only literals there.
 pub(super) const DATE: &str = "$tidecache::Date";
 pub(super) const SET: &str = "$tidecache::Set";
 pub(super) const MAP: &str = "$tidecache::Map";

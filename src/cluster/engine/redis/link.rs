@@ -173,11 +173,11 @@ impl Connector {
     }
 
     /// Opens the connection of a link. It loads the scripts, if that is allowed, and notes whether
-    /// the server takes flags. Otherwise a read would need a second try, which a write could pass.
+    /// the server takes flags. Otherwise a write could overtake a read that needs a second try.
     async fn open_shared(self: Arc<Self>, server: Server) -> RedisResult<Arc<Connection>> {
         let mut socket = self.open_one(&server).await?;
-        // While writes are paused, the hash of an unknown script waits as a write does, so this one
-        // is run. A server that knows no flags of scripts refuses it.
+        // While writes are paused, `EVALSHA` of an unknown script waits as a write does, so `EVAL`
+        // loads this one now. A server without script flags refuses it.
         let read_only = cmd("EVAL").arg(READ_ONLY.text).arg(0).to_owned();
         let (all, mut same) = (load_all(), socket.clone());
         let loading = join(all.exec_async(&mut same), read_only.exec_async(&mut socket));

@@ -17,6 +17,8 @@ struct Layout {
 }
 
 impl Redis {
+    /// Removes the entries and guards whose keys begin with `prefix`, but no leases.
+    ///
     /// Masters are searched one after the other, so a key is missed if it moves to one that was
     /// searched before. A second search follows if any slot has moved, and finds it there.
     pub(crate) async fn wipe(&self, prefix: &[u8]) -> EngineResult<()> {

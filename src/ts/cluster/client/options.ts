@@ -201,7 +201,7 @@ export interface Call {
   readonly signal: AbortSignal | undefined;
 }
 
-/** A checked read: 0 for one replica, 1 for a quorum, 2 for all. */
+/** A checked read. Its consistency is `READ_ONE`, `READ_QUORUM` or `READ_ALL`. */
 export interface Reading extends Call {
   readonly consistency: number;
 }
