@@ -57,3 +57,11 @@ pub use config::sources::{CliAction, ConfigError, help, parse};
 pub use config::tls::Pem;
 pub use log::Level;
 pub use server::{ServerError, check, run, warnings};
+
+/// The former name of [`CliAction`].
+#[deprecated(note = "use `CliAction`")]
+pub type Asked = CliAction;
+
+/// The former name of [`ServerError`].
+#[deprecated(note = "use `ServerError`")]
+pub type Fault = ServerError;
