@@ -1,8 +1,8 @@
 //! A keyed 64-bit hash: SipHash-1-3, the same on every platform.
 //!
-//! Placement and cells must be the same in a browser and in a native node, and an attacker must not
-//! be able to pick keys that all map to one node. A hash table's hasher guarantees neither, and
-//! the `SipHasher` of `core` is deprecated and has twice the rounds.
+//! A key must hash alike in a browser and in a native node, and an attacker must not be able to
+//! pick keys that all map to one node. A hash table's hasher guarantees neither, and the
+//! `SipHasher` of `core` is deprecated and has twice the rounds.
 //!
 //! [1] J.-P. Aumasson, D. J. Bernstein, "`SipHash`: a fast short-input PRF", INDOCRYPT 2012.
 

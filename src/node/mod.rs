@@ -7,7 +7,7 @@
 //!
 //! # Folders
 //!
-//! Each imports only those that stand above it in this table; `tests/tidy.rs` checks that.
+//! A module imports only the modules listed above it; `tests/tidy.rs` checks that.
 //!
 //! | folder or file | contents |
 //! |---|---|
@@ -35,9 +35,9 @@
 //!
 //! # Memory per connection
 //!
-//! All connections of a thread read into one shared buffer and are answered at once, so an idle
-//! connection holds no buffer. `net/session.rs` lists what a busy one may hold. A client that does
-//! not read its replies is disconnected.
+//! All connections of a thread read into one shared buffer, which is processed immediately, so an
+//! idle connection holds no buffer. `net/session.rs` lists the buffers of a busy connection. A
+//! client that does not read its replies is disconnected.
 
 // A new command, or any other new variant, needs a decision in every match.
 #![deny(clippy::wildcard_enum_match_arm)]

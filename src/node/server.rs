@@ -38,7 +38,7 @@ use crate::cluster::session::ShardPlacement;
 pub struct ServerError(String);
 
 impl ServerError {
-    /// Names what has failed in the error of `result`.
+    /// Prefixes the error of `result` with the name of the thing that failed.
     fn of<T>(what: &str, result: Result<T, impl fmt::Display>) -> Result<T, Self> {
         result.map_err(|error| Self(format!("{what}: {error}")))
     }
@@ -52,9 +52,9 @@ impl fmt::Display for ServerError {
 
 impl std::error::Error for ServerError {}
 
-/// Checks what depends on this machine: the TLS files, the state file, and whether the listeners
-/// can be opened. An address that another program uses is no error, since that may be the server
-/// that runs now.
+/// Checks the machine-dependent settings: the TLS files, the state file, and whether the listeners
+/// can be opened. An address in use is not an error, since the running instance of this server may
+/// be using it.
 ///
 /// # Errors
 ///
@@ -66,7 +66,7 @@ pub fn check(config: &Config) -> Result<(), ServerError> {
     occupied(config).map(drop)
 }
 
-/// Returns what an operator should look at before the server is started, a sentence each.
+/// Returns the warnings that an operator should read before the start, one sentence each.
 pub fn warnings(config: &Config) -> Vec<String> {
     let open = config.tokens.is_empty().then(|| OPEN.to_owned());
     let occupied = occupied(config).unwrap_or_default().into_iter();
@@ -105,10 +105,10 @@ pub fn run(config: Config) -> Result<(), ServerError> {
     let runtime = new_runtime()?;
     raise_file_limit();
     let (acceptor, name) = (acceptor(&config)?, state_file_name(&config));
-    // Before the start time is read: the process that had the lock may have answered until now.
+    // Locks before the start time is read, since the previous holder may have served until now.
     let file = config.state_file.as_deref().map(|path| StateFile::lock(path, &config));
     let file = ServerError::of(&name, file.map(|it| runtime.block_on(it)).transpose())?;
-    // Before the file is taken: a signal that ended the process now would lose its entries.
+    // Catches signals before the file is consumed, or a signal would lose its entries.
     let signals = ServerError::of("signals", runtime.block_on(async { stop_signals() }))?;
     let shared = ServerError::of("random bytes", SharedState::new(config))?;
     let restored = file.as_ref().map_or(Ok(Vec::new()), |file| restore(file, &shared));
@@ -367,7 +367,7 @@ async fn accept(
     }
 }
 
-/// Detects peers that are gone or do not read.
+/// Sets the TCP options, including timeouts for peers that are gone or do not read.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);

@@ -1,4 +1,4 @@
-//! The calendar, and times as text: RFC 3339, with JavaScript's sign and six digits for far years.
+//! Formats and parses RFC 3339 times. Years outside 0 to 9999 have a sign and six digits, as in JS.
 //!
 //! A crate for dates would be a large part of a page's download.
 
@@ -14,8 +14,8 @@ const ERA: i64 = 146_097;
 /// The days from 1 March of the year 0 to 1970. A year that begins in March ends with its leap day.
 const EPOCH: i64 = 719_468;
 
-/// Returns the text of a time since 1970, if a `Date` can hold it. It has nine decimals if three
-/// are too few; JavaScript ignores the other six.
+/// Formats a Unix time; `None` if it is outside the range of `Date`. The fraction has three digits,
+/// or nine if needed; JavaScript ignores the last six.
 pub(crate) fn format(seconds: i64, nanos: u32) -> Option<String> {
     if seconds < -SECONDS_MAX || (seconds, nanos) > (SECONDS_MAX, 0) {
         return None;
@@ -39,7 +39,7 @@ pub(crate) fn format(seconds: i64, nanos: u32) -> Option<String> {
     Some(text)
 }
 
-/// Returns the seconds since 1970 of a text, and the nanoseconds after them.
+/// Parses a timestamp into Unix seconds and nanoseconds.
 pub(crate) fn parse(text: &str) -> Option<(i64, u32)> {
     let rest = &mut text.as_bytes();
     let year = match sign(rest) {
@@ -98,7 +98,7 @@ pub(crate) const fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
     year * 365 + leaps + day_of_year - EPOCH
 }
 
-/// Returns the year, the month and the day that are so many days after 1970.
+/// Converts days since 1970 to year, month and day.
 const fn civil(since_1970: i64) -> (i64, i64, i64) {
     // The estimate is the year that begins in March, or the one after it.
     let mut year = ((since_1970 + EPOCH) * 400).div_euclid(ERA) + 1;

@@ -15,7 +15,7 @@ use super::{Clock, Instant};
 #[derive(Debug, Clone)]
 pub(crate) struct SteadyClock<C> {
     clock: C,
-    /// What is added to the clock's readings; wraps.
+    /// The offset that is added to the clock's readings, with wrapping.
     offset: SharedNumber,
     /// The latest time returned.
     latest: SharedNumber,

@@ -4,7 +4,7 @@
 //! its message is never written, so the linker omits the messages, the source locations and the
 //! code that formats them.
 //!
-//! The allocator works in constant time [1] and has half the code of that of std.
+//! The allocator works in constant time [1] and has half the code size of std's allocator.
 //!
 //! [1] M. Masmano et al., "TLSF: A New Dynamic Memory Allocator for Real-Time Systems", ECRTS 2004.
 

@@ -204,13 +204,13 @@ impl ClientCore {
         self.links.get_mut(node as usize).and_then(NodeLink::take_frame).unwrap_or_default()
     }
 
-    /// Whether the link to `node` has owed a reply for seconds.
+    /// Whether a reply on the link to `node` has been outstanding for seconds.
     #[wasm_bindgen(js_name = isSilent)]
     pub fn is_silent(&self, node: u32) -> bool {
         self.coordinator.is_silent(node)
     }
 
-    /// Returns why `node` does not count although it answers; empty if it does.
+    /// Returns why `node` is excluded from quorums although it answers; empty if it is not.
     pub fn conflict(&self, node: u32) -> Vec<u8> {
         self.coordinator.conflict(node).unwrap_or_default()
     }

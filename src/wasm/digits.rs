@@ -1,4 +1,4 @@
-//! Decodes a module from the text in which its entry contains it: see `src/ts/wasm/module-text.ts`.
+//! Decodes a module that is inlined in the bundle as text: see `src/ts/wasm/module-text.ts`.
 //!
 //! It reads eight characters at a time, in two functions, so that neither becomes hot while it
 //! decodes `core.wasm`. Else V8 starts its optimising compiler, which costs a process 3 MB and more
@@ -6,8 +6,8 @@
 
 #![expect(unsafe_code, reason = "a name for the linker, and buffers without an allocator")]
 
-/// The most characters. A power of two: reducing an index to it takes less code than a bounds
-/// check.
+/// The maximum text length. It is a power of two, so that masking an index replaces a bounds check,
+/// which takes more code.
 const ROOM: usize = 1 << 18;
 
 type Buffer = [u8; ROOM + 8];
@@ -15,7 +15,7 @@ type Buffer = [u8; ROOM + 8];
 /// The text, which is replaced by the decoded bytes; and its digits.
 static mut BUFFERS: [Buffer; 2] = [[0; ROOM + 8]; 2];
 
-/// The number of digits, and how many of them are a whole byte.
+/// The number of distinct digits. The first `SINGLES` of them each encode a whole byte.
 const DIGITS: u8 = 91;
 const SINGLES: u8 = 89;
 /// A 1 in each byte.
@@ -46,7 +46,7 @@ fn to_digits(text: &Buffer, digits: &mut Buffer, length: usize) {
     digits[length.min(ROOM)..][..8].fill(0);
 }
 
-/// Writes the bytes of `length` digits, which zeros follow. Returns their number.
+/// Decodes `length` digits, which must be followed by zeros. Returns the number of bytes.
 #[inline(never)]
 fn to_bytes(digits: &Buffer, bytes: &mut Buffer, length: usize) -> usize {
     let (mut from, mut pairs) = (0, 0);

@@ -1,10 +1,10 @@
 //! The exports of the local caches: the slots of one cache, for `src/ts/local/slots/slot-table.ts`.
 //!
-//! TypeScript has the keys and values. On a hit it reads the deadline and writes the mark of a
-//! record through a view of this memory, without a call. Every other operation is one call.
-//! Afterwards TypeScript reads the *board*: where the records are, which slots were freed, and the
-//! next victims. An insert into a full cache reuses the slot of the next victim, mostly without a
-//! call.
+//! TypeScript holds the keys and values. On a hit it reads a record's deadline and writes its
+//! *mark* (policy state, such as the *stamp* or sequence number of the last use) through a memory
+//! view. Every other operation is one call, after which TypeScript reads the *board*, a shared
+//! struct with the address of the records, the freed slots and the next victims. An insert into a
+//! full cache reuses the slot of the next victim, usually without a call.
 
 use alloc::boxed::Box;
 
@@ -134,7 +134,7 @@ impl LocalCore {
         self.begin();
         let weight = self.scaled(weight);
         let (now, deadline) = (Millis(now), Millis(deadline));
-        // Growing by doubling to the end would leave as much unused memory behind.
+        // Reserves the full size early: repeated doubling would leave as much freed memory unused.
         let extent = self.slots.slab().extent();
         if extent == self.max_entries / 32 && self.max_entries <= RESERVED_MAX {
             self.slots.reserve(self.max_entries - extent);
@@ -147,9 +147,9 @@ impl LocalCore {
         slot.unwrap_or(NO_SLOT)
     }
 
-    /// Returns the slot of the victim of `adaptive`, which a new entry with this hash takes over.
-    /// The caller writes its deadline and hash, under the conditions of [`Slots::candidates`]. The
-    /// board stays as it is.
+    /// Evicts the victim of `adaptive` and returns its slot for a new entry with this hash. The
+    /// caller writes the deadline and hash, under the conditions of [`Slots::candidates`]. The
+    /// board is not updated.
     #[wasm_bindgen(js_name = passOn)]
     pub fn pass_on(&mut self, hash: u32) -> u32 {
         self.drain();
@@ -202,7 +202,7 @@ impl LocalCore {
         self.drain();
     }
 
-    /// Tells the policy of the hits in the log. Those that have one read no stamps.
+    /// Passes the logged hits to the policy. Policies with a hit log ignore stamps, so 0 is passed.
     #[allow(clippy::inline_always)] // Mostly there are none.
     #[inline(always)]
     fn drain(&mut self) {
@@ -250,15 +250,15 @@ impl LocalCore {
     }
 }
 
-/// Adds an eighth to a memory that the allocator has grown by a few pages. Engines count each
-/// growth as a new buffer of the whole size, and collect garbage for it.
+/// Grows the memory by an eighth after the allocator has grown it by a few pages. JavaScript
+/// engines count each growth as a new buffer of the whole size, which triggers garbage collection.
 #[cfg(target_arch = "wasm32")]
 fn grow_ahead() {
     use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
     static SEEN: AtomicUsize = AtomicUsize::new(0);
     let pages = core::arch::wasm32::memory_size::<0>();
     if (1..=pages / 32).contains(&(pages - SEEN.swap(pages, Relaxed))) {
-        // The allocator keeps what is freed. A refusal does no harm.
+        // The allocator keeps the freed block for later use. A failed reservation is harmless.
         let mut spare = alloc::vec::Vec::<u8>::new();
         core::hint::black_box((spare.try_reserve_exact(pages << 13).is_ok(), spare));
     }

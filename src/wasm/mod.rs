@@ -1,6 +1,6 @@
 //! The exports to JavaScript.
 //!
-//! Seven WebAssembly modules are built from it, each with one feature and `bare`, without std:
+//! Seven WebAssembly modules are built from this code, each with one feature and `bare` (no std):
 //!
 //! | feature | exports |
 //! |---|---|

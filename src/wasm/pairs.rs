@@ -78,7 +78,7 @@ impl ByteCore {
         fits
     }
 
-    /// Returns the slot of the key on the stage and shows its value; [`NO_SLOT`] if there is none.
+    /// Returns the staged key's slot and puts its value on the board; [`NO_SLOT`] if it is missing.
     pub fn find(&mut self, key_length: usize) -> u32 {
         let key = &self.stage[..key_length];
         self.hash = self.pairs.hash(key);

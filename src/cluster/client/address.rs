@@ -1,8 +1,8 @@
-//! The addresses of nodes, and the ids that follow from them.
+//! The addresses of nodes, and the ids that are derived from them.
 //!
-//! The id of a node decides which keys it holds, so it has to be the one that the npm package
-//! derives by the URL Standard. Its parser would be a large part of a page's download. Addresses
-//! that it would rewrite in other ways than those below are refused.
+//! A node's id determines which keys it holds, so it must match the id that the npm package derives
+//! with the URL Standard. A full URL parser would be a large part of a page's download. So this
+//! module implements a few normalisations, and refuses addresses that would need others.
 
 use core::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -29,7 +29,7 @@ use crate::cluster::NodeConfig;
 /// ```
 #[derive(Debug, Clone)]
 pub struct NodeAddress {
-    /// The error says what is wrong with the URL. The URL is not kept, since it may hold a secret.
+    /// The endpoint, or why the URL is invalid. The URL is not kept, since it may hold a secret.
     endpoint: Result<Endpoint, &'static str>,
     id: String,
     weight: u32,
@@ -142,7 +142,7 @@ impl<T: Clone + Into<NodeAddress>> From<&T> for NodeAddress {
 /// Clients send the ids of all nodes to each node.
 const ID_BYTES_MAX: usize = 255;
 
-/// Returns the endpoint and the id of a URL, or what is wrong with it.
+/// Returns the endpoint and the id of a URL, or the reason why it is invalid.
 fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
     let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
     let scheme = scheme.to_ascii_lowercase();

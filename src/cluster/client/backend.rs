@@ -17,9 +17,9 @@ pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientErro
 
 /// Holds the entries.
 ///
-/// Each call ends within its timeout, and a failure never reads as a miss. The first call connects.
-/// Keys have at most `KEY_BYTES_MAX` bytes, and TTLs and timeouts are whole milliseconds, at least
-/// one. The backend checks the length of values.
+/// Each call ends within its timeout, and never reports a failure as a miss. The first call
+/// connects. Keys have at most `KEY_BYTES_MAX` bytes. TTLs and timeouts are whole milliseconds, at
+/// least one. The backend checks the length of values.
 pub(super) trait Backend: Send + Sync {
     /// Returns the value of a key. Only a read of [`Consistency::One`] may use a near copy.
     fn get<'a>(
@@ -65,7 +65,7 @@ pub(super) trait Backend: Send + Sync {
     /// Fills in the counters of the backend: `near_hits`, and those of the coordinator.
     fn count(&self, stats: &mut ClientStats);
 
-    /// Changes to other nodes.
+    /// Switches to another set of nodes.
     fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError>;
 
     /// Closes the connections. Calls in progress and later ones fail with [`ClientError::Closed`].
@@ -79,7 +79,7 @@ pub(super) trait Backend: Send + Sync {
 pub(super) enum Lookup {
     /// The key has a value.
     Found(Encoded),
-    /// It has none, and this client is to load it.
+    /// The key has no value, and this client has the lease to load it.
     Lease(Box<dyn Lease>),
 }
 

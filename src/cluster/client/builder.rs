@@ -159,8 +159,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how long a call may take, with connecting; the default is 1 second. Nodes allow 5
-    /// unless they were started with another `--max-timeout`.
+    /// Sets how long a call may take, including connecting; the default is 1 second. Nodes allow up
+    /// to 5 seconds unless they were started with another `--max-timeout`.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.0.timeout = timeout;
         self

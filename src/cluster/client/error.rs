@@ -53,7 +53,7 @@ pub enum ClientError {
     Value {
         /// Its key.
         key: String,
-        /// What is wrong with it.
+        /// The reason.
         error: ValueError,
     },
     /// The nodes or the engine cannot do this; the text says what to do instead.
@@ -172,7 +172,7 @@ impl fmt::Display for ClientError {
 impl core::error::Error for ClientError {}
 
 impl QuorumFailure {
-    /// Returns a node whose other clients know other nodes, preferably one with a reason.
+    /// Returns a node that refused this client's node list, preferably with a reason.
     fn other_nodes(&self) -> Option<&NodeFailure> {
         let unlike = self.causes.iter().filter(|failure| failure.cause == Cause::Nodes);
         unlike.max_by_key(|failure| failure.reason.is_some())

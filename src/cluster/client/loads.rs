@@ -1,10 +1,9 @@
 //! `get_with`: one load of a key in the cluster.
 //!
-//! Between clients, the backend's lease decides which one loads. Within a client, the calls for a
-//! key are members of its *flight* (single-flight). Each looks the key up by itself unless a loader
-//! runs already, so no call waits for another one to return a cached value. The first member that
-//! gets the lease runs its loader and ends the flight for all. If it is dropped instead, the others
-//! begin a new flight.
+//! Between clients, the backend's lease decides which client loads. Within a client, the calls for
+//! a key are members of its *flight* (single-flight). Each member does its own lookup unless a
+//! loader is running, so a hit never waits for another call. The first member that gets the lease
+//! runs its loader and shares the result. If that member is dropped, the others begin a new flight.
 
 use core::any::Any;
 use core::convert::Infallible;
@@ -40,12 +39,12 @@ impl Client {
     /// # Ok(()) }
     /// ```
     ///
-    /// The timeout applies to each request, not to the loader or to the wait for another one. If
-    /// the call that loads is dropped, another call loads. A value is returned but not stored if
-    /// the key was written or deleted during the load, or if the cache does not take it. `load`
-    /// must not wait for its own key, and runs only while this future is polled.
+    /// The timeout applies to each request, not to running or awaiting a loader. If the call that
+    /// loads is dropped, another call loads. A value is returned but not stored if the key was
+    /// written or deleted during the load, or if the cache refuses it. `load` must not wait for its
+    /// own key, and runs only while this future is polled.
     ///
-    /// A stored value that does not fit `T`, as after a change of the type, is deleted and loaded.
+    /// A stored value that does not decode as `T`, as after a type change, is deleted and reloaded.
     ///
     /// # Errors
     /// As [`get`](Self::get); and if the loaded value cannot be encoded or its TTL is too long.
@@ -74,7 +73,7 @@ impl Client {
         T: Serialize + DeserializeOwned,
         E: Send + Sync + 'static,
     {
-        // Set once a value has not fitted, so that a hit is decoded only once.
+        // Set after a value has failed to decode, so that a normal hit is decoded only once.
         let mut is_outdated: Option<IsOutdated> = None;
         let (leader, lease) = loop {
             match self.find_or_lead(key, is_outdated).await? {
@@ -114,7 +113,7 @@ impl Client {
         Ok(value)
     }
 
-    /// Returns the value of a key, or the task to load it.
+    /// Returns the value of a key, or makes this call its loader.
     async fn find_or_lead<'a>(
         &'a self,
         key: &'a str,
@@ -134,7 +133,7 @@ impl Client {
                 let is_hit = matches!(&found, Some(Lookup::Found(found)) if !is_outdated(found));
                 let leads = !is_hit && member.lead();
                 if leads && matches!(found, Some(Lookup::Found(_))) {
-                    // Only a missing key has a lease, which keeps a load from undoing a write.
+                    // Deletes it first: only a missing key gets a lease, which protects new writes.
                     found = match self.inner.backend.delete(key, timeout).await {
                         Ok(_) => self.look_up(key, timeout).await?,
                         Err(_) => None,
@@ -156,8 +155,8 @@ impl Client {
             }
             let role = match member.end().await {
                 Err(oneshot::Canceled) => continue,
-                // This call may have begun after the write. It looks again only once, since nodes
-                // that have just started refuse every loaded value.
+                // This call may have begun after the write, so it repeats the lookup. It does so
+                // only once, since nodes that have just started refuse every loaded value.
                 Ok(FlightEnd::Superseded(_)) if core::mem::take(&mut may_be_late) => continue,
                 Ok(FlightEnd::Loaded(value) | FlightEnd::Superseded(value)) => {
                     Role::Reader(value, &counts.misses)
@@ -232,7 +231,7 @@ impl Client {
             _ => FlightEnd::Loaded(value),
         });
         match stored {
-            // The program has to change these; with any other failure it can use the value.
+            // These are programming errors. After other failures the caller still gets the value.
             Some(Err(
                 error @ (ClientError::TtlTooLong { .. } | ClientError::InvalidArgument(_)),
             )) => Err(error),
@@ -295,12 +294,12 @@ impl Flights {
         Member { flights: self, key, flight: Arc::clone(flight), sender: None }
     }
 
-    /// Lets no further call join the flight of a key, since the key is being written.
+    /// Stops new calls from joining the flight of a key, since the key is being written.
     pub(super) fn detach(&self, key: &str) {
         lock(&self.0).remove(key);
     }
 
-    /// Lets no further call join any flight.
+    /// Stops new calls from joining any flight.
     pub(super) fn detach_all(&self) {
         lock(&self.0).clear();
     }
@@ -350,7 +349,7 @@ impl Drop for Member<'_> {
 }
 
 /// The circuit breaker of `load_when_unavailable`: while the cache does not answer, `get_with`
-/// loads at once. No other call asks it, so writes and deletes are always sent or fail.
+/// loads at once. Other calls ignore it, so writes and deletes are always sent or fail.
 ///
 /// `src/ts/cluster/client/breaker.ts` has the same rules.
 pub(super) struct Breaker(Mutex<BreakerState>);
@@ -380,8 +379,8 @@ impl Breaker {
         is_open
     }
 
-    /// Runs a call and records its result. A failure counts if it took long and no call has
-    /// succeeded meanwhile: in an overload, or with some nodes away, the cache is still of use.
+    /// Runs a call and records its result. A failure counts only if it was slow and no call
+    /// succeeded meanwhile: an overloaded or partly available cache is still useful.
     async fn watch<T>(
         &self,
         call: impl Future<Output = Result<T, ClientError>>,
@@ -406,5 +405,5 @@ impl Breaker {
 const FAILURES_MAX: u32 = 3;
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
-/// Without another failure it closes, so that a call after a long pause asks the cache.
+/// The breaker closes after this time without a failure, so a call after a pause tries the cache.
 const OPEN_MAX: Duration = Duration::from_secs(10);

@@ -72,8 +72,8 @@ pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 /// Clones are cheap and share connections, near cache and counters. The connections are opened by
 /// the first call, restored when they are lost, and closed with the last clone.
 ///
-/// A call ends within its timeout, which does not run while a write waits behind large values.
-/// Dropping its future cancels it, but a write that was begun may still take effect.
+/// A call ends within its timeout. The timeout pauses while a write is queued behind large values.
+/// Dropping the future cancels the call, but a write that has started may still take effect.
 /// Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
 #[derive(Clone)]
 pub struct Client {
@@ -162,7 +162,7 @@ impl Client {
     /// within the timeout.
     ///
     /// # Errors
-    /// The first that [`get`](Self::get) returns for one of them.
+    /// The first error that [`get`](Self::get) returns for any of the keys.
     pub async fn get_many<T: DeserializeOwned>(
         &self,
         keys: impl IntoIterator<Item: AsRef<str>>,
@@ -211,8 +211,8 @@ impl Client {
         self.inner.backend.delete(key, timeout).await
     }
 
-    /// Lets an entry live for `ttl` from now; returns whether there is one. On nodes it never
-    /// shortens a life, nor extends it beyond `max_ttl` after the write.
+    /// Sets an entry to expire `ttl` from now; returns whether it exists. On nodes the deadline
+    /// never moves earlier, or later than `max_ttl` after the write.
     ///
     /// # Errors
     /// As [`set_with_ttl`](Self::set_with_ttl).
@@ -230,8 +230,8 @@ impl Client {
         self.inner.backend.clear(timeout).await
     }
 
-    /// Waits until reads and writes can succeed. Calls connect by themselves; this one is for
-    /// finding a wrong address or token when a program starts.
+    /// Waits until reads and writes can succeed. Other calls connect automatically; use this method
+    /// to detect a wrong address or token at startup.
     ///
     /// # Errors
     /// [`ClientError::Quorum`] or [`ClientError::Engine`], with the cause, after the timeout.
@@ -261,8 +261,8 @@ impl Client {
         self.inner.backend.nodes()
     }
 
-    /// Changes to other nodes, which need a higher epoch. A new epoch is an empty cache; calls in
-    /// progress start again there. In the present epoch the same nodes may get other addresses.
+    /// Switches to another set of nodes, which requires a higher epoch. A new epoch starts empty,
+    /// and calls in progress restart in it. Within an epoch, only the nodes' addresses may change.
     ///
     /// # Errors
     /// [`ClientError::InvalidArgument`] for invalid nodes or an epoch that does not fit; then
@@ -283,7 +283,7 @@ impl Client {
     pub async fn close(&self) {
         self.inner.flights.detach_all();
         self.inner.backend.close();
-        // Loaders end second, so that no call takes over from them.
+        // Cancels loaders after the backend is closed, so that no waiting call starts a new load.
         lock(&self.inner.closer).take();
         let _ = self.inner.backend.drain().await;
     }
@@ -334,7 +334,7 @@ impl fmt::Debug for Client {
     }
 }
 
-/// How many reads of `get_many` run at once: fewer than a node takes without a queue.
+/// The number of concurrent reads in `get_many`. It is below a node's initial message window.
 const READS_AT_ONCE: usize = 128;
 
 /// Locks a mutex, also after a panic. No code of the application runs under these locks.
@@ -346,7 +346,7 @@ fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Relaxed);
 }
 
-/// Reads and writes of values of JavaScript, in pages and workers.
+/// Reads and writes of JavaScript values, in pages and workers.
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 impl Client {
     /// Returns the value of a key as `DistributedCache` of the npm package does: with its `Date`s,
@@ -360,12 +360,12 @@ impl Client {
         value.map(Some).map_err(|error| ClientError::Value { key: key.into(), error })
     }
 
-    /// Stores a value of JavaScript for the client's TTL, as `DistributedCache` does.
+    /// Stores a JavaScript value with the client's TTL, as `DistributedCache` does.
     ///
     /// # Errors
-    /// As [`set`](Self::set). [`ClientError::Value`] if the value is `undefined`, or holds what
-    /// would be read as something else: a function, a symbol, a regular expression, or an instance
-    /// of a class that the codec does not have.
+    /// As [`set`](Self::set). [`ClientError::Value`] if the value is `undefined`, or contains data
+    /// that would not survive a round trip: a function, a symbol, a regular expression, or an
+    /// instance of a class that the codec does not support.
     pub async fn set_js(&self, key: &str, value: &JsValue) -> Result<(), ClientError> {
         let encoded = value::encode_js(self.inner.codec, value)
             .map_err(|error| ClientError::Value { key: key.into(), error })?;
@@ -383,7 +383,7 @@ pub struct ClientStats {
     pub misses: u64,
     /// Hits that asked no node.
     pub near_hits: u64,
-    /// Calls of `get_with` that got the result of another one's loader.
+    /// Calls of `get_with` that got the result of another call's loader.
     pub coalesced: u64,
     /// Loaders that were started.
     pub loads: u64,

@@ -10,7 +10,7 @@ use super::value::Codec;
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::BoxFuture;
 
-/// The options as they were given. They have secrets, and so no `Debug`.
+/// The options as they were given. They contain secrets, so the type does not implement `Debug`.
 #[derive(Clone)]
 pub(super) struct Options {
     pub(super) nodes: Vec<NodeAddress>,
@@ -67,7 +67,7 @@ pub(super) const TTL_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// The longest timeout, so that no deadline overflows.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Returns a TTL in whole milliseconds, which is what nodes and engines count.
+/// Rounds a TTL up to whole milliseconds, the unit of nodes and engines.
 pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
     if ttl.is_zero() {
         return Err(ClientError::invalid("the TTL is zero; give a longer one, or call delete"));

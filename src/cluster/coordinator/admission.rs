@@ -5,9 +5,9 @@
 //! only delays the keys that need it. Lost nodes have no room, but if there is no quorum without
 //! them, a request does not wait for them: it starts, and fails or restores a connection.
 //!
-//! If more requests come than fit, each would start when its time is almost over, and none would
-//! succeed. So one whose turn comes too late fails unsent ([`Coordinator::is_too_late`]). No
-//! request overtakes another for this, so the order of the requests for a key stays.
+//! Under overload, every request would start just before its deadline, and none would succeed. So a
+//! request that reaches the front too late fails unsent ([`Coordinator::is_too_late`]). This does
+//! not reorder requests, so the requests for a key stay in order.
 //!
 //! At most one megabyte of values is in flight to a node. While a write waits for this and its
 //! replicas answer, its timeout does not run; otherwise the last of many large writes would fail.
@@ -117,7 +117,7 @@ impl Coordinator {
         let quorum = self.exchange.config.quorum;
         let least = quorum.read.min(quorum.write);
         let lost = self.exchange.select(Node::is_lost);
-        // Whether the nodes of `room` among `nodes` are enough, or all that there are.
+        // Whether enough of `nodes` have room: `needed`, or all connected nodes if fewer.
         let is_enough = |nodes: u32, room: u32, needed: u32| {
             let connected = nodes & !lost;
             (connected & room).count_ones() >= needed.min(connected.count_ones())
@@ -158,8 +158,8 @@ impl Coordinator {
         }
     }
 
-    /// Whether a request for `nodes` cannot finish any more, or may not while younger ones could
-    /// take its place. All requests of a burst are equally old, so each of them gets its chance.
+    /// Whether a request for `nodes` should fail unsent: it cannot finish in time, or is unlikely
+    /// to while younger requests wait. The requests of a burst are equally old, so all are tried.
     fn is_too_late(&self, id: u64, nodes: u32) -> Option<bool> {
         let (shortest, usual) = self.exchange.pace(nodes)?;
         let now = self.exchange.now.instant;
@@ -167,7 +167,7 @@ impl Coordinator {
             |operation: &Operation| now.saturating_since(operation.current.started.instant);
         let operation = self.operations.get(id)?;
         let (age, timeout) = (waited(operation), operation.current.timeout);
-        // A few calls beside a burst do not make it an overload.
+        // A few newer calls during a burst do not count as overload.
         let last = self.next_operation - self.admission.count.div_ceil(YOUNGER_PART) as u64;
         let younger = self.admission.queue.numbers(last..u64::MAX).next();
         let younger = younger.and_then(|id| self.operations.get(id));
@@ -180,7 +180,7 @@ impl Coordinator {
     }
 }
 
-/// There is an overload if this part of the queue is less than half as old as its first request.
+/// Overload means that the newest 1/n of the queue has waited less than half as long as its head.
 const YOUNGER_PART: usize = 8;
 
 pub(super) const WAITING_MAX: usize = 10_000;

@@ -26,7 +26,7 @@ pub enum Input {
         /// The id that [`Output::Send`] gave the message.
         id: u64,
     },
-    /// A node has pushed what was written there, for the near cache.
+    /// A node has pushed an invalidation for the near cache.
     Push {
         /// The node.
         node: u32,
@@ -69,7 +69,7 @@ pub enum Input {
     Wake,
 }
 
-/// What the driver has to do.
+/// An action that the driver has to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Send a message.
@@ -78,7 +78,7 @@ pub enum Output {
         node: u32,
         /// The id by which [`Input::Reply`] or [`Input::Failed`] names it.
         id: u64,
-        /// What it is for.
+        /// The purpose of the message.
         why: Purpose,
         /// The message.
         message: Request,
@@ -97,7 +97,7 @@ pub enum Output {
     },
 }
 
-/// What a message is for.
+/// The purpose of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// A greeting: begins a session, measures the node's clock, or probes whether it is back.
@@ -114,7 +114,7 @@ pub enum Purpose {
     Repair,
     /// A write for a replica that missed it.
     Hint,
-    /// A request for the lease of a key, or its return.
+    /// A request to acquire, renew or release the lease of a key.
     Lease,
 }
 
@@ -125,11 +125,11 @@ pub struct ClientRequest {
     pub id: u64,
     /// How long it may take; at most the nodes' `max_op`.
     pub timeout: Duration,
-    /// What to do.
+    /// The operation to perform.
     pub action: Action,
 }
 
-/// What can be done with a cluster.
+/// An operation on the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Reads a key.
@@ -172,14 +172,14 @@ pub enum Action {
         /// The key.
         key: Vec<u8>,
     },
-    /// Returns the lease to load a key, whether or not the load succeeded, so that the next client
-    /// need not wait until it ends. It is sent to all replicas; those that miss it let the lease
-    /// end.
+    /// Releases the lease to load a key, whether or not the load succeeded, so that the next client
+    /// need not wait until it expires. It is sent to all replicas; on a replica that misses it, the
+    /// lease expires.
     Release {
         /// The key.
         key: Vec<u8>,
     },
-    /// Lets the lease to load a key go on for two more seconds. Send it about twice a second while
+    /// Extends the lease to load a key to two seconds from now. Send it about twice a second while
     /// the load runs, or other clients load the key too.
     Renew {
         /// The key.
@@ -210,8 +210,8 @@ pub enum Consistency {
     All,
 }
 
-/// The lease to load a key. Its version was drawn before the load, so later writes have a higher
-/// one.
+/// The lease to load a key. Its version was generated before the load, so later writes have a
+/// higher version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoadLease {
     /// The key.
@@ -243,7 +243,7 @@ pub enum Outcome {
     /// No node has the value. Load it, then send [`Action::Fill`] with this lease and
     /// [`Action::Release`].
     Load(LoadLease),
-    /// The return of the lease was sent, or its renewal.
+    /// The release or renewal of the lease was sent.
     Released,
     /// The request failed.
     Failed(Error),

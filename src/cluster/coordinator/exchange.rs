@@ -38,13 +38,13 @@ pub(super) struct Exchange {
     pub(super) near: NearCache<Version>,
     /// The timing of the operation that is handled now.
     pub(super) current: OperationTime,
-    /// When the client's last stall ended, and how long it was.
+    /// The end and the duration of the client's last stall.
     pub(super) stall: (Instant, Duration),
     pub(super) nodes: Vec<Node>,
     pub(super) pending: Sequence<Pending>,
     /// The weight of all nodes.
     weight: u64,
-    /// The mean length of the values that were read last.
+    /// The moving average of the length of values read.
     read_bytes: usize,
     pub(super) outputs: VecDeque<Output>,
     /// Messages that were dropped because the node refused the greeting.
@@ -71,7 +71,7 @@ pub(super) struct Exchange {
 /// The start and timeout of an operation, and the ids of its messages.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OperationTime {
-    /// The id before that of its first message. The messages of an operation have consecutive ids.
+    /// The id just below its first message id. The messages of an operation have consecutive ids.
     pub(super) base: u64,
     pub(super) sent: u64,
     pub(super) started: Now,
@@ -113,7 +113,7 @@ pub(super) struct Correlation {
     pub(super) tag: u8,
 }
 
-/// What happens to an operation.
+/// An event for an operation.
 #[derive(Debug)]
 pub(super) enum Event {
     Start,
@@ -224,7 +224,7 @@ impl Exchange {
         let (resumed, stall) = self.stall;
         match &result {
             Ok(Reply::Busy) => {}
-            // The answer has mostly waited for the client.
+            // Most of this round trip was a stall of the client, so it is not measured.
             Ok(_) if sent.instant < resumed && round_trip < stall + stall => {
                 state.health.answered(self.now.instant, state.health.round_trip());
             }
@@ -294,12 +294,12 @@ impl Exchange {
         self.wants_time = true;
     }
 
-    /// Keeps what is still valid after a change of nodes: the clock, the outputs for the
+    /// Keeps the state that is valid after a change of nodes: the clock, the outputs for the
     /// application, the random number generator and the statistics. Connections, messages, hints
     /// and near copies are dropped.
     pub(super) fn take_over(&mut self, former: &mut Self) {
         former.outputs.retain(|output| !matches!(output, Output::Send { .. }));
-        // The stamps of the former near cache end with the operations that have them.
+        // Read stamps of the old near cache are dropped with their operations.
         former.near.flush();
         former.output_drops();
         former.clock.forget_nodes();
@@ -369,11 +369,11 @@ impl Exchange {
         self.clock.tick(self.now)
     }
 
-    /// Returns a version for a value that is loaded from now on: dated back by what the clocks of
-    /// two clients may differ, but above `known` and above the floors that `replicas` started with,
-    /// once these have passed. It is never above [`Exchange::tick`].
+    /// Returns a version for a load that starts now. It is backdated by the maximum clock skew
+    /// between two clients, but stays above `known` and above those startup floors of `replicas`
+    /// that are in the past. It is never above [`Exchange::tick`].
     pub(super) fn tick_back(&mut self, known: Version, replicas: &[u32]) -> Version {
-        // A deadline is at most the longest TTL after the version, so that one is shortened.
+        // Backdating shortens the longest possible TTL, which counts from the version.
         let room_ms = self.limits.ttl.as_millis() as u64 / 16;
         let back_ms = self.limits.drift_ms.saturating_mul(2).min(room_ms);
         let latest = self.tick();
@@ -389,7 +389,7 @@ impl Exchange {
         self.current.started.instant + self.fraction(part, of)
     }
 
-    /// Whether that fraction has passed by either clock.
+    /// Whether that fraction has passed on the monotonic clock or the wall clock.
     pub(super) fn is_past(&self, (part, of): (u32, u32)) -> bool {
         self.now.since(self.current.started) >= self.fraction(part, of)
     }
@@ -400,9 +400,9 @@ impl Exchange {
         Duration::from_nanos(nanos / u64::from(of) * u64::from(part))
     }
 
-    /// Returns after how long a replica counts as late in the current operation: a quarter of the
-    /// timeout, two thirds while most nodes are loaded, or half as long again as the median node
-    /// takes. Otherwise reads would ask one more replica just when the connections are full.
+    /// Returns the time after which a replica is late in the current operation: a quarter of the
+    /// timeout, two thirds while most nodes are loaded, or 1.5 times the median response time if
+    /// that is longer. Otherwise reads would ask one more replica just when connections are full.
     pub(super) fn replica_timeout(&self) -> Duration {
         let least = if self.is_crowded() { self.fraction(2, 3) } else { self.fraction(1, 4) };
         let least_us = least.as_secs() * 1_000_000 + u64::from(least.subsec_micros());
@@ -410,7 +410,7 @@ impl Exchange {
         let slow = times.filter(|&us| us > least_us);
         let slower = |us: u64| slow.clone().filter(|&other| other >= us).count();
         let median = slow.clone().filter(|&us| 2 * slower(us) > self.nodes.len()).max();
-        // The times may be those of a client that was blocked, so some is left for another replica.
+        // A blocked client inflates response times, so the cap leaves time for another replica.
         median.map_or(least, |us| Duration::from_micros(us).min(self.fraction(7, 8)))
     }
 }
@@ -432,7 +432,7 @@ fn refusal(reply: &Reply) -> Option<Cause> {
     }
 }
 
-/// About how long a message and its answer are without a value.
+/// The approximate size of a message and its answer, without a value.
 const MESSAGE_BYTES: usize = 128;
 
 /// The range of message ids of one operation, which sends fewer messages.
@@ -440,9 +440,9 @@ pub(super) const MESSAGES_MAX: u64 = 1 << 16;
 
 /// The limits of the nodes: of each one, and for the whole cluster.
 ///
-/// A single node does not limit the requests of a client: the cluster's limit is what enough nodes
-/// allow for a quorum of any key. A node with a lower limit gets no request above it, and counts as
-/// having refused it.
+/// A single node does not limit the requests of a client: the cluster's limit is the highest value
+/// that a quorum of every key allows. A node with a lower limit gets no request above it, and
+/// counts as having refused it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
     pub(super) ttl: Duration,
@@ -537,7 +537,7 @@ impl Exchange {
         state.identity.unlink(self.now.instant);
         state.identity.conflict.take_if(|_| cause != Cause::Refused);
         if state.silence.is_silent {
-            // This attempt has not shown that the node is down: the calls get another.
+            // A silent attempt does not prove that the node is down, so calls may dial again.
             state.dialed = None;
             state.silence.give_up();
         }
@@ -560,7 +560,7 @@ impl Exchange {
         }
     }
 
-    /// Counts how long each link has owed a reply. `are_awaited`: requests wait for any to open.
+    /// Updates the silence timers of the links. `are_awaited`: requests wait for any link to open.
     pub(super) fn watch_links(&mut self, are_awaited: bool) {
         let now = self.now.instant;
         for (node, state) in (0..).zip(&mut self.nodes) {
@@ -625,8 +625,8 @@ impl Exchange {
         self.nodes[node as usize].health.failed(self.now.instant, &mut self.random);
     }
 
-    /// Sorts `replicas` for a read: fast nodes first, failing ones last, and otherwise as placed.
-    /// Under load, room counts instead of speed: all reads would rush to the fastest.
+    /// Sorts `replicas` for a read: fast nodes first, failing nodes last, ties in placement order.
+    /// Under load, free window space replaces speed, or all reads would go to the fastest node.
     pub(super) fn order<T>(&self, replicas: &mut [T], number: fn(&T) -> u32) {
         let node = |replica: &T| &self.nodes[number(replica) as usize];
         let is_full = replicas.iter().any(|replica| !self.has_room(node(replica)));
@@ -671,7 +671,7 @@ impl Exchange {
         2 * messages >= node.window.size && 2 * node.load(messages, self.weight) >= node.window.size
     }
 
-    /// Returns how long an answer takes at least and usually, of those of `nodes` that are loaded.
+    /// Returns the lowest minimum and highest mean round trip of the loaded nodes among `nodes`.
     pub(super) fn pace(&self, nodes: u32) -> Option<(Duration, Duration)> {
         (0..)
             .zip(&self.nodes)
@@ -692,7 +692,7 @@ impl Exchange {
         heard.count_ones() >= needed.max(1)
     }
 
-    /// Returns why `node` has not answered, which may not even have been sent a message.
+    /// Returns why `node` has not answered. It is possible that no message was sent to it.
     pub(super) fn why_silent(&self, node: u32) -> Cause {
         match self.nodes[node as usize].link {
             _ if self.is_apart => Cause::Nodes,
@@ -706,7 +706,7 @@ impl Exchange {
     pub(super) fn why_missing(&self, node: u32) -> Cause {
         match self.why_silent(node) {
             Cause::Timeout if !self.is_past((1, 1)) => Cause::Pending,
-            // The request did not have its turn in time.
+            // The request timed out in the admission queue.
             Cause::Timeout if self.current.sent == 0 && self.clock.is_set() => Cause::Busy,
             cause => cause,
         }

@@ -54,7 +54,7 @@ impl Health {
         let us = u32::try_from(round_trip.as_micros()).unwrap_or(u32::MAX).max(1);
         self.round_trips[self.next] = us;
         self.next = (self.next + 1) % SAMPLES;
-        // Nodes that are asked last answer little but greetings, so old values must not persist.
+        // A node that is asked last gets few samples, so a stale mean is discarded.
         let before = self.last_answer.replace(now);
         let is_old = before.is_none_or(|before| now.saturating_since(before) >= MEAN_AGE_MAX);
         let mean = if is_old { us } else { self.mean_us };
@@ -99,8 +99,8 @@ impl Health {
     /// failing ones last.
     ///
     /// Response times within a factor of two, or below a millisecond, are equal; such nodes stay in
-    /// the order of placement. So all reads of a key go to the same R replicas, which then agree on
-    /// what to evict, while the other replicas have room for the keys that prefer them.
+    /// placement order. So all reads of a key go to the same R replicas, which then make the same
+    /// eviction decisions, and the other replicas have room for other keys.
     pub(super) const fn order(&self) -> (bool, u32) {
         (self.is_open(), (self.mean_us | EQUAL_US).ilog2())
     }

@@ -1,6 +1,6 @@
-//! Which node answers at an address, so that a quorum counts nodes and not addresses.
+//! Tracks which node answers at an address, so that a quorum counts nodes and not addresses.
 //!
-//! A node draws its identity when it starts, and sends it with each greeting. A new identity
+//! A node generates an identity when it starts, and sends it with each greeting. A new identity
 //! means a restart. If an earlier identity returns, several nodes answer at the same address.
 
 use alloc::vec::Vec;
@@ -13,20 +13,20 @@ use crate::time::Instant;
 #[derive(Debug, Default)]
 pub(super) struct Identity {
     pub(super) current: u64,
-    /// Whether the current one counts on a link to this address, and so on no other.
+    /// Whether `current` counts for quorums on this link. It then counts on no other link.
     pub(super) is_linked: bool,
     pub(super) conflict: Option<Conflict>,
-    /// The one that counted before, and until when.
+    /// The identity that last counted for quorums here, and when it stopped counting.
     unlinked: Option<(u64, Instant)>,
     former: Vec<u64>,
-    /// Until when the address counts as one of several nodes.
+    /// Until this time, the address is treated as shared by several nodes.
     shared_until: Option<Instant>,
 }
 
-/// Why the node at an address does not count.
+/// Why the node at an address is excluded from quorums.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Conflict {
-    /// It is the same node as this one.
+    /// The address leads to the same node as the address with this index.
     SameAs(usize),
     /// Several nodes answer at the address.
     Shared,
@@ -49,19 +49,19 @@ impl Identity {
         is_shared(self.shared_until)
     }
 
-    /// Records that the current identity counts here no longer.
+    /// Records that the current identity no longer counts for quorums at this address.
     pub(super) const fn unlink(&mut self, now: Instant) {
         if core::mem::replace(&mut self.is_linked, false) {
             self.unlinked = Some((self.current, now));
         }
     }
 
-    /// Whether `identity` counts here, or did since the time that `since` returns.
+    /// Whether `identity` counts for quorums here, or has counted since the time from `since`.
     pub(super) fn has_counted(&self, identity: u64, since: impl Fn() -> Option<Instant>) -> bool {
         let did = |(former, until)| former == identity && since().is_some_and(|at| at <= until);
         (self.is_linked && self.current == identity) || self.unlinked.is_some_and(did)
     }
 }
 
-/// An address counts again when only one node has answered there for so long.
+/// A shared address is used again after its identity has not changed for this long.
 const SHARED_FOR: Duration = Duration::from_secs(10);

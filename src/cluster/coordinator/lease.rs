@@ -1,24 +1,23 @@
 //! `getOrSet` across the cluster: which client loads a missing key.
 //!
-//! After a miss, the client asks the first replica of the key for a lease, or the next one if that
-//! is down. With the lease, the client draws the version for the value *before* the loader runs, so
-//! anything written meanwhile is newer and wins. Without it, the client reads again after growing
-//! pauses until there is a value or the lease has ended; then it loads too. Two loads are harmless.
+//! After a miss, the client asks the key's first reachable replica for a lease. With the lease, the
+//! client generates the value's version *before* the loader runs, so any write made meanwhile is
+//! newer and wins. Without it, the client repeats the read with backoff until there is a value or
+//! the lease has expired; then it loads too. Duplicate loads are harmless.
 //!
-//! That version is dated back, since the clock of the next writer may be behind: by as much as the
-//! clocks of two clients can differ, but to just above what the replicas know of the key, and the
-//! floors that they started with. A later write has to pass these too, and so the loaded value.
+//! The version is backdated by the maximum clock skew between two clients, because the next
+//! writer's clock may be behind. It stays just above the replicas' versions of the key and their
+//! startup floors. A later write must exceed those too, and so supersedes the loaded value.
 //!
-//! A lease is short, and its holder renews it while it loads. So others wait for as long as the
-//! load takes, and not much longer than two seconds for a client that has died. After the load the
-//! lease is returned, so that the next client can load at once if the load failed or the key is
-//! deleted.
+//! A lease is short, and its holder renews it while it loads. So other clients wait as long as the
+//! load takes, but only about two seconds for a crashed client. After the load the lease is
+//! released, so that the next client can load at once if the load failed or the key is deleted.
 //!
-//! A client that gets the lease after another had it reads once more before the load: the value may
-//! have been stored, and the lease returned, since the last read.
+//! A client that gets the lease after a denial reads once more before the load: the value may have
+//! been stored, and the lease released, since the last read.
 //!
-//! A client that loads several keys together must not wait for one lease while it holds others. Its
-//! loads end with a miss if the lease is denied, and it tries again; so they always read once more.
+//! A client that loads a batch of keys must not wait for one lease while it holds others. A denied
+//! lease ends such a load with a miss, and the client retries. So these loads always read again.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -41,11 +40,11 @@ pub(super) struct Load {
     phase: LoadPhase,
     /// Counts the requests for a lease, to distinguish their answers.
     asked: u8,
-    /// When another client first had the lease.
+    /// When the lease was first denied.
     denied: Option<Instant>,
-    /// Whether this load has it.
+    /// Whether this load holds the lease.
     is_granted: bool,
-    /// The highest version or floor in the answers to its reads, of those that were not ahead.
+    /// The highest version or floor in the read replies, ignoring any ahead of the client's clock.
     known: Version,
 }
 
@@ -74,7 +73,7 @@ impl Load {
             (LoadPhase::Reading(read), event) => {
                 let from = if let Event::Answer(to, _) = event { Some(to.index) } else { None };
                 let outcome = read.handle(exchange, event);
-                // No version that this client draws now passes a floor that is ahead.
+                // A floor ahead of the clock is ignored: no version generated now could exceed it.
                 let version = from.map_or(Version::ZERO, |from| read.version(from as usize));
                 if version > self.known && version < exchange.tick() {
                     self.known = version;
@@ -114,7 +113,7 @@ impl Load {
                 Some(Outcome::Miss)
             }
             Ok(Reply::Denied { until_ms }) => {
-                // The timeout runs again: the other client is still loading.
+                // The timeout restarts: the other client is still loading.
                 exchange.current.restart(exchange.now);
                 let now = exchange.now.instant;
                 let waited = now.saturating_since(*self.denied.get_or_insert(now));
@@ -181,7 +180,7 @@ impl Load {
         Some(self.grant(exchange))
     }
 
-    /// Draws the version of the value and returns the lease.
+    /// Generates the version of the value, and returns the lease to the caller.
     fn grant(&mut self, exchange: &mut Exchange) -> Outcome {
         self.phase = LoadPhase::Done;
         let version = exchange.tick_back(self.known, &self.replicas);
@@ -189,7 +188,7 @@ impl Load {
     }
 }
 
-/// Returns a lease, so that it can be granted again, or renews it.
+/// Releases a lease, so that it can be granted again, or renews it.
 ///
 /// It is sent to all replicas, since the first one may not have granted it, or may be lost later.
 /// The answers are ignored.
@@ -197,7 +196,7 @@ impl Load {
 pub(super) struct Release {
     key: Vec<u8>,
     replicas: Vec<u32>,
-    /// How long the lease goes on: 0, or [`LEASE_MS`].
+    /// The new TTL of the lease: 0 to release it, or [`LEASE_MS`].
     ttl_ms: u64,
 }
 
@@ -235,7 +234,7 @@ fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// How long a lease goes on, in milliseconds, unless it is renewed or returned.
+/// The TTL of a lease in milliseconds.
 pub(super) const LEASE_MS: u64 = 2_000;
 
 /// The first tag for lease requests.

@@ -98,7 +98,7 @@ impl NodeLink {
         if !self.is_up {
             return Err(WireError::Request);
         }
-        // A silent link is sent nothing but greetings, and a port is never replaced.
+        // Caps the greetings that pile up on a silent link, since a port is never replaced.
         let mut last = self.awaited.sent.iter().rev().take(2 * GREETINGS_MAX);
         if sent.is_hello
             && last.len() == 2 * GREETINGS_MAX
@@ -109,7 +109,7 @@ impl NodeLink {
         let keep_ms = if self.greeting.is_some() { known.keep_ms } else { 0 };
         let known = &KnownNodes { keep_ms, ..*known };
         let split = if sent.is_hello {
-            // A link with its own greeting sends that, since it may be unable to carry pushes.
+            // Prefers the link's own greeting, since the link may be unable to carry pushes.
             self.batch.greeting(self.greeting.as_ref().unwrap_or(message), known)?
         } else {
             self.start_frame(known)?;
@@ -211,7 +211,7 @@ impl NodeLink {
         // An incomplete answer says nothing about the next frame, but a node that does not answer
         // the greeting is not reachable.
         report.is_broken = status == LOST || sent.iter().any(|sent| sent.is_hello);
-        // If the link ends, they fail with it, and so their operations can ask for another.
+        // If the link closes, these messages fail with it, so their operations can reconnect.
         let have_failed = status != LATE && !report.is_over();
         for sent in sent.into_iter().filter(|sent| sent.id > NODES && have_failed) {
             reader.coordinator.handle(reader.now, Input::Failed { node: reader.node, id: sent.id });
@@ -220,7 +220,7 @@ impl NodeLink {
     }
 }
 
-/// Returns the reply that stands for an answer to each message of a refused frame.
+/// Returns the synthetic reply that each message of a refused frame gets.
 fn refusal(status: u32) -> Reply {
     match status {
         NO_AUTH => Reply::Refused { reason: wire::NO_AUTH.to_vec() },
@@ -265,12 +265,12 @@ const NO_REQUEST: u64 = 0;
 /// The id of the list of nodes after a greeting.
 const NODES: u64 = 1;
 
-/// What the replies say about the connection.
+/// The state of the connection, as derived from its replies.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinkReport {
     /// Whether the data is invalid or incomplete, so that the connection has to be closed.
     pub(crate) is_broken: bool,
-    /// Whether the node refuses the greeting, or is not the one that may answer on this link.
+    /// Whether the node refused the greeting, or has the wrong identity for this link.
     pub(crate) is_refused: bool,
     /// Whether the node has accepted the greeting.
     pub(crate) is_proven: bool,
@@ -323,7 +323,7 @@ impl ReplyReader<'_> {
 #[derive(Debug, Default)]
 struct Awaited {
     sent: VecDeque<SentMessage>,
-    /// The reply to a greeting, until that to the list of nodes arrives.
+    /// The reply to a greeting, held until the reply to the list of nodes arrives.
     greeted: Option<(SentMessage, Reply)>,
     decoder: Decoder,
 }

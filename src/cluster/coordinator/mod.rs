@@ -68,7 +68,7 @@ pub struct Coordinator {
     operations: Sequence<Operation>,
     /// When operations have to be woken.
     timers: Timers,
-    /// Operations that wait for the time of the first node.
+    /// Operations that wait until a node has reported its clock.
     parked: Vec<u64>,
     /// Operations that wait for room on the connections.
     admission: AdmissionQueue,
@@ -206,9 +206,9 @@ impl Coordinator {
         self.exchange.why_silent(node)
     }
 
-    /// Returns when all connected nodes accept every new version, unless they do already.
-    /// For a moment after its start, a node refuses some, since it may have forgotten writes that
-    /// it acknowledged. Nodes whose clock is far off are ignored.
+    /// Returns when all connected nodes will accept every new version; `None` if they already do.
+    /// Just after its start a node refuses some versions, since it may have lost writes that it
+    /// acknowledged. Nodes whose clock is far off are ignored.
     pub fn warm_at(&self, now: Now) -> Option<Instant> {
         let Exchange { clock, nodes, limits, .. } = &self.exchange;
         let wall_ms = clock.wall_ms(now);
@@ -368,8 +368,8 @@ impl Coordinator {
         }
     }
 
-    /// Starts an operation. A request first waits for the time of a node and for room on the
-    /// connections.
+    /// Starts an operation. A request first waits until a node has reported its clock and the
+    /// connections have room.
     fn spawn(&mut self, request: Option<u64>, timeout: Duration, task: Task) {
         let id = self.next_operation;
         self.next_operation += 1;
@@ -431,7 +431,7 @@ impl Coordinator {
             if let (Outcome::Hit(hit), Some(key)) = (&mut outcome, operation.task.key()) {
                 let Hit { version, expires_at_ms, node, .. } = *hit;
                 let copy = NearCopy { key, version, expires_at_ms, node };
-                // An answer that has waited through a stall is older than a copy may be.
+                // An answer delayed by a stall may exceed the staleness bound of the near cache.
                 hit.may_keep = operation.current.extensions == 0
                     && self.exchange.near.fill(now, operation.stamp, copy);
                 self.exchange.output_drops();
@@ -493,7 +493,7 @@ impl Coordinator {
         mem::take(&mut self.exchange.checks)
     }
 
-    /// Whether the link to `node`, or the attempt to open one, has owed a reply for seconds.
+    /// Whether the link to `node`, or the attempt to open it, has been unanswered for seconds.
     pub fn is_silent(&self, node: u32) -> bool {
         self.exchange.nodes.get(node as usize).is_some_and(|node| node.silence.is_silent)
     }
@@ -511,7 +511,7 @@ impl Coordinator {
             return true;
         }
         state.identity.unlink(now);
-        // When the oldest request began that may have counted answers.
+        // The start time of the oldest request that may already have counted answers.
         let requests = || self.operations.iter().filter(|(_, it)| !it.has_outcome && !it.is_parked);
         let oldest = || requests().map(|(_, it)| it.current.started.instant).min();
         let mut conflict = state.identity.record(now, identity).then_some(Conflict::Shared);
@@ -656,11 +656,10 @@ const HINTS_AT_ONCE: usize = 16;
 
 /// Time in which the client did not run does not count towards timeouts.
 ///
-/// While an event loop is blocked nothing is sent or received, and afterwards timers run before
-/// connections are read. A stall shows as a timer that is overdue. It began at some time after the
-/// last event, and is taken to be twice as long as the timer is late. Operations get that time
-/// back, and their timers pause, so that no replica counts as late whose answer only has to be
-/// read.
+/// While an event loop is blocked, nothing is sent or received, and afterwards timers run before
+/// connections are read. An overdue timer indicates such a stall. The stall began after the last
+/// event, and is estimated as twice the timer's delay. Operations are extended by that time and
+/// their timers pause, so that a replica is not marked late while its answer waits to be read.
 impl Coordinator {
     /// Counts an overdue timer as a stall of the client, which extends the timeouts. For drivers
     /// that send [`Input::Wake`](crate::cluster::Input::Wake) on time whenever they can run.
@@ -697,10 +696,10 @@ impl Coordinator {
     }
 }
 
-/// Timers are this late without a stall.
+/// A timer delay up to this does not count as a stall.
 const LATE_MAX: Duration = Duration::from_millis(10);
 
-/// How often an operation is extended, so that it ends although the client stalls all the time.
+/// The maximum number of extensions, so that an operation ends even if the client keeps stalling.
 const EXTENSIONS_MAX: u8 = 3;
 
 /// Timers of operations; some may be stale.

@@ -126,9 +126,9 @@ impl Node {
         bytes == 0 || self.bytes == 0 || self.bytes + bytes <= self.window.bytes()
     }
 
-    /// Whether no message but a greeting may be sent, if the largest window of all nodes is
-    /// `widest`. The limits are higher than the window, for requests that have started: when a
-    /// connection is lost, all that waited there go to other nodes at once.
+    /// Whether only greetings may be sent. `widest` is the largest window of all nodes. The limits
+    /// exceed the window to leave room for running requests: when a connection is lost, all its
+    /// requests fail over to other nodes at once.
     pub(super) const fn is_busy(&self, bytes: usize, widest: usize) -> bool {
         let is_over = bytes > 0 && self.bytes > 0 && self.bytes + bytes > BEHIND_BYTES_MAX;
         self.is_full || self.in_flight >= 4 * widest + 256 || is_over

@@ -29,7 +29,7 @@ pub(super) struct Operation {
     pub(super) task: Task,
     /// The stamp for the near cache.
     pub(super) stamp: ReadStamp,
-    /// Whether it waits for the time of the first node, or for room on the connections.
+    /// Whether it waits for a node to report its clock, or for room on the connections.
     pub(super) is_parked: bool,
     /// Whether its outcome was reported.
     pub(super) has_outcome: bool,
@@ -46,7 +46,7 @@ pub(super) enum Task {
     Write(Write),
     Touch(Touch),
     Load(Load),
-    /// Returns a lease.
+    /// Releases or renews a lease.
     Release(Release),
     /// Sends a greeting to a node.
     Hello(u32),

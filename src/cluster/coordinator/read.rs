@@ -186,7 +186,7 @@ impl Read {
     /// Returns the failure of a read at its deadline.
     pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
         self.is_done = true;
-        // No replica was asked, because no node has sent its time.
+        // No replica was asked, because no node has reported its clock.
         for replica in self.replicas.iter_mut().filter(|_| exchange.current.sent == 0) {
             replica.asked.get_or_insert(exchange.current.started.instant);
             replica.fail(exchange.why_missing(replica.node), exchange.now.instant);
@@ -530,7 +530,7 @@ impl ReadReplica {
 }
 
 impl ReplicaAnswer {
-    /// Returns the answer in a reply; `None` if it is none.
+    /// Converts a reply; `None` if it is not a reply to a read.
     fn new(reply: Reply) -> Option<Self> {
         let (version, expires_at_ms, is_dead) = match reply {
             Reply::Held(ReplicaRecord { version, expires_at_ms, .. }) => {

@@ -1,39 +1,39 @@
-//! Finds links that carry nothing any more and that nobody closes, as behind a NAT that has
-//! forgotten them.
+//! Detects half-open links: they deliver no data but are never closed, for example after a NAT has
+//! dropped their mapping.
 //!
-//! A link is *silent* when it has owed a reply for three seconds. Late replies count, so the
-//! timeouts of calls do not matter. Pushes do not, since the other direction may be cut.
+//! A link is *silent* when a reply has been outstanding for three seconds. A late reply resets this
+//! time, whatever the call's timeout. A push does not: the other direction may be broken.
 //!
-//! No time limit can tell a dead link from a slow one. So the driver opens a second connection to
-//! the same address, a *check*, and replaces the link only if the check is answered first. On a
-//! slow network, at a node that hangs, and after a blocked event loop it is not. Meanwhile messages
-//! wait in the coordinator, which drops them when their operations end.
+//! A timeout cannot distinguish a dead link from a slow link. So the driver opens a second
+//! connection to the same address, a *check*, and replaces the link only if the check is answered
+//! first. A slow network, a hung node or a blocked event loop delays the check too. Meanwhile
+//! messages wait in the coordinator, which drops them when their operations end.
 
 use core::time::Duration;
 
 use crate::cluster::wire::{ReplicaRecord, Reply};
 use crate::time::Instant;
 
-/// How long a link has owed a reply.
+/// Tracks how long a reply has been outstanding on a link.
 #[derive(Debug, Default)]
 pub(super) struct Silence {
-    /// Since when a reply is outstanding.
+    /// The start of the wait for a reply.
     pub(super) since: Option<Instant>,
     /// When to count the next second, or to ask for the next check.
     pub(super) due: Option<Instant>,
-    /// The seconds that were counted. A timer that is late counts one, whatever the clock says.
+    /// The seconds of waiting, counted by timer firings. A late timer still adds only one second.
     seconds: usize,
-    /// When the last one was counted.
+    /// When the timer last fired.
     counted: Option<Instant>,
     pub(super) is_silent: bool,
-    /// How long the next reply may be: as long as the last one.
+    /// The expected size of the next reply in bytes: the size of the last reply's value.
     reply_bytes: usize,
-    /// The message that was sent last, until it is answered.
+    /// The id of the last message sent, until it is answered.
     pub(super) last_sent: Option<u64>,
 }
 
 impl Silence {
-    /// Records that the link owes nothing for now: it has replied, or is another one.
+    /// Resets the wait, because the link has delivered a reply or was replaced.
     pub(super) fn end(&mut self, reply: Option<&Reply>) {
         let reply_bytes = match reply {
             None | Some(Reply::Hello { .. }) => self.reply_bytes,
@@ -43,21 +43,21 @@ impl Silence {
         *self = Self { reply_bytes, ..Self::default() };
     }
 
-    /// Records the end of message `id`. If a later one is unanswered, the link owes a reply from
-    /// now on, also if no call waits for it any more.
+    /// Records that message `id` was answered or has failed. If a later message is unanswered, the
+    /// wait restarts now, even if no call waits for that message any more.
     pub(super) fn settle(&mut self, now: Instant, id: u64, reply: Option<&Reply>) {
         let owed = self.last_sent.filter(|&last| last != id);
         self.end(reply);
         (self.last_sent, self.since) = (owed, owed.map(|_| now));
     }
 
-    /// Records that a silent link is given up. It may have been busy with a long value, which must
-    /// not be cut off on the next link too.
+    /// Records that a silent link was closed. It may have been transferring a large value, so the
+    /// next link gets more time.
     pub(super) const fn give_up(&mut self) {
         self.reply_bytes = 32 * BYTES_A_SECOND;
     }
 
-    /// Sets the timer if it has to run. A silent link that nobody waits for needs none.
+    /// Sets the timer if needed. A silent link needs no timer while no call waits for it.
     pub(super) fn arm(&mut self, now: Instant, is_awaited: bool) {
         if self.due.is_none() && (is_awaited || (self.since.is_some() && !self.is_silent)) {
             self.since = self.since.or(Some(now));
@@ -66,9 +66,9 @@ impl Silence {
         }
     }
 
-    /// Handles the timer, and returns whether the link needs a check. `sent_bytes` is the length of
-    /// the values that calls have waited for all the time, if there are such calls. A check would
-    /// overtake long values, so they get the time that they take on a slow line.
+    /// Handles the timer, and returns whether the link needs a check. `sent_bytes` is the size of
+    /// the values in flight since the wait began, if any messages are. A check would finish before
+    /// a large value does, so the limit grows to the transfer time on a slow connection.
     pub(super) fn count(&mut self, now: Instant, sent_bytes: Option<usize>) -> bool {
         (self.due, self.counted) = (None, Some(now));
         let needed = sent_bytes.map_or(0, |bytes| (bytes + self.reply_bytes) / BYTES_A_SECOND);

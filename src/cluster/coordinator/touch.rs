@@ -132,7 +132,7 @@ impl Touch {
         }
     }
 
-    /// Sends the new deadline for what the read has found.
+    /// Sends the new deadline for the entry that the read found.
     fn extend(&mut self, exchange: &mut Exchange, hit: Hit) -> Option<Outcome> {
         let nodes = self.read.nodes();
         if !exchange.config.rules.holds(Rule::TouchKeepsVersion) {
@@ -147,7 +147,7 @@ impl Touch {
         let latest_ms = hit.version.ms().saturating_add(exchange.limits.ttl.as_millis() as u64);
         let expires_at_ms = (exchange.wall_ms() + ttl_ms).min(latest_ms);
         let mut replicas = Vec::new();
-        // Only if W is larger than R may the quorum need further nodes.
+        // The write quorum can need more connections than the read only if W > R.
         let may_lack = exchange.config.quorum.write > exchange.config.quorum.read;
         for (index, node) in (0..).zip(nodes) {
             if may_lack {

@@ -1,10 +1,10 @@
 //! How many messages may be in flight to a node.
 //!
-//! A message that was one of n in flight and took the time t shows that the connection answers n in
-//! t (Little's law). The window follows what it answers within its shortest round trip and a third
-//! of the rest of the timeout. So it doubles with each round trip while a long connection is empty,
-//! and stops, or shrinks, where more messages would only wait in its buffers.
-//! Only answers change it: silence says nothing about the load.
+//! If a message took time t while n were in flight, the throughput is n / t (Little's law). The
+//! window approaches the number of messages answered within the shortest round trip plus a third of
+//! the remaining timeout. So it doubles per round trip on an underused high-latency connection, and
+//! stops growing, or shrinks, when more messages would only wait in buffers. Only answers change
+//! the window, because a missing answer gives no measure of the load.
 
 use core::time::Duration;
 
@@ -32,7 +32,7 @@ impl Window {
         let (took, timeout) = (nanos(round_trip), nanos(timeout));
         let mut shortest = self.shortest.map_or(took, |known| took.min(nanos(known)));
         if in_flight <= WINDOW_MIN {
-            // There was no queue, so the connection itself may have become longer.
+            // There was no queue, so the base latency may have increased.
             shortest += (took - shortest) / 4;
         }
         self.shortest = Some(Duration::from_nanos(shortest));
@@ -52,8 +52,8 @@ impl Window {
         self.approach(in_flight.min(self.size - 1));
     }
 
-    /// Returns how many bytes of values may be in flight. They shrink with the window, so that long
-    /// values wait for this limit, not for that of messages.
+    /// Returns how many bytes of values may be in flight. The limit shrinks with the window, so
+    /// that large values reach it before they reach the limit on messages.
     pub(super) fn bytes(&self) -> usize {
         (self.size.min(WINDOW_START) * BYTES_MAX / WINDOW_START).max(BYTES_MAX / 4)
     }

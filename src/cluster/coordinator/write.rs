@@ -5,9 +5,9 @@
 //! acknowledged write by a client whose clock is ahead, and this write would be lost although it is
 //! the last.
 //!
-//! The second round takes the answers of N − W + 1 replicas, among them at least one that knows
-//! each acknowledged write, and draws a version above all of these. Now `Superseded` can only mean
-//! a concurrent write and counts as an acknowledgement. The round begins when the first one can no
+//! The second round takes the answers of N − W + 1 replicas, so at least one of them has each
+//! acknowledged write, and generates a version above all answers. Now `Superseded` can only mean a
+//! concurrent write and counts as an acknowledgement. The round begins when the first round can no
 //! longer succeed, or after a third of the timeout.
 //!
 //! `Forgot` is never an acknowledgement, since a floor says nothing about this key. The new version

@@ -21,9 +21,9 @@ use super::table::Walk;
 
 /// A cache that threads share. Clones are handles of the same cache, and every call takes `&self`.
 ///
-/// Reads return clones of the values, so wrap large ones in an [`Arc`]. An entry expires at its
+/// Reads return clones of the values, so wrap large values in an [`Arc`]. An entry expires at its
 /// deadline and is a miss from then on, even if its memory has not been freed yet. Nothing is
-/// evicted while there is room; after that, rarely used entries are.
+/// evicted while there is room. A full cache evicts rarely used entries.
 ///
 /// A call locks its key's group of about a dozen entries. `Eq`, `Hash` and `Clone` of keys and
 /// values run under that lock and must not use the cache; loaders and listeners may.
@@ -147,7 +147,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         removals.into_all().next().map(|(slot, _)| slot.value)
     }
 
-    /// Removes the entry of `key` without notifying the listener; false if it had no fresh one.
+    /// Removes the entry of `key` without notifying the listener; false if missing or expired.
     fn detach<Q>(&self, key: &Q) -> (bool, Removals<K, V>)
     where
         K: Borrow<Q>,
@@ -323,8 +323,8 @@ impl<K, V, S> Cache<K, V, S> {
 }
 
 impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
-    /// Removes the expired entries. With a `reason` it also removes those that `should_remove`
-    /// selects, and voids the loads. Returns a lower bound on the remaining deadlines.
+    /// Removes expired entries. With a `reason` it also removes those that `should_remove` selects,
+    /// and invalidates their pending loads. Returns a lower bound on the remaining deadlines.
     fn remove_all(
         &self,
         reason: Option<RemovalReason>,
@@ -365,7 +365,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             let mut removals = Removals::new();
             match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, &mut removals) {
                 Some(weight) => self.limits.release_weight(weight),
-                // The rest is reserved by inserts that are under way.
+                // Nothing to evict: inserts in progress have reserved the remaining capacity.
                 None => thread::yield_now(),
             }
             self.notify(removals);

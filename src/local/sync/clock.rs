@@ -20,7 +20,7 @@ pub(super) const FOREVER: u64 = u64::MAX;
 /// A TTL of 10 s or more may count from the coarse reading, which is cheaper.
 const COARSE_TTL_MIN: u64 = 10_000_000_000;
 
-/// Returns a span in nanoseconds, [`FOREVER`] if they do not fit.
+/// Converts a duration to nanoseconds, saturating at [`FOREVER`].
 #[inline]
 pub(super) fn nanos(span: Duration) -> u64 {
     (Instant::ORIGIN + span).as_nanos()

@@ -368,7 +368,7 @@ struct PendingInsert<K, V> {
     recent: Instant,
 }
 
-/// Where an entry goes.
+/// The place where a new entry is stored.
 enum Room {
     /// Nowhere: it has expired, or the cache is too small for it.
     Refused,

@@ -38,8 +38,8 @@ impl LoadKind {
 /// The state that the tasks waiting for a load share. Only the async cache knows its type.
 pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
 
-/// The state that the threads waiting for a load share. Not a `OnceLock`, whose waiting shuttle
-/// cannot schedule.
+/// The state that the threads waiting for a load share. It is not a `OnceLock`, because the shuttle
+/// test scheduler cannot control a wait on that type.
 pub(super) struct Signal<V> {
     outcome: Mutex<Outcome<V>>,
     ended: Condvar,
@@ -149,7 +149,7 @@ impl<K, V> Loads<K, V> {
             let can_wait = match kind {
                 // A loader that asks for its own key would wait for itself.
                 LoadKind::Load | LoadKind::Compute => load.thread != thread,
-                // Futures of JavaScript are bound to their thread.
+                // JavaScript futures are bound to their thread.
                 LoadKind::AsyncLoad | LoadKind::AsyncCompute | LoadKind::AsyncQueue => {
                     cfg!(not(target_arch = "wasm32")) || load.thread == thread
                 }

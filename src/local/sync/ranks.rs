@@ -375,8 +375,8 @@ pub(super) fn cost(weight: u64) -> u16 {
     ((weight as f32).to_bits() >> 19) as u16
 }
 
-/// Divides a rank by a weight to the power of 3/4, which gives as many hits as the power of 1 and
-/// serves more bytes. The lowest four bits are zero.
+/// Divides a rank by weight^(3/4), on the logarithmic scale. That gives the same hit ratio as
+/// dividing by the weight, and a higher byte hit ratio. The lowest four bits are zero.
 #[inline]
 pub(super) fn score(rank: u16, cost: u16) -> i32 {
     i32::from(rank) - i32::from(cost) * (256 * 3 / 4)

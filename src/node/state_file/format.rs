@@ -1,7 +1,7 @@
 //! The bytes of a state file, version 1.
 //!
-//! Numbers are little-endian, versions have 16 bytes, and a text is its length (`u32`) and its
-//! bytes.
+//! Numbers are little-endian. Record versions (`version`, `floor`, `newest`) have 16 bytes. A
+//! `text` is a byte string with a `u32` length prefix.
 //!
 //! ```text
 //! "TCSTATE\0"  1:u32  epoch:u64  saved_ms:u64  floor  newest  id:text
@@ -27,7 +27,7 @@ const HELD: u8 = 1;
 const EVICTED: u8 = 2;
 const DEAD: u8 = 3;
 
-/// What precedes the keys.
+/// The fields that precede the keys.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) epoch: u64,
@@ -85,7 +85,7 @@ fn push_text(bytes: &mut Vec<u8>, text: &[u8]) {
 }
 
 /// Reads a file: call [`version`](Self::version), [`header`](Self::header), and [`key`](Self::key)
-/// until it returns `None`. Only then has the checksum confirmed what they returned.
+/// until it returns `None`. The data is unverified until then, because the checksum comes last.
 pub(super) struct Reader<R> {
     input: R,
     crc: Hasher,
@@ -155,7 +155,7 @@ impl<R: Read> Reader<R> {
     }
 }
 
-/// Whether an error of a [`Reader`] is about the content, not about reading it.
+/// Whether an error of a [`Reader`] means a corrupt or truncated file rather than an I/O failure.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
 }

@@ -2,7 +2,7 @@
 //!
 //! A node must never restore an outdated state, since it may have acknowledged newer writes. So:
 //!
-//! 1. [`StateFile::lock`]: one process at a time uses a path. Otherwise one that is still stopping
+//! 1. [`StateFile::lock`]: one process at a time uses a path. Otherwise a process that is stopping
 //!    could write the file after the next one has started without it.
 //! 2. [`StateFile::take`] removes the file and syncs its folder before the node listens, also if
 //!    the file was of no use. After a crash there is none.
@@ -29,7 +29,7 @@ use format::{Header, MAGIC, Reader, VERSION};
 /// The path of a state file, locked by this process.
 pub(crate) struct StateFile {
     path: PathBuf,
-    /// `PATH.lock`. It is empty while its holder serves, and not while that one stops.
+    /// `PATH.lock`. It is empty while its holder serves, and has one byte while its holder stops.
     lock: File,
     epoch: u64,
     id: Vec<u8>,
@@ -47,7 +47,7 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
     open(path)?;
     create(&probe)?;
     remove(&probe)?;
-    // Both may be zeros: the lock while its holder stops, the other one after a power failure.
+    // Both may contain zeros: `.lock` while its holder stops, `.tmp` after a power failure.
     let is_zero = |head: &[u8]| head.iter().all(|byte| *byte == 0);
     check_beside(path, "lock", |head| head.len() <= 1 && is_zero(head))?;
     check_beside(path, "tmp", |head| MAGIC.starts_with(head) || is_zero(head))
@@ -166,7 +166,7 @@ impl StateFile {
         }
     }
 
-    /// Returns the replicas, or why the file is of no use.
+    /// Returns the replicas, or why the file is unusable.
     fn read(
         &self,
         mut reader: Reader<BufReader<File>>,
@@ -229,7 +229,7 @@ impl StateFile {
 
 const IN_USE: &str = "another process uses the state file";
 
-/// Returns a reader at the header; `None` if there is no file or an empty one. Refuses whatever is
+/// Returns a reader at the header; `None` if the file is missing or empty. Refuses any file that is
 /// not a state file of this version, since the node would remove it.
 fn open(path: &Path) -> io::Result<Option<Reader<BufReader<File>>>> {
     let refuse = |why: &str| Err(io::Error::other(why));

@@ -90,7 +90,7 @@ impl Ghosts {
     /// Returns the fingerprint of `hash` and its set.
     #[inline(always)]
     fn set_of(&mut self, hash: u32) -> (u32, Option<&mut [u32; WAYS]>) {
-        // The owner's hash may be uniform in only some of its bits.
+        // The caller's hash may be uniform in only some of its bits.
         let spread = (hash ^ hash >> 15).wrapping_mul(0x85eb_ca6b);
         let at = (u64::from(spread) * self.sets.len() as u64) >> 32;
         let bits = (spread ^ hash >> 16) & (u32::MAX >> HASH_SHIFT);

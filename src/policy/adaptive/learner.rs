@@ -1,8 +1,8 @@
-//! Counts time in requests, and keeps the ranks up to date in small steps.
+//! Updates the ranks (eviction priorities) incrementally, on a clock that counts requests.
 //!
-//! A *step* samples some entries and ghosts to estimate the exposure of their cells, and computes
-//! the ranks of one class. At first there is a step after each request, later after every 1,024th.
-//! Only evictions read ranks, so steps compute none before [`Learner::start_ranking`].
+//! A *step* samples entries and ghosts to estimate each cell's exposure, and recomputes the ranks
+//! of one class (`uses.rs` and `ranks.rs` define these terms). The interval between steps grows
+//! from 1 to 1,024 requests. Only evictions read ranks, so [`Learner::start_ranking`] enables them.
 
 use crate::index::{FREE, Moment, Slab};
 
@@ -16,16 +16,16 @@ pub(super) struct Learner {
     pub(super) now: Tick,
     pub(super) ranks: Ranks,
     pub(super) ghosts: Ghosts,
-    /// By how much a newcomer's rank has to exceed that of the entry that it displaces.
+    /// The amount by which a new entry's rank must exceed the rank of the entry that it evicts.
     pub(super) margin: i32,
-    /// The requests until the next tick or step, whichever comes first.
+    /// The number of requests until the next tick or step, whichever comes first.
     pub(super) due: u32,
-    /// The requests from the end of `due` until the next tick, and until the next step.
+    /// The number of requests after `due` reaches 0 until the next tick, and until the next step.
     tick_after: u32,
     step_after: u32,
-    /// The requests between the last step and the next.
+    /// The number of requests between the last step and the next.
     interval: u32,
-    /// The requests before the last step.
+    /// The number of requests before the last step.
     requests: f32,
     steps: u32,
     /// The scale of the last step.
@@ -33,11 +33,11 @@ pub(super) struct Learner {
     is_ranking: bool,
 }
 
-/// The ticks per *turn*, which is as many requests as the cache has entries.
+/// The number of ticks per *turn*. A turn is as many requests as the cache has entries.
 const TICKS_PER_TURN: u32 = 32;
 /// About how many slots and ghosts a step samples.
 const SAMPLES: usize = 32;
-/// The interval between steps, early and late: (a fraction of all requests so far, its maximum).
+/// Each is (fraction of all requests so far, maximum). The step interval is the larger result.
 const EARLY: (f32, f32) = (1.0 / 64.0, 96.0);
 const LATE: (f32, f32) = (1.0 / 1024.0, 1024.0);
 /// The fraction by which counts decay each time their class is computed. It is lowered so that they
@@ -47,8 +47,8 @@ const TURNS_REMEMBERED: f32 = 30.0;
 /// With slower decay, an `f32` count could grow so large that adding 1 has no effect.
 const DECAY_MIN: f32 = 0.002;
 
-/// The factor by which a newcomer's worth must exceed the candidate's. An extra margin applies
-/// while there is little data; it is halved after (a constant, plus a number per entry) requests.
+/// A new entry's worth (expected hit rate) must exceed the eviction candidate's by this factor. An
+/// extra margin applies at first; it halves after (constant + factor × entries) requests.
 const MARGIN: f32 = 1.6;
 const MARGIN_AT_FIRST: f32 = 10.0;
 const MARGIN_HALVED_AFTER: (f32, f32) = (10_000.0, 0.3);
@@ -81,7 +81,7 @@ impl Learner {
         (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
     }
 
-    /// Computes all ranks, unless the steps keep them up to date already. Needs a step before it.
+    /// Computes all ranks, unless the steps already update them. A step must have run before.
     #[inline(never)]
     pub(super) fn start_ranking(&mut self) {
         if !core::mem::replace(&mut self.is_ranking, true) {
@@ -111,7 +111,7 @@ impl Learner {
         self.steps = self.steps.wrapping_add(1);
         let records = slots.records();
         let places = records.len() + self.ghosts.places();
-        // Odd, so that the sample covers every way of the ghosts' sets.
+        // The stride is odd, so that the sample covers all four ways of the ghost table.
         let stride = (places / SAMPLES) | 1;
         let start = (u64::from(self.steps.wrapping_mul(0x9e37_79b9)) * stride as u64) >> 32;
         let (mut at, exposure) = (start as usize, self.interval as f32 * stride as f32);

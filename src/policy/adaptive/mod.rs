@@ -114,7 +114,7 @@ impl Adaptive {
         (self.capacity.entries, self.full_at) = (entries, 0);
     }
 
-    /// Does what [`Policy::on_hit`] would for each of `used`, in one loop for each tick.
+    /// Equivalent to [`Policy::on_hit`] for each slot of `used`, batched by tick.
     #[inline(always)]
     pub(crate) fn on_hits<T: Moment>(&mut self, slots: &mut Slab<T>, mut used: &[u32]) {
         while !used.is_empty() {
@@ -213,7 +213,7 @@ impl Adaptive {
         self.learner.ghosts.put(hash, mark, self.learner.now);
     }
 
-    /// Whether a heavy new entry is worth what it would displace.
+    /// Whether a heavy new entry is worth more than the entries that it would evict.
     #[cold]
     fn is_worth<T: Moment>(
         &mut self,

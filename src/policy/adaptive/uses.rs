@@ -1,4 +1,4 @@
-//! What `adaptive` knows of a key: its class and the tick of its last use.
+//! The state that `adaptive` keeps for a key: its class and the tick of its last use.
 //!
 //! A *class* is a key's reuse count (0 to 7) and the length of the gap before its last use (0 to
 //! 3). Its *age* is the ticks since the last use; ages are grouped in *bins*, three per doubling. A

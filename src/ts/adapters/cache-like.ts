@@ -20,9 +20,9 @@ export interface CacheLike<V> {
 }
 
 /**
- * Stores a value with a host's TTL in milliseconds. A negative one has passed, so the key is
- * removed. None or 0 means for ever: no deadline in a `TTLCache` that has a limit and was given no
- * `defaultTtl`, else the cache's default.
+ * Stores a value with a framework's TTL in milliseconds. A negative TTL removes the key. No TTL, or
+ * 0, means no deadline in a `TTLCache` that has a limit and was given no `defaultTtl`; in other
+ * caches it means the default TTL.
  */
 export async function put<V>(
   cache: CacheLike<V>,

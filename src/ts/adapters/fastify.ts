@@ -1,9 +1,9 @@
 /**
- * A response cache for the routes of a Fastify app; `origin.ts` has the steps. It has three hooks:
+ * A response cache for Fastify routes; the shared logic is in `origin.ts`. It has three hooks:
  *
- * - The last `preHandler` looks the request up, so clients that others refuse get nothing stored.
- * - The first `onSend` copies the handler's reply. All others run for hits, too, and see the same.
- * - The last `onSend` offers that copy to the cache, since only then all cookies are written.
+ * - The last `preHandler` does the lookup, so a client that a hook rejects gets no cached data.
+ * - The first `onSend` copies the handler's reply. Later hooks get the same reply on a hit.
+ * - The last `onSend` passes that copy to the cache, because all cookies are set by then.
  *
  * The `onSend` hooks are synchronous unless a handler's reply waits for the cache. Otherwise an
  * async hook that refuses a client without `return reply` would no longer stop the request.
@@ -123,7 +123,7 @@ const misses = new WeakMap<FastifyRequestLike, Miss>();
 /** For a hit, the function that puts the stored response into the reply and returns its payload. */
 const hits = new WeakMap<FastifyRequestLike, () => unknown>();
 
-/** The removals in progress of each cache. Lookups wait for them, so that writes need not. */
+/** The pending invalidations of each cache. Lookups wait for them, so that writes need not. */
 const removals = new WeakMap<ResponseCacheLike, Promise<unknown>>();
 
 /**
@@ -163,7 +163,7 @@ export async function responseCache(
     }
   });
   if (whole.after === undefined) {
-    // An app that only has Fastify's form may lack `onSend` hooks of routes.
+    // An object that only imitates Fastify may not run the `onSend` hooks of routes.
     whole.addHook('onSend', last);
   }
   watchRequests(app, cache);
@@ -237,13 +237,13 @@ async function lookUp(
   }
   const payload = await payloadOf(found);
   const fill = (): unknown => (setHead(reply, found.status, fromCache(found, before)), payload);
-  // The first `onSend` hook puts it in, since `send` would guess a type and serialize a string.
+  // The first `onSend` hook sets the payload: `send` would guess a type and serialize a string.
   hits.set(request, fill);
   reply.send(payload === undefined ? undefined : Buffer.from(new ArrayBuffer(0)));
   return reply;
 }
 
-/** Records a miss, and ends it for the cache if the reply goes another way than by `onSend`. */
+/** Records a miss, and cancels it in the cache if the reply bypasses `onSend`. */
 function begin(
   request: FastifyRequestLike,
   reply: FastifyReplyLike,
@@ -263,7 +263,7 @@ function begin(
   };
   afterCall(reply, 'hijack', giveUp);
   afterCall(reply.raw, 'writeHead', () => {
-    // Middleware of Express sets fields this late.
+    // Express middleware can still set fields during `writeHead`.
     const raw = reply.raw as Partial<Pick<FastifyReplyLike, 'getHeaders'>>;
     const written = headersOf({ ...reply.getHeaders(), ...raw.getHeaders?.() });
     const isSame = (name: string): boolean => written.get(name) === miss.offered?.get(name);
@@ -316,7 +316,7 @@ function copyReply(
     copy.add(body ?? '');
     copy.end(true);
   } else {
-    // Unlike `on`, this does not start the flow.
+    // Unlike `on`, this does not switch the stream to flowing mode.
     stream.prependListener('data', (chunk) => copy.add(chunk) || stream.destroy?.());
     stream.prependListener('end', copy.end.bind(copy, true));
   }
@@ -399,7 +399,7 @@ function afterCall(target: object, name: string, listener: () => unknown): void 
   }
 }
 
-/** Gives a request the client's conditional fields back. */
+/** Restores the client's conditional fields in a request. */
 function restore({ raw }: FastifyRequestLike, { conditions }: Miss): void {
   for (const [name, value] of Object.entries(conditions)) {
     if (value === undefined) {

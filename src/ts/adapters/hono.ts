@@ -1,7 +1,7 @@
 /**
- * A response cache for a Hono app; `origin.ts` has the steps. On a miss it calls `next`.
- * Middleware before it may set cookies and caching fields after that, and Hono has no hook for the
- * end of a request. So `app.fetch` is wrapped, and the cache decides when that returns.
+ * A response cache for a Hono app; the shared logic is in `origin.ts`. On a miss it calls `next`.
+ * Outer middleware may then still set cookies and caching fields, and Hono has no hook for the end
+ * of a request. So `app.fetch` is wrapped, and its final response determines what is stored.
  */
 
 import { warnOnce } from '../base/warning.js';
@@ -63,14 +63,14 @@ interface NodeBindings {
 interface Call {
   readonly name: string;
   isOver?: boolean;
-  /** Gets the app's response, or nothing if the app throws. Resolves with the one to send. */
+  /** Takes the app's response, or nothing if it throws. Resolves with the response to send. */
   finish?: (response?: Response) => Promise<Response | undefined>;
 }
 
 /** Returns the call of `app.fetch` that a request belongs to. */
 type CallOf = (request: Request) => Call | undefined;
 
-/** How many open calls can be found by their URL. Those that workerd cancels never end. */
+/** The limit on open calls tracked by URL. It is needed because calls that workerd cancels leak. */
 const OPEN_CALLS_MAX = 1_000;
 
 /** How many bytes of a body that is being stored are read before the client asks for them. */
@@ -79,7 +79,7 @@ const AHEAD_BYTES = 1 << 20;
 /** The apps whose `fetch` is wrapped. */
 const watched = new WeakMap<HonoApp, CallOf>();
 
-/** The reads that a cache has taken. Another one would wait for the first. */
+/** Requests that a cache already handles. A second cache would wait for the first, so it skips. */
 const taken = new WeakSet<HonoContext>();
 
 /**
@@ -116,7 +116,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
     const [call, isFirst] = [callOf(raw), !context.req.routeIndex];
     const send = async (own: Request): Promise<void> =>
       discard((await app.fetch(own, context.env as never, execution as never)).body);
-    // Without the client's signal: other requests and the renewal do not end with this client.
+    // Drops the client's signal: a disconnect must not abort shared requests or revalidation.
     const request = new Request(raw, { signal: new AbortController().signal });
     const found = await consult(cache, request, { send, execution });
     const before = new Headers(context.body?.(null).headers);
@@ -129,7 +129,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
   };
 }
 
-/** Wraps `app.fetch`, so that it tells when a GET request has its response. */
+/** Wraps `app.fetch` to detect when a GET request has its final response. */
 function watch(app: HonoApp): CallOf {
   const calls = new WeakMap<Request, Call>();
   const open = new Set<Call>();
@@ -158,7 +158,7 @@ function watch(app: HonoApp): CallOf {
     return answering;
   };
   const callOf: CallOf = (request) => {
-    // Middleware may have replaced the request. Another's call might end only after this one.
+    // Middleware may have replaced the request. Needs a unique match: a wrong call could deadlock.
     const [known, wanted] = [calls.get(request), nameOf(request)];
     const found = known ? [known] : [...open].filter(({ name }) => name === wanted);
     return found.length === 1 ? found[0] : undefined;
@@ -200,7 +200,7 @@ async function conclude(
   before: Headers,
   { call, isFirst }: { call: Call | undefined; isFirst: boolean },
 ): Promise<void> {
-  // A call is over if middleware has not waited for the handler, as on a timeout.
+  // `isOver` is set if middleware responded without waiting for the handler, as on a timeout.
   if (context.finalized === false || call?.isOver === true || !canCopy(context.res)) {
     decline(run, 500);
     return;
@@ -237,7 +237,7 @@ async function conclude(
   }
 }
 
-/** Makes the body of the context's response fill a copy. Returns the function that offers it. */
+/** Starts copying the response body. Returns a function that passes the response to the cache. */
 function prepare(context: Context, run: HandlerRun, before: Headers): NonNullable<Call['finish']> {
   const copy = new BodyCopy(run);
   // In this order: `@hono/node-server` adds a default type when fields or body are first accessed.
@@ -259,7 +259,7 @@ function prepare(context: Context, run: HandlerRun, before: Headers): NonNullabl
       return undefined;
     }
     const direct = outgoing?.getHeaders?.() ?? {};
-    // A request of the cache shares `outgoing` with a client, so only its cookies count.
+    // A background request shares `outgoing` with a client, so only its cookies are used.
     const headers = headersOf(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
     sent.headers.forEach((value, name) => {
       headers.append(name, value);
@@ -269,14 +269,14 @@ function prepare(context: Context, run: HandlerRun, before: Headers): NonNullabl
     if (body === null) {
       copy.end(false);
     } else if (copy.stream.locked) {
-      // If middleware has replaced the body, the copy never becomes whole.
+      // If middleware has replaced the body, the copy never completes, so it is aborted here.
       const flush = (): void => {
         copy.end(false);
       };
       const ahead = { highWaterMark: AHEAD_BYTES, size: (chunk: Uint8Array) => chunk.length };
       body = body.pipeThrough(new TransformStream({ flush }, undefined, ahead));
     } else if (body === copying && run.answer !== undefined && !source!.locked) {
-      // Platforms know the length of their own streams.
+      // Sends the original stream, so that the platform can determine its length.
       body = source;
     }
     replace(context, new Response(body, sent));

@@ -4,8 +4,8 @@
  * Keyv 5 adds its namespace to each key; the store needs it only for `clear` and `iterator`. It
  * sets the namespace once, and does not say which Keyv calls `clear`.
  *
- * Keyv 6 puts an adapter of its own before a store of Keyv 5. That adds the namespace and deletes
- * key by key, unless it finds the names in {@link HIDDEN} in the store.
+ * Keyv 6 wraps a Keyv 5 store in its own adapter. The adapter adds the namespace and deletes key by
+ * key, unless it finds the names in {@link HIDDEN} in the store.
  */
 
 import { warnOnce } from '../base/warning.js';
@@ -125,8 +125,8 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
 }
 
 /**
- * The names that the operator `in` does not find in a store. Keyv 6 would leave namespaces to the
- * store, and expect an array from `deleteMany`. Keyv 5 uses both without asking.
+ * The names that are hidden from the operator `in`. If Keyv 6 found them, it would leave namespaces
+ * to the store and expect an array from `deleteMany`. Keyv 5 uses both without checking.
  */
 const HIDDEN: readonly unknown[] = ['namespace', 'deleteMany'];
 

@@ -85,7 +85,7 @@ export function nextCacheHandler(
       if (!page?.value) {
         return undefined;
       }
-      // A shared cache may have forgotten that another instance has revalidated an older page.
+      // The record of another instance's revalidation may have expired for an old page.
       lifetimeMs ??=
         cache.keys === undefined ? await entries.run(() => lifetimeIn(cache)) : Infinity;
       const isKnown = lifetimeMs === Infinity || now() - page.lastModified < lifetimeMs;
@@ -122,7 +122,7 @@ const KEY = 'next:';
 const TAG = 'next-tag:';
 const PROBE = 'next-lifetime';
 
-/** Resolves with how many milliseconds a new entry lives in a cache; 0 if it does not tell. */
+/** Resolves with the TTL of a new entry in milliseconds; 0 if the cache does not report it. */
 async function lifetimeIn(
   cache: CacheLike<NextEntry | number> & {
     getEntry?(key: string): Promise<{ expiresAt: number } | undefined>;
@@ -270,8 +270,8 @@ function preciseNow(): number {
 }
 
 /**
- * Returns a cache whose calls run in the asynchronous context of this call. With `cacheComponents`
- * Next gives up prerendering a page in whose context `Date.now` is called, as every cache does.
+ * Returns a cache whose calls run in the asynchronous context of this call. Caches call `Date.now`,
+ * and with `cacheComponents` Next stops prerendering a page if that happens in the page's context.
  */
 function outside<V>(cache: CacheLike<V>) {
   type Run = <R>(work: () => R) => R;
@@ -293,7 +293,7 @@ interface BuiltPages {
   revalidateTag(tags: readonly string[], durations?: object): Promise<void>;
 }
 
-/** What Next passes to the constructor of a handler. */
+/** The options that Next passes to the constructor of a handler. */
 interface HandlerOptions {
   dev?: boolean;
   serverDistDir?: string;
@@ -343,7 +343,7 @@ function builtPages(options: unknown): BuiltPages | undefined {
   };
 }
 
-/** Loads the handler of the Next that has built `folder`, which knows the layout of the files. */
+/** Loads the file cache of the Next version that built `folder`, which knows the file layout. */
 function loadFiles(folder: string): Files | null {
   const builtin = nodeBuiltin('module') as
     { createRequire(from: string): (name: string) => { default: Files } } | undefined;

@@ -3,12 +3,12 @@
  *
  * 1. {@link consult} gives a stored response, or a {@link HandlerRun}: the handler has to run,
  *    within the client's own request.
- * 2. The client gets what the handler and the layers around it make. The cache gets a copy of the
+ * 2. The client gets the response of the handler and its middleware. The cache gets a copy of the
  *    handler's response by {@link offer}, when these layers have finished.
  * 3. Only a 304 or a server error goes to the cache at once, which may replace it by a stored one.
  *
- * To renew a stale response after its client was answered, the cache sends a request of its own to
- * the app. A random field identifies it.
+ * To revalidate a stale response after its client was answered, the cache sends a background
+ * request to the app. A header field with a random value identifies that request.
  */
 
 import { forCache, isFailure, type HandlerResponse, type Head } from './own-fields.js';
@@ -33,7 +33,7 @@ export interface HandlerRun {
   readonly respond: (response: Response) => void;
   /** The cache's response for the client; missing in requests of the cache itself. */
   readonly answer?: Promise<Response>;
-  /** In place of `respond`: lets the cache send the request itself. Missing where `answer` is. */
+  /** Instead of `respond`: lets the cache send the request again. Set only if `answer` is. */
   readonly repeat?: () => void;
 }
 
@@ -49,7 +49,7 @@ interface Framework {
 /** The field that identifies a request of the cache itself. */
 export const MARK = 'tidecache-inject';
 
-/** The requests of caches that have not reached their handler yet, by their mark. */
+/** Background requests that have not reached their handler yet, by their `MARK` value. */
 export const ownRequests = new Map<unknown, HandlerRun & { readonly url: string }>();
 
 // Read once, so that an app's fake timers do not stop its requests.
@@ -117,7 +117,7 @@ function sendOwn(asked: Request, host: Framework): Promise<Response> {
     asked.headers.set(MARK, mark);
     const end = (): void => {
       ownRequests.delete(mark);
-      // No effect if the handler has answered. A hook's answer to one client is not for others.
+      // No effect if the handler has answered. A hook's response must not reach other clients.
       fail(new Error('a hook or middleware has answered in place of the handler'));
     };
     host.send(asked).then(end, end);
@@ -125,7 +125,7 @@ function sendOwn(asked: Request, host: Framework): Promise<Response> {
 }
 
 function conditionsOf({ method, headers }: Request): HandlerRun['conditions'] {
-  // For HEAD they would save nothing.
+  // Conditional fields would save nothing for HEAD.
   const names = method === 'GET' ? ['if-none-match', 'if-modified-since'] : [];
   return names.filter((name) => headers.has(name)).map((name) => [name, headers.get(name)!]);
 }
@@ -141,8 +141,8 @@ export function decline({ respond }: HandlerRun, status = 200): void {
 }
 
 /**
- * Passes the handler's response to the cache; `sent` is what the client gets. Resolves with the
- * value of `Cache-Status`, if there is one.
+ * Passes the handler's response to the cache; `sent` is the head that the client gets. Resolves
+ * with the value of `Cache-Status`, if there is one.
  */
 export function offer(
   run: HandlerRun,
@@ -202,7 +202,7 @@ export class BodyCopy {
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   #ends: number;
 
-  /** The copy is whole after `ends` calls of `end(true)`. */
+  /** The copy is complete after `ends` calls of `end(true)`. */
   constructor({ answer }: HandlerRun, ends = 1) {
     this.#ends = ends;
     this.#hasClient = answer !== undefined;
@@ -224,7 +224,7 @@ export class BodyCopy {
     return this.#hasClient || this.#controller !== undefined;
   }
 
-  /** Ends the copy. Only a whole one is stored. After that, calls have no effect. */
+  /** Ends the copy. Only a complete copy is stored. Later calls have no effect. */
   end(isWhole: boolean): void {
     if (!isWhole) {
       this.#controller?.error(new Error('the body was not sent'));
@@ -236,7 +236,7 @@ export class BodyCopy {
     this.#controller = undefined;
   }
 
-  /** Returns a stream that copies `source`, which stays untouched until that one is read. */
+  /** Returns a stream that copies `source`. `source` is not locked until the first read. */
   of(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
     let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
     const cancel = (reason?: unknown): Promise<void> => {

@@ -1,9 +1,9 @@
 /**
- * Separates what a handler has answered from what hooks and middleware add for one request, such as
- * session cookies, request ids, rate limits and CORS headers.
+ * Separates a handler's response from the fields that hooks and middleware add for one request,
+ * such as session cookies, request ids, rate limits and CORS headers.
  *
- * The cache stores the handler's response, because the layers around the handler run again for each
- * hit. Whether it may, and for whom, depends on the response as it is sent.
+ * The cache stores the handler's response, because the middleware runs again for each hit. The
+ * final response determines whether it may be stored, and for which clients.
  */
 
 /** The status and the fields of a response. */
@@ -85,13 +85,13 @@ export function forCache(made: HandlerResponse, last: Head): Response {
 }
 
 /**
- * Returns what the cache gets of a 304, an error or a response to HEAD before it is sent. Later
- * layers may yet show that it is for one visitor, so it renews only lifetime and validators.
+ * Returns the cache's view of a 304, an error or a HEAD response before it is sent. Middleware may
+ * still make the response private, so it updates only the lifetime and the validators.
  */
 export function earlyForCache(made: HandlerResponse): Response {
   const { status, headers } = forCache(made, made);
   for (const name of namesOf(headers)) {
-    // The stored `Vary` has what later layers add.
+    // The stored `Vary` is kept, because it includes the names that middleware adds later.
     if (name === 'vary' || isUnrelated(name)) {
       headers.delete(name);
     }
@@ -181,8 +181,8 @@ function cookiesOf({ headers, before }: HandlerResponse, last: Head): string[] {
 }
 
 /**
- * Returns the body for the cache. It fails, and so is not stored, if it or a field shows the first
- * word of a short cookie that was set before the handler.
+ * Returns the body for the cache. The stream fails, and so is not stored, if the body or a field
+ * contains the first word of a short cookie that was set before the handler.
  */
 function checkedBody(
   { body, before, headers }: HandlerResponse,

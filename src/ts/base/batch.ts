@@ -12,14 +12,14 @@ import { onAbort, reasonOf } from './waiting.js';
 interface BatchContext<C> {
   /** Aborts when no caller waits for any of the keys any more. */
   readonly signal: AbortSignal;
-  /** Returns what the loader of `getOrSet` gets for this key: `setOptions`, `skip`, `stale`. */
+  /** Returns the `getOrSet` loader context for this key: `setOptions`, `skip`, `stale`. */
   of(key: Key): C;
 }
 
 /** Values by key: a Map, pairs or an object. */
 type Found<V> = Iterable<readonly [Key, V | undefined]> | Readonly<Record<Key, V | undefined>>;
 
-/** Loads several values. A key that it leaves out is a miss; one that it adds is ignored. */
+/** Loads several values. A missing key is a miss, and an extra key is ignored. */
 export type BatchLoaderOf<V, C> = (
   keys: Key[],
   context: BatchContext<C>,
@@ -27,7 +27,7 @@ export type BatchLoaderOf<V, C> = (
 
 /** Collects the keys of one `getOrSetMany` that need a load, and calls the loader for them. */
 export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSignal }> {
-  /** Calls the loader without waiting for more keys; those get a second call. */
+  /** Calls the loader without waiting for more keys. Later keys get a second call. */
   open!: () => void;
   /** Resolves when {@link pass} was called for all keys. Then the loader is called. */
   readonly ready = new Promise<void>((resolve) => (this.open = resolve));
@@ -62,7 +62,7 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
     }
   }
 
-  /** Whether a counter is named for the first time: the loads of all keys count as one. */
+  /** Returns true once for each counter, so that the loads of all keys count as one load. */
   isFirst(counter: 'loads' | 'loadErrors'): boolean {
     return this.#counted.size < this.#counted.add(counter).size;
   }

@@ -29,8 +29,8 @@ export let coarse = Infinity;
 export const READINGS = 32;
 
 /**
- * How many calls in a row must return the same time before it is shared. Waiting for the end of the
- * turn costs as much as ten calls, which a server with a few reads in each turn pays in vain.
+ * How many calls in a row must return the same time before it is shared. Scheduling the reset costs
+ * as much as ten calls, which would be wasted on a server with only a few reads in each turn.
  */
 const STEADY = 32;
 

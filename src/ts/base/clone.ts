@@ -1,4 +1,4 @@
-/** The copies of `clone: true`: `structuredClone`, corrected where it loses something. */
+/** Copies values for `clone: true`: `structuredClone`, with fixes where it loses information. */
 
 import { buffers, isBuffer } from './platform.js';
 import { warnOnce } from './warning.js';

@@ -19,7 +19,7 @@ import { isA, isError } from './platform.js';
 export interface Codec<V> {
   /** Returns the bytes of a value. */
   encode(value: V): Uint8Array;
-  /** Returns the value. The bytes may come from anybody who can write to the cluster. */
+  /** Returns the value. Any client with write access to the cluster may have written the bytes. */
   decode(bytes: Uint8Array): V;
 }
 

@@ -132,7 +132,7 @@ export interface NodeCause {
   readonly reason?: string;
 }
 
-/** Of `tidecache/cluster`: a node or an engine cannot be reached or refuses an operation. */
+/** In `tidecache/cluster`: a node or an engine cannot be reached or refuses an operation. */
 export class CacheConnectionError extends CacheError {
   /** The id of the node, if it is about one. */
   declare readonly node?: string;
@@ -141,7 +141,7 @@ export class CacheConnectionError extends CacheError {
   static override readonly name = /* @__PURE__ */ branded(this, 'CacheConnectionError');
 }
 
-/** Of `tidecache/cluster`: too few nodes answered. */
+/** In `tidecache/cluster`: too few nodes answered. */
 export class CacheQuorumError extends CacheConnectionError {
   /** The operation that failed. */
   declare readonly operation: 'read' | 'write';

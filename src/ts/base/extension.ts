@@ -81,7 +81,7 @@ export interface ExtensionHost<V = unknown> {
    * is the time of their `set`. Neither this listener nor a tap for a `set` may look up keys.
    */
   follow(listener?: (path: Path, createdAt: number, reason?: string) => void): void;
-  /** Emits `error` with what failed, its cause, and the key if it is known. */
+  /** Emits `error` with a description of the failure, its cause, and the key if it is known. */
   report(what: string, cause: unknown, path?: Path): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * What differs between runtimes: Node's modules and `Buffer`, type checks across realms, weak
- * references and WebSockets. Modules are loaded without `import()`, `require` and `import.meta`,
- * which bundles, service workers or CommonJS lack or handle differently.
+ * Features that differ between runtimes: Node's modules and `Buffer`, type checks across realms,
+ * weak references and WebSockets. Modules are loaded without `import()`, `require` and
+ * `import.meta`, which bundles, service workers or CommonJS lack or handle differently.
  */
 
 import { kindOf, wrongType } from './errors.js';
@@ -88,7 +88,7 @@ export function weakly<T extends object>(target: T): Weak<T> {
 export class WeakMembers<T extends object> {
   readonly #references = new WeakMap<T, Weak<T>>();
   readonly #members = new Set<Weak<T>>();
-  /** At which size the references to members that were collected are removed. */
+  /** The size at which references to garbage-collected members are removed. */
   #sizeMax = 64;
 
   add(member: T): void {

@@ -42,8 +42,8 @@ export interface CacheOptions<V> {
    */
   enabled?: boolean;
   /**
-   * Receives errors that have no other listener: those of callbacks, `persist` and `channel` if
-   * nobody listens to `error`. @defaultValue `console`
+   * Receives the errors of callbacks, `persist` and `channel` if the event `error` has no listener.
+   * @defaultValue `console`
    */
   logger?: { error(error: unknown): void };
   /** Most entries that the cache holds: a whole number, at least 1. @defaultValue no limit */
@@ -126,16 +126,13 @@ export const EvictionPolicy = {
   LFU: 'lfu',
   /** Evicts the oldest entry. Neither uses nor new values move an entry. */
   FIFO: 'fifo',
-  /**
-   * Evicts in the order of insertion, but spares entries that were used since the last look at
-   * them.
-   */
+  /** Evicts in the order of insertion, but skips entries used since its hand last passed them. */
   SIEVE: 'sieve',
   /** Evicts entries that were used only once early; entries that are used again stay long. */
   S3FIFO: 's3-fifo',
   /** Keeps a new entry only if its key is asked for more often than those of its victims. */
   WTinyLFU: 'w-tinylfu',
-  /** Measures how many hits each kind of key brings, and evicts what brings the fewest. */
+  /** Measures the hit rate of each kind of key, and evicts the kind with the lowest. */
   Adaptive: 'adaptive',
 } as const;
 

@@ -1,4 +1,4 @@
-/** The WebAssembly module of the local caches. Each entry sets its source: `core.moduleSource`. */
+/** The WebAssembly module of the local caches. Each entry point sets `core.moduleSource`. */
 
 import { initSync } from '../../../target/wasm/core/core.js';
 import { wasmModule, type ModuleSource } from './wasm-module.js';

@@ -25,7 +25,7 @@ export function readModuleText(text: string): Uint8Array<ArrayBuffer> {
   const target = new Uint8Array(memory.buffer, from);
   const { TextEncoder: Encoder } = globalThis as Partial<typeof globalThis>;
   if (Encoder === undefined) {
-    // Jest's jsdom has no `TextEncoder`. This takes milliseconds instead of a fifth of one.
+    // Jest's jsdom has no `TextEncoder`. This fallback takes milliseconds instead of 0.2 ms.
     target.set(Array.from(text, (character) => character.charCodeAt(0)));
   } else {
     new Encoder().encodeInto(text, target);

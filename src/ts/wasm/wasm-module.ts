@@ -15,7 +15,7 @@ type Instantiate = (options: { module: WebAssembly.Module }) => { memory: WebAss
 export interface WasmModule {
   /** The memory of the instance, after it was created. */
   linearMemory: WebAssembly.Memory | undefined;
-  /** Returns the module that the entry contains. Throws if the caller has to provide it. */
+  /** Returns the module inlined in the entry point. Throws if the caller has to provide it. */
   moduleSource(this: void): ModuleSource;
   /** The compilation in progress of {@link compileLater}. */
   underWay: Promise<void> | undefined;
@@ -33,9 +33,9 @@ export interface WasmModule {
 }
 
 /**
- * Returns a module that is not loaded yet. After a failure the next call tries again. `stamp`
- * identifies a module that callers may provide. `advice` is added to the message if it does not
- * compile.
+ * Returns a module that is not loaded yet. After a failure the next call tries again. `stamp` is
+ * the version and name that a provided module must have in its custom section. `advice` is appended
+ * to the message of a compile error.
  */
 export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): WasmModule {
   const [version, name = 'core'] = stamp.split(' ');
@@ -87,7 +87,7 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
       }
     },
     async compileLater(load) {
-      // A call with its own module does not wait for another, which may fail or never end.
+      // A call with `load` does not wait for a pending compilation, which may fail or never end.
       while (!load && self.underWay && !self.linearMemory) {
         try {
           await self.underWay;

@@ -1,8 +1,8 @@
-//! Sends commands to the master of their key. A single server, or the master that Sentinel names,
+//! Sends commands to the master of their key. A single server, or the master that Sentinel reports,
 //! has all slots.
 //!
-//! The library's client of clusters is not used: it holds up all commands while it waits for one
-//! silent server, and repeats writes whose answers are missing.
+//! The library's cluster client is not used: it blocks all commands while it waits for one
+//! unresponsive server, and retries writes whose answers are missing.
 
 use std::collections::HashMap;
 use std::sync::atomic::AtomicUsize;
@@ -30,9 +30,9 @@ pub(super) struct RedisClient {
     /// The replicas of a cluster, which know its masters, too.
     replicas: Shared<Vec<Server>>,
     links: Shared<HashMap<Server, Arc<Link>>>,
-    /// When the masters were last named.
+    /// The time of the last successful lookup of the masters.
     lookup: Reconnecting<Instant, RedisFailure>,
-    /// Selects the server to ask first: one that is cut off from the others names old masters.
+    /// Rotates the server that is asked first, since a partitioned server reports old masters.
     failures: AtomicUsize,
 }
 
@@ -143,7 +143,7 @@ impl RedisClient {
         Arc::clone(self.links.lock().entry(server.clone()).or_insert_with(new))
     }
 
-    /// Returns the masters as last named, sorted.
+    /// Returns the masters from the last lookup, sorted.
     fn known_masters(&self) -> Vec<Server> {
         let mut all: Vec<_> = self.ranges.lock().iter().map(|it| it.1.server.clone()).collect();
         all.sort();
@@ -151,8 +151,8 @@ impl RedisClient {
         all
     }
 
-    /// Asks for the masters, unless they were named within `age`. Once begun, that goes on without
-    /// the caller.
+    /// Looks up the masters, unless the last lookup is newer than `age`. A lookup that has started
+    /// continues if the caller is dropped.
     async fn look_up(self: &Arc<Self>, age: Duration) -> RedisResult<Instant> {
         self.lookup.get(|at| at.elapsed() < age, || Arc::clone(self).ask_all()).await
     }
@@ -185,7 +185,7 @@ impl RedisClient {
         are_all_up
     }
 
-    /// Takes the first answer. Each server is asked a moment after the one before it.
+    /// Asks the servers for the masters, staggered by `ASK_DELAY`, and uses the first answer.
     async fn ask_all(self: Arc<Self>) -> RedisResult<Instant> {
         let mut servers = self.connector.address.hosts.clone();
         if self.topology == RedisTopology::Cluster {
@@ -210,7 +210,7 @@ impl RedisClient {
         Ok(Instant::now())
     }
 
-    /// Returns the ranges that a server names, at least one.
+    /// Returns the slot ranges that a server reports, at least one.
     async fn ask(&self, server: &Server) -> RedisResult<Vec<SlotRange>> {
         let master = match &self.topology {
             RedisTopology::One => server.clone(),
@@ -283,11 +283,11 @@ pub(crate) fn crc16(bytes: &[u8]) -> u16 {
 }
 
 const SLOTS: u16 = 16_384;
-/// How often a command follows a slot that moves.
+/// The maximum number of redirections for a command.
 const REDIRECTIONS_MAX: u32 = 5;
 /// The shortest time between lookups that failures and redirections cause.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
-/// How long a server may take to name the masters before the next one is asked, too.
+/// How long a server may take to report the masters before the next server is asked, too.
 const ASK_DELAY: Duration = Duration::from_millis(100);
 
 const SENTINEL_LOGIN: &str = "the sentinels refuse the login; give their password as \

@@ -18,8 +18,8 @@ use crate::cluster::wire::{
 impl Redis {
     /// Runs a command as one script, so that no write of another process comes between.
     ///
-    /// Redis' own commands cannot skip the header. The script makes the change that [`decide`]
-    /// names and returns what the key held before, from which [`decide`] makes the reply.
+    /// Redis' own commands cannot skip the header. The script applies the same change as [`decide`]
+    /// and returns the key's previous state, from which [`decide`] computes the reply.
     pub(crate) async fn update(
         &self,
         update: &Update<'_>,

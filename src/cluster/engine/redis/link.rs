@@ -36,14 +36,14 @@ pub(super) struct Connection {
     socket: MultiplexedConnection,
     answered_at: Shared<Instant>,
     is_lost: AtomicBool,
-    /// Ends the commands under way.
+    /// Fails the pending commands when it is set.
     abandoned: SetOnce<()>,
 }
 
 /// Opens connections.
 pub(super) struct Connector {
     pub(super) address: Address,
-    /// Whether the servers take scripts with flags, as far as is known.
+    /// Whether the servers accept scripts with flags. True until such a script fails.
     pub(super) takes_flags: AtomicBool,
     /// The trusted certificates in PEM, unless they are just those of the system.
     pub(super) roots: OnceLock<Option<Vec<u8>>>,
@@ -64,10 +64,10 @@ impl Link {
         }
     }
 
-    /// Whether the server serves `probe`, or other commands while that waits.
+    /// Whether the server answers `probe`, or answers other commands while the probe is pending.
     ///
-    /// A connection that stays silent is replaced if a new one works. If that does not, the server
-    /// hangs or pauses writes, and may still answer what it has received.
+    /// A silent connection is replaced only if a new connection works. Otherwise the server is hung
+    /// or has paused writes, and may still answer the commands that it has received.
     pub(super) async fn check(&self, probe: &Cmd) -> bool {
         let Ok(connection) = self.connection().await else { return false };
         let silence = || connection.answered_at.get().elapsed();
@@ -96,8 +96,8 @@ impl Link {
         }
     }
 
-    /// Makes the next command open a new connection. Commands under way end by their timeouts. In a
-    /// gateway they end at once, since each holds up the later replies to its client.
+    /// Makes the next command open a new connection. Pending commands end by their timeouts. In a
+    /// gateway they fail at once, since each blocks the later replies to its client.
     pub(super) fn give_up(&self) {
         if let Some(connection) = self.connection.last() {
             connection.is_lost.store(true, Relaxed);
@@ -154,7 +154,7 @@ impl Connector {
         } else {
             ConnectionAddr::Tcp(host, port)
         };
-        // Without lingering, a closed socket does not deliver old writes when the line is back.
+        // Zero linger discards unsent writes on close, so they cannot arrive after an outage.
         let tcp = TcpSettings::default().set_nodelay(true).set_linger_time(Duration::ZERO);
         let info = address.into_connection_info()?.set_redis_settings(login).set_tcp_settings(tcp);
         let client = match self.roots.get_or_init(|| is_tls.then(|| tls::prepare(roots))?).clone() {
@@ -188,7 +188,7 @@ impl Connector {
         Ok(Arc::new(Connection { socket, answered_at, is_lost, abandoned }))
     }
 
-    /// Sends, on a new connection, a script that changes nothing but waits as a write does.
+    /// Runs a no-op script on a new connection. Like a write, it blocks while writes are paused.
     async fn try_write(&self, server: &Server) -> RedisResult<Value> {
         let mut socket = self.open_one(server).await?;
         Ok(socket.req_packed_command(cmd("EVAL").arg("return 1").arg(0)).await?)

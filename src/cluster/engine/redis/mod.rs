@@ -1,4 +1,4 @@
-//! Entries in Redis or Valkey: strings below a prefix, as `tidecache/redis` stores them.
+//! Entries in Redis or Valkey: strings with a key prefix, as `tidecache/redis` stores them.
 //!
 //! `client.rs` finds the master of a key, and `link.rs` keeps the connection to it. Operations with
 //! several steps are Lua scripts (`script.rs`). Leases and guards are strings, too; their names
@@ -28,7 +28,7 @@ use client::RedisClient;
 use link::{RedisFailure, RedisResult, Server};
 use script::{FILL, GUARD, KEEP, RELEASE, RENEW, REPLACE};
 
-/// The entries below a prefix.
+/// The entries whose keys share a prefix.
 pub(crate) struct Redis {
     /// The prefix of all keys.
     prefix: Vec<u8>,
@@ -105,7 +105,7 @@ impl Redis {
                 let (guard, ttl) = (self.guard_of(key), ttl());
                 let words = [&name, ticket, stored, ttl.as_bytes()];
                 match self.client.run(&FILL, &guard, &words).await {
-                    // One script cannot use both names while their slot moves, or if they have two.
+                    // A script cannot use both keys while their slot migrates, or across slots.
                     Err(failure)
                         if failure.has_code("TRYAGAIN") || failure.has_code("CROSSSLOT") => {}
                     answer => return Ok(number(&answer?) == 1),
@@ -292,7 +292,7 @@ fn number(answer: &Value) -> i64 {
     }
 }
 
-/// Limits a lifetime to what the servers can add to their clocks.
+/// Caps a TTL, so that the server's deadline does not overflow.
 fn clamped_ttl(ttl_ms: u64) -> u64 {
     ttl_ms.min((1 << 53) - 1)
 }

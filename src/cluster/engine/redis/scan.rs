@@ -33,8 +33,8 @@ impl Redis {
         Ok(())
     }
 
-    /// Removes the guards first, and then the entries: in a single search, a load could be stored
-    /// between the two. Guards are few, so their scan takes larger steps.
+    /// Removes the guards first, and then the entries: in a single scan, a load could store its
+    /// value behind the cursor. Guards are few, so their scan takes larger steps.
     async fn wipe_masters(
         &self,
         masters: &mut [MultiplexedConnection],
@@ -125,7 +125,7 @@ struct Member<'a> {
     slots: Vec<&'a str>,
 }
 
-/// Returns the reply to `CLUSTER NODES`; empty if the server refuses to say.
+/// Returns the reply to `CLUSTER NODES`; empty if the server refuses the command.
 async fn view_of(connection: &mut MultiplexedConnection) -> RedisResult<String> {
     match cmd("CLUSTER").arg("NODES").query_async(connection).await {
         Err(error) if matches!(error.code(), Some("NOPERM" | "ERR")) => Ok(String::new()),

@@ -4,7 +4,7 @@
 
 use std::sync::OnceLock;
 
-/// A script and its hash, by which servers know it: computed once, since reads are scripts.
+/// A script and its hash for `EVALSHA`. The hash is cached, since every read runs a script.
 pub(crate) struct Script {
     pub(crate) text: &'static str,
     /// How many of the arguments are keys.

@@ -1,5 +1,5 @@
-//! Watches changes, including those by other programs: each master pushes the keys below the prefix
-//! (`CLIENT TRACKING … BCAST`, RESP3) on a connection of its own.
+//! Watches for changes, including those by other programs. Each master pushes the names of changed
+//! keys with the prefix (`CLIENT TRACKING … BCAST`, RESP3) on a dedicated connection.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -88,7 +88,7 @@ impl Redis {
         Ok((number, client))
     }
 
-    /// Reports the keys of a push: an array of names, or null for all.
+    /// Publishes the keys of a push: an array of names, or null if all keys are invalid.
     fn publish(&self, data: &[Value], changes: &ChangeFeed<impl OnChange>) {
         let Some(Value::Array(names)) = data.first() else { return changes.publish(None) };
         for name in names {

@@ -1,7 +1,7 @@
 /**
  * The interface between a `DistributedCache` and its storage: a quorum of nodes (`quorum.ts`), or
- * an engine such as Redis, which comes from another entry of the package. `operations.ts` does what
- * both have in common.
+ * an engine such as Redis, which comes from another entry point of the package. `operations.ts` has
+ * the logic that both share.
  */
 
 import { unref } from '../../base/clock.js';
@@ -12,7 +12,7 @@ import type { Duration, Key } from '../../base/types.js';
 import type { DistributedEvents, DistributedStats, NearStore, NodeHealth } from '../links/types.js';
 import type { CacheConfig, Reading, Writing } from './options.js';
 
-/** A key, and its UTF-8. */
+/** A key and its UTF-8 encoding. */
 export interface EncodedKey {
   readonly key: Key;
   readonly keyBytes: Uint8Array;
@@ -30,20 +30,20 @@ export interface FoundEntry {
   readonly version: Uint8Array;
 }
 
-/** The right to load a key. Each backend adds private fields. */
+/** A lease: the exclusive right to load a key. Each backend adds private fields. */
 export interface Lease {
   readonly key: Key | Uint8Array;
 }
 
-/** An entry, the right to load it, or that another client has this right. */
+/** An entry, a lease to load it, or `'taken'` if another client holds the lease. */
 export type Lookup = FoundEntry | Lease | 'taken';
 
 /**
- * Holds the entries. Each method settles within its timeout, and rejects with an error for users:
- * a failure never reads as a miss.
+ * Stores the entries. Each method settles within its timeout, and rejects with a user-facing error.
+ * A failure is never reported as a miss.
  */
 export interface Backend {
-  /** The longest value it takes, in bytes. */
+  /** The largest value that it accepts, in bytes. */
   readonly valueBytesMax: number;
   /** Whether a lease is valid for all calls of this client, or for the call that took it. */
   readonly sharesLeases: boolean;
@@ -66,9 +66,9 @@ export interface Backend {
   /** Resolves with whether a live entry is held. */
   touch(key: EncodedKey, ttlMs: number, timeoutMs: number): Promise<boolean>;
   clear(timeoutMs: number): Promise<void>;
-  /** Resolves with the entry, or with the right to load it; with `'taken'` unless it `waits`. */
+  /** Resolves with the entry or a lease. Without `waits`, a denied lease gives `'taken'`. */
   load(key: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup>;
-  /** Stores what was loaded; resolves with whether nothing newer was there. */
+  /** Stores a loaded value. Resolves with false if the key has a newer write. */
   fill(lease: Lease, entry: EncodedEntry, ttlMs: number, timeoutMs: number): Promise<boolean>;
   /** Renews a lease until the returned function is called. */
   keep(lease: Lease): () => void;
@@ -83,14 +83,14 @@ export interface Backend {
    * after that read; it returns for how many milliseconds the copy may be kept, 0 for not at all.
    */
   watchRead(key: EncodedKey, reading: Reading): (found: FoundEntry | undefined) => number;
-  /** Rejects what is under way with `ERR_CACHE_CLOSED` and closes the connections. */
+  /** Rejects pending calls with `ERR_CACHE_CLOSED` and closes the connections. */
   close(): Promise<void>;
 }
 
 /** How often a lease is renewed; it lasts two seconds. */
 const RENEW_MS = 500;
 
-/** The longest time that a lease is renewed, and that another client is waited for. */
+/** The longest time for which a client renews a lease, or waits for another client's load. */
 export const LOAD_MS_MAX = 60_000;
 
 /**
@@ -119,7 +119,7 @@ export const BACKEND = Symbol.for('tidecache.engine.backend');
 export interface Engine {
   /** The kind of the engine. */
   readonly name: string;
-  /** What it can do; known before anything is connected. */
+  /** The features and limits of the engine; available before it connects. */
   readonly capabilities: Readonly<Record<string, boolean | number>>;
 }
 
@@ -139,7 +139,7 @@ export interface EngineOptions<V> {
   timeout?: Duration;
 }
 
-/** An engine with what a cache needs of it. */
+/** An engine with the internal method that creates its backend. */
 export interface BackendEngine extends Engine {
   /** Checks the options of the one cache that the engine is for, and returns its backend. */
   [BACKEND]<V>(options: EngineOptions<V>): { backend: Backend; config: CacheConfig<V> };
@@ -156,12 +156,12 @@ export class NodeEvents {
   readonly #listeners = new Set<Listener>();
   #states = new Map<string, string>();
 
-  /** Whether anybody listens. */
+  /** Whether there is a listener. */
   get isUsed(): boolean {
     return this.#listeners.size > 0;
   }
 
-  /** Adds a listener for changes from `nodes` on, and returns what removes it. */
+  /** Adds a listener, with `nodes` as the initial states. Returns a function that removes it. */
   on(event: keyof DistributedEvents, listener: Listener, nodes: States): () => void {
     if (event !== 'node') {
       throw wrongType(`there is no event ${describe(event)}; the event is 'node'`);
@@ -190,7 +190,7 @@ export class NodeEvents {
         try {
           listener(Object.freeze({ id, state }));
         } catch (error) {
-          // The other listeners are called all the same.
+          // The other listeners are still called.
           (globalThis as { console?: { error(error: unknown): void } }).console?.error(error);
         }
       }

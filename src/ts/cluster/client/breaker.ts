@@ -1,6 +1,6 @@
 /**
- * The circuit breaker of `whenUnavailable: 'load'`: while the cache is silent, such calls load at
- * once. No other call asks it, so writes and deletes are always sent or rejected.
+ * The circuit breaker of `whenUnavailable: 'load'`: while it is open, such calls run their loader
+ * at once. Other calls ignore it, so writes and deletes are always sent or rejected.
  *
  * `src/cluster/client/loads.rs` has the same rules.
  */
@@ -9,17 +9,17 @@ import { CacheConnectionError } from '../links/errors.js';
 
 const FAILURES_MAX = 3;
 const PROBE_MS = 250;
-/** Without another failure it closes: in edge workers a probe ends with its request. */
+/** It closes after this time without a failure, since edge workers may cancel a probe. */
 const OPEN_MS = 10_000;
 
-/** Knows whether the backend of a cache has stopped answering. */
+/** Tracks whether the backend of a cache has stopped answering. */
 export class Breaker {
   #failures = 0;
   #answers = 0;
   #openUntil = 0;
   #probeAt = 0;
 
-  /** Whether it is open; then `probe` is called now and again. */
+  /** Whether the breaker is open. If so, calls `probe`, at most once every `PROBE_MS`. */
   isOpen(probe: () => void): boolean {
     if (this.#failures < FAILURES_MAX || performance.now() > this.#openUntil) {
       return false;
@@ -38,8 +38,8 @@ export class Breaker {
   }
 
   /**
-   * Counts the end of a call that has just begun. A failure counts if it took long and no call has
-   * succeeded meanwhile: in an overload, or with some nodes away, the cache is still of use.
+   * Records the outcome of a call that has just started. A failure counts only if it was slow and
+   * no call succeeded meanwhile: an overloaded or partly available cache is still useful.
    */
   watch(call: Promise<unknown>, timeoutMs: number): void {
     const [answers, start] = [this.#answers, performance.now()];

@@ -5,5 +5,5 @@ import type { openPool as OpenPool } from './coordinator-pool.js';
 /** In most runtimes one coordinator serves all calls. */
 export const openPool: typeof OpenPool | undefined = undefined;
 
-/** Gives the client's module, for almost everybody: it is inside. */
+/** Returns the client's WebAssembly module from the copy that is inlined in the bundle. */
 export const clientSource = (): Uint8Array<ArrayBuffer> => readModuleText(text);

@@ -1,10 +1,10 @@
 /**
  * The coordinators of one cache in an edge worker.
  *
- * There all I/O, timers included, ends with the request that began it, and no other request may
- * wait for it. So the calls of one turn of the event loop, which are all of one request, get a
- * coordinator of their own. It is used again, with what it knows of the nodes, once nothing is
- * under way on it. If its request was cancelled before, it is never used again.
+ * In an edge worker all I/O, timers included, ends with the request that started it, and no other
+ * request may wait for it. So the calls of one event loop turn, which all belong to one request,
+ * get their own coordinator. Once idle, it is reused with its state of the nodes. If its request is
+ * cancelled before that, it is never reused.
  */
 
 import { WeakMembers } from '../../base/platform.js';
@@ -30,7 +30,7 @@ export class CoordinatorPool {
   readonly #counts: Record<string, number> = {};
   #idle: Coordinator[] = [];
   #current: Coordinator | undefined;
-  /** The source of {@link health}: the last one that became idle, or else the first one. */
+  /** The source of {@link health}: the coordinator last to become idle, or else the first. */
   #informed: Coordinator | undefined;
 
   constructor(events: StatesListener, open: Open) {
@@ -61,7 +61,7 @@ export class CoordinatorPool {
     return this.#informed?.health();
   }
 
-  /** Returns what all coordinators have counted. */
+  /** Returns the sum of the counters of all coordinators. */
   counts(): Partial<DistributedStats> {
     const total = { ...this.#counts };
     for (const one of this.#all) {
@@ -97,7 +97,7 @@ export class CoordinatorPool {
       isUsed: true,
       reset: () => undefined,
       update: () => {
-        // Later, because the event may yet close a link.
+        // Deferred, because the current event may still close a link.
         queueMicrotask(() => {
           this.#giveBack(made, idle);
         });
@@ -131,7 +131,7 @@ export class CoordinatorPool {
     }
   }
 
-  /** Keeps nothing of a coordinator but its counts. */
+  /** Drops a coordinator, and keeps its counters. */
   #retire(one: Coordinator): void {
     if (this.#all.delete(one)) {
       addCounts(this.#counts, one);
@@ -145,7 +145,7 @@ function addCounts(total: Record<string, number>, one: Coordinator): void {
   }
 }
 
-/** Returns a pool if all nodes are asked by requests; other links stay with their coordinator. */
+/** Returns a pool if all links are request/response. Persistent links need one coordinator. */
 export function openPool(
   { nodes }: Membership,
   events: StatesListener,
@@ -156,7 +156,7 @@ export function openPool(
   return nodes.every(isAsked) ? new CoordinatorPool(events, open) : undefined;
 }
 
-/** Whether the node was asked, and no frame and no attempt to connect is under way. */
+/** Whether a session has started, and has no pending frame or connection attempt. */
 function isQuiet(session: Coordinator['links'][number]['session']): boolean {
   return session?.isOver === true || session?.writer?.buffered() === 0;
 }

@@ -1,12 +1,12 @@
 /**
  * The coordinator of a client: the only code that calls the client's WebAssembly module.
  *
- * The module decides without I/O (`src/cluster`). Each event is a turn: the module gets the event
- * and returns all its actions, as little-endian bytes from `src/wasm/turn_writer.rs`. Only then do
- * callbacks of the application run, so they may use the client again, or close it.
+ * The module (`src/cluster`) has the logic and does no I/O. In a *turn*, the module gets one event
+ * and returns all its actions, as little-endian bytes from `src/wasm/turn_writer.rs`. Application
+ * callbacks run after the turn, so they may use the client again, or close it.
  *
- * A request settles once: when the module reports its outcome, which it does by the deadline
- * whatever the connections do, or when the coordinator is closed.
+ * A request settles once: when the module reports its outcome, or when the coordinator is closed.
+ * The module reports every outcome by its deadline, regardless of the state of the connections.
  */
 
 import { ClientCore } from '../../../../target/wasm/client/client.js';
@@ -54,7 +54,7 @@ import type { ClusterConfig, Membership } from './options.js';
 /** The length of a version. */
 const VERSION_BYTES = 16;
 
-/** How often full buffers are looked at: no socket says when its buffer is empty again. */
+/** The polling interval for full send buffers. Sockets have no event for a drained buffer. */
 const BUFFER_CHECK_MS = 10;
 
 /** The usual size of the buffer from which turns are read. */
@@ -81,7 +81,7 @@ interface PendingRequest {
 export class Coordinator implements SessionListener, FrameSource {
   readonly token: Token;
   links: NodeLink[];
-  /** How many leases were not given back. */
+  /** The number of leases that have not been released. */
   leases = 0;
   readonly #core: ClientCore;
   readonly #config: ClusterConfig<unknown>;
@@ -96,7 +96,7 @@ export class Coordinator implements SessionListener, FrameSource {
   #timerAt = Infinity;
   /** Whether the timer is for requests. Only then does it keep the process alive. */
   #isTimerAwaited = false;
-  /** The longest timeout of any request so far, and the longest that the nodes allow now. */
+  /** The longest timeout of any request so far. `#allowedMs` is the nodes' current limit. */
   #longestMs: number;
   #allowedMs = 0;
   #nextId = 1;
@@ -110,7 +110,7 @@ export class Coordinator implements SessionListener, FrameSource {
     events: StatesListener,
     onDrop: (key: Key) => void,
   ) {
-    // `readMembership` has checked what the module refuses.
+    // `readMembership` has already rejected every option that the module would refuse.
     this.#core = ClientCore.open(...encodeOptions(config, membership))!;
     this.#config = config;
     this.#events = events;
@@ -120,7 +120,7 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#ids = idsOf(membership);
     this.links = this.#linksTo(membership);
     this.#longestMs = config.timeout;
-    // The nodes counted as down so far. The start of connecting is not reported as an event.
+    // Sets the initial states, so that the change from down to connecting emits no event.
     events.reset(this.health().nodes);
   }
 
@@ -154,8 +154,8 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /**
-   * Resolves when as many nodes are up as a read and a write need, and take every write; after the
-   * timeout the former is enough.
+   * Resolves when enough nodes for a read and a write quorum are up and have finished warming up.
+   * After the timeout, it is enough that they are up.
    */
   connect(): Promise<void> {
     this.#start();
@@ -183,8 +183,8 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /**
-   * Changes to the nodes of a higher epoch: all links are closed, others are opened, and the
-   * requests under way begin again. In the same epoch nodes may get other addresses.
+   * Switches to the nodes of a higher epoch: all links are replaced, and pending requests restart.
+   * Within an epoch, only the addresses of nodes may change.
    */
   reconfigure(membership: Membership): void {
     if (membership.epoch === this.#membership.epoch) {
@@ -212,7 +212,7 @@ export class Coordinator implements SessionListener, FrameSource {
     }
   }
 
-  /** Rejects what is under way, closes the links and stops the timer, for good. */
+  /** Rejects pending requests, closes the links and stops the timer permanently. */
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#timer);
@@ -248,7 +248,7 @@ export class Coordinator implements SessionListener, FrameSource {
     return Array.from(this.#core.replicas(key), (node) => this.#ids[node]!);
   }
 
-  /** Returns what the module has counted that users see. */
+  /** Returns the module's counters for the public statistics. */
   counts(): Partial<DistributedStats> {
     const [repairs, failovers, hedges, hints] = this.#core.stats();
     return { repairs, failovers, hedges, hints } as Partial<DistributedStats>;
@@ -311,8 +311,8 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /**
-   * Gives nodes other addresses. To the module such a node was lost and comes back; the links to
-   * the others stay as they are, with all that is under way on them.
+   * Changes the addresses of nodes. The module sees each such node disconnect and reconnect. The
+   * other links and their pending messages are unaffected.
    */
   #relink({ nodes }: Membership): void {
     for (const { id, endpoint } of nodes) {
@@ -329,7 +329,7 @@ export class Coordinator implements SessionListener, FrameSource {
     }
   }
 
-  /** Returns a Promise that `begin` settles, or one that is rejected because this is closed. */
+  /** Returns a Promise that `begin` settles, or a rejected Promise after `close`. */
   #promise<T>(
     begin: (resolve: (result: T) => void, reject: PendingRequest['reject']) => void,
   ): Promise<T> {
@@ -341,7 +341,7 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#apply(this.#core.ask(now, wall, kind, id, timeoutMs, ttlMs, flags, key, value));
   }
 
-  /** Passes an event to the module and applies its output, unless this is closed. */
+  /** Passes an event to the module and applies its output. Does nothing after `close`. */
   #turn(kind: number, node = 0, number = 0, status = 0, bytes = NOTHING): TurnOutput | undefined {
     if (this.#isClosed) {
       return undefined;
@@ -394,11 +394,11 @@ export class Coordinator implements SessionListener, FrameSource {
     return output;
   }
 
-  /** Applies to the links the output of a turn for bytes from `session`. */
+  /** Updates the session and the links after the module has processed bytes from `session`. */
   #updateSession(session: Session, output: TurnOutput | undefined): void {
     const { isOver = false, isProven = false, nodesDiffer = false } = output ?? {};
     session.isProven ||= isProven;
-    // A port that is closed is lost for good; it is greeted again instead.
+    // A closed port cannot be reopened, so it stays open and the handshake is repeated.
     if (isOver && !(nodesDiffer && this.links[session.node]?.isKept === false)) {
       session.end();
     }
@@ -436,9 +436,9 @@ export class Coordinator implements SessionListener, FrameSource {
 
 const idsOf = ({ nodes }: Membership): string[] => nodes.map(({ id }) => id);
 
-/** What the coordinator knows of all nodes. */
+/** The state of all nodes. */
 export interface Health {
-  /** When the nodes that are up will take every write; 0 if they do now. */
+  /** When the nodes that are up will accept all writes after their start; 0 if they do now. */
   readonly warmAt: number;
   readonly nodes: (NodeHealth & { readonly cause: CauseName })[];
 }
@@ -506,7 +506,7 @@ interface TurnOutput {
   readonly outcomes: [id: number, outcome: Outcome][];
   /** Whether the connection that bytes came from is to be closed. */
   readonly isOver: boolean;
-  /** Whether the node at its end has accepted the greeting. */
+  /** Whether the node on that connection has accepted the handshake. */
   readonly isProven: boolean;
   /** Whether clients disagree about the nodes, so that all connections are to be closed. */
   readonly nodesDiffer: boolean;
@@ -522,16 +522,16 @@ interface TurnOutput {
   readonly pending: number[];
 }
 
-/** Returns why a node did not count, by the name that errors give it. */
+/** Converts the module's code for a node's failure to the name used in errors. */
 function causeOf(number: number): CauseName {
   const cause = CAUSES[number]!;
   return cause === 'down' ? 'open' : cause === 'conflict' ? 'refused' : cause;
 }
 
-/** Why a node did not count. */
+/** Why a node did not contribute to a quorum. */
 type CauseName = Exclude<(typeof CAUSES)[number], 'down' | 'conflict'> | 'open';
 
-/** One for all coordinators: a turn is read before anything else runs. */
+/** All coordinators share this reader, since a turn is decoded synchronously. */
 let reader: Reader | undefined;
 
 /** Decodes the output of a turn; `ids` are those of the nodes. */
@@ -613,20 +613,20 @@ function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failu
 }
 
 /**
- * Reads fields in their order, from a copy in a buffer that is used again: a `DataView` of each
- * array would cost more than everything else here.
+ * Reads fields sequentially from a copy in a reused buffer. Creating a `DataView` for each array
+ * would cost more than the rest of the decoding.
  */
 class Reader {
   #bytes = new Uint8Array(BUFFER_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #at = 0;
 
-  /** Copies other bytes and begins to read them. */
+  /** Copies `bytes` into the buffer and resets the read position. */
   open(bytes: Uint8Array): void {
     this.#at = 0;
     const { length } = bytes;
     const capacity = this.#bytes.length;
-    // The buffer that one long output needs is not kept.
+    // Grows the buffer for a large output, and shrinks it again afterwards.
     if (length > capacity || capacity > Math.max(length, BUFFER_BYTES)) {
       this.#bytes = new Uint8Array(Math.max(length, BUFFER_BYTES));
       this.#view = new DataView(this.#bytes.buffer);
@@ -658,7 +658,7 @@ class Reader {
     return this.raw(this.word());
   }
 
-  /** The same without a copy, of the bytes that were opened. */
+  /** Like `bytes`, but returns a view of `opened`, the array that was passed to `open`. */
   viewOf(opened: Uint8Array): Uint8Array {
     const length = this.word();
     this.#at += length;
@@ -692,7 +692,7 @@ function encodeOptions(
   ];
 }
 
-/** Returns four random words, which no other client has. */
+/** Returns four random 32-bit words that make this client unique. */
 function randomWords(): Uint32Array {
   const words = new Uint32Array(4);
   try {

@@ -1,4 +1,4 @@
-/** `DistributedCache`: what users see of a cluster. */
+/** `DistributedCache`: the public client of a cluster. */
 
 import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { readKeys, readPairs } from '../../base/inputs.js';
@@ -39,7 +39,7 @@ import { Quorum } from './quorum.js';
 type LoadHow<V> = Duration | Date | LoadOptions<V>;
 
 /**
- * A cache that several nodes hold together: replicated, read and written by quorums.
+ * A cache that is replicated over several nodes, with quorum reads and writes.
  *
  * ```ts
  * await using users = new DistributedCache<User>({
@@ -49,9 +49,9 @@ type LoadHow<V> = Duration | Date | LoadOptions<V>;
  * await users.get('ada'); // { name: 'Ada' }
  * ```
  *
- * A miss is `undefined`, and always possible; a failure of the nodes never reads as one. No hit is
- * older than a write that was acknowledged before the read began. It is no lock, no counter and not
- * linearizable: two clients that write one key at once leave one of the values.
+ * A miss is `undefined`, and always possible; a failure of the nodes is never reported as a miss.
+ * No hit is older than a write that was acknowledged before the read began. It is not linearizable,
+ * so do not use it for locks or counters. Of two concurrent writes, either may win.
  *
  * Values are copied: what JSON can hold, and Map, Set, Date, BigInt, URL, typed arrays and
  * ArrayBuffer, `undefined`, NaN, -0 and cycles, as deep as the stack allows, up to 1 MiB each.
@@ -59,7 +59,7 @@ type LoadHow<V> = Duration | Date | LoadOptions<V>;
  * `ERR_CACHE_SERIALIZATION`. A `Buffer` comes back as a `Uint8Array`. Keys are strings of at most
  * 1 KiB in UTF-8.
  *
- * All methods reject with, beside what each says:
+ * Besides their own errors, all methods may reject with:
  * - {@link CacheQuorumError} `ERR_CACHE_QUORUM`: too few nodes answered within `timeout`; its
  *   `causes` say why. A write may still have taken effect, or may yet.
  * - {@link CacheKeyError} `ERR_CACHE_INVALID_KEY`: not a string, or half a surrogate pair in it;
@@ -67,7 +67,7 @@ type LoadHow<V> = Duration | Date | LoadOptions<V>;
  * - `TypeError`, `RangeError` `ERR_CACHE_INVALID_ARGUMENT`: a wrong argument; nothing was sent.
  * - {@link CacheError} `ERR_CACHE_CLOSED` after {@link close}; `ERR_CACHE_WASM`: the module does
  *   not compile.
- * - the reason of `signal`, as soon as it aborts. That ends the waiting, not the work.
+ * - the reason of `signal`, as soon as it aborts. The operation itself may still complete.
  */
 export class DistributedCache<V = unknown> implements Operations<V>, AsyncDisposable {
   readonly #options: DistributedOptions<V> | EngineOptions<V>;
@@ -187,8 +187,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Removes an entry on a write quorum; resolves with whether one of the nodes that did held a live
-   * one. What was stored before never comes back.
+   * Removes an entry on a write quorum; resolves with whether any of those nodes held a live entry.
+   * An earlier value never reappears.
    */
   delete(key: Key, options?: CallOptions): Promise<boolean>;
   async delete(key: Key, options?: CallOptions, list?: unknown): Promise<boolean> {
@@ -197,7 +197,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Removes everything that was written before, whoever wrote it. Needs more nodes than a write: at
+   * Removes all entries written before the call, by any client. Needs more nodes than a write: at
    * most N - W of all nodes may be missing.
    */
   async clear(options?: CallOptions): Promise<void> {
@@ -215,8 +215,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves with a value or `undefined` for each key, in the order of the keys. 64 reads are under
-   * way at once, which go out in one frame for each node. Rejects if one of them does.
+   * Resolves with a value or `undefined` for each key, in the order of the keys. Up to 64 reads run
+   * at once, batched in one frame per node. Rejects if any read fails.
    */
   async getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>> {
     const wanted = readKeys(keys);
@@ -226,8 +226,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Stores several values; if one of them is wrong, none. Rejects if one write fails; the others
-   * may have taken effect. 64 writes are under way at once.
+   * Stores several values; stores none if any is invalid. Rejects if one write fails; the others
+   * may have taken effect. Up to 64 writes run at once.
    */
   async setMany(
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
@@ -247,15 +247,14 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves with the value that is held, else with what `loader` makes, which is stored: for its
-   * TTL from then on, at most until `maxTtl` after the load began. Counts a hit or miss.
+   * Resolves with the cached value, or runs `loader` and stores its result. The TTL starts when it
+   * is stored, and ends at most `maxTtl` after the load began. Counts a hit or miss.
    *
-   * There is one load of a key in the whole cluster: whoever asks meanwhile waits for its value,
-   * for at most a minute. If the key is written, deleted or cleared while the loader runs, its
-   * callers get what it made, and it is not stored; likewise when the value is too long or too few
-   * nodes answer the write. `undefined` is passed on and not stored. An error of the loader rejects
-   * as it is. If the cache cannot be read, the call rejects, unless `whenUnavailable` says
-   * otherwise.
+   * A key is loaded once in the whole cluster: concurrent callers wait for that value, for at most
+   * a minute. If the key is written, deleted or cleared while the loader runs, the result is
+   * returned but not stored; likewise if it is too large or too few nodes answer the write.
+   * `undefined` is returned and not stored. A loader's error is passed on unchanged. If the cache
+   * cannot be read, the call rejects, unless `whenUnavailable` is `'load'`.
    * @throws {CacheLoadError} `ERR_CACHE_LOAD_TIMEOUT`: the loader took longer than `timeout`.
    * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the codec cannot carry the value.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option of local caches that nodes lack.
@@ -282,9 +281,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * {@link getOrSet} for several keys, with one call of `loader` for those that are neither held
-   * nor being loaded; with a further one for keys that another client was loading and did not
-   * store. Resolves with a value or `undefined` for each key, in the order of the keys.
+   * {@link getOrSet} for several keys. Calls `loader` once for the keys that are neither cached nor
+   * being loaded, and again for keys that another client was loading and did not store. Resolves
+   * with a value or `undefined` for each key, in the order of the keys.
    */
   getOrSetMany<R extends V>(
     this: IfUnknown<V>,
@@ -307,8 +306,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Stores a value if what is held has this version, as {@link getEntry} tells it; resolves with
-   * whether it had. Engines only: plain nodes cannot compare and set.
+   * Stores a value if the current entry has this version from {@link getEntry}; resolves with
+   * whether it was stored. Engines only: plain nodes cannot compare and set.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`.
    */
   async compareAndSet(key: Key, expectedVersion: Version, value: V): Promise<boolean> {
@@ -319,7 +318,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Returns what this client has counted, frozen.
+   * Returns a frozen snapshot of this client's counters.
    * @throws {CacheError} `ERR_CACHE_CLOSED`.
    */
   getStats(): DistributedStats {
@@ -327,8 +326,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves with the ids of the nodes that hold a key or would, in the order of preference:
-   * `replicationFactor` many, whether or not they can be reached. Sends nothing.
+   * Resolves with the ids of the `replicationFactor` nodes responsible for a key, in the order of
+   * preference, whether or not they can be reached. Sends nothing.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an engine places keys by itself.
    */
   async replicas(key: Key): Promise<readonly string[]> {
@@ -336,9 +335,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Changes to the nodes of another epoch. Start them beside the old ones, and no call fails.
-   * Clients on different sets do not see each other's writes: `clear` when the last has moved. The
-   * same epoch again may give the same nodes other addresses.
+   * Switches to the nodes of another epoch. No call fails if they run alongside the old nodes.
+   * Clients in different epochs do not see each other's writes, so call `clear` after the last
+   * client has switched. Within an epoch, only the addresses of the nodes may change.
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: a lower epoch, or other nodes in the same.
    */
   async reconfigure(nodes: DistributedOptions<V>['nodes'], epoch: number): Promise<void> {
@@ -349,10 +348,10 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Resolves when as many nodes can be reached as reads and writes need, and none of those that can
-   * has just started: in its first half second a node refuses writes that it may have to remember,
-   * so what is written then may be held by fewer nodes. It waits for that at most for the cache's
-   * `timeout`, and then resolves anyway.
+   * Resolves when enough nodes for reads and writes are reachable, and all reachable nodes have
+   * warmed up. In its first half second a node refuses versions that it may have lost in a restart,
+   * so writes in that time may reach fewer nodes. The wait for warm-up ends after the cache's
+   * `timeout`, and the call then resolves anyway.
    * @throws {CacheQuorumError} `ERR_CACHE_QUORUM`: not within the cache's `timeout`; at once if too
    * many nodes refuse the token. `ERR_CACHE_NODES`: other clients know other nodes.
    */
@@ -362,7 +361,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Closes the links. What is under way rejects with `ERR_CACHE_CLOSED`, and so does all later use.
+   * Closes the links. Pending and later calls reject with `ERR_CACHE_CLOSED`.
    * The near cache is emptied, not closed.
    */
   async close(): Promise<void> {

@@ -11,9 +11,9 @@ import { CacheSerializationError, describe } from '../../base/errors.js';
  * await cache.set('user:1', { name: 'Ada' }); // GET user:1 returns {"name":"Ada"}
  * ```
  *
- * It takes plain objects, arrays, strings, finite numbers, booleans and `null`. Properties that are
- * `undefined` are left out, and -0 is 0. What would come back as something else is refused, such as
- * a `Date`, a `Map`, bytes or `NaN`. Numbers are read as doubles: integers above 2⁵³ lose digits.
+ * It accepts plain objects, arrays, strings, finite numbers, booleans and `null`. Properties that
+ * are `undefined` are left out, and -0 is 0. Values that JSON would change are refused, such as a
+ * `Date`, a `Map`, bytes or `NaN`. Numbers are read as doubles: integers above 2⁵³ lose digits.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: a value that JSON cannot hold, or
  * bytes that are not JSON in UTF-8.
  */
@@ -27,7 +27,7 @@ export const jsonCodec: {
 
 function encodeJson(value: unknown): Uint8Array {
   try {
-    // The replacer cannot tell the whole value from a property without a name.
+    // The root is checked here: a replacer cannot distinguish it from a property named ''.
     return new TextEncoder().encode(JSON.stringify(checked(value, ''), checkItem));
   } catch (cause) {
     // Also cycles, and getters that throw.
@@ -47,7 +47,7 @@ function decodeJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** A replacer that throws for what JSON would change. It looks at items before their `toJSON`. */
+/** A replacer that throws for items that JSON would change. It checks them before `toJSON`. */
 function checkItem(this: Record<string, unknown>, name: string): unknown {
   const item = this[name];
   return item === undefined && !Array.isArray(this) ? item : checked(item, name);
@@ -61,7 +61,7 @@ function checked(item: unknown, name: string): unknown {
   return item;
 }
 
-/** Returns what an item is, if JSON has nothing of its kind. */
+/** Returns a description of an item that JSON cannot represent, else `undefined`. */
 function misfitOf(item: unknown): string | undefined {
   if (item === null || typeof item === 'string' || typeof item === 'boolean') {
     return undefined;

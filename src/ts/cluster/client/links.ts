@@ -1,10 +1,10 @@
 /**
- * The links of a client to its nodes, and what is sent over them.
+ * The links of a client to its nodes, and the sending of frames.
  *
- * A connection that is lost is opened again after a pause with full jitter [1]: a random part of
- * 50 ms, doubled with each attempt up to 5 s, or 1 s for a node that was up before, and 50 ms again
- * once a node has accepted the greeting. An operation that needs the node ends the pause
- * ({@link NodeLink.dial}). One that is silent is replaced after a {@link NodeLink.check}.
+ * A lost connection is reopened after exponential backoff with full jitter [1]. The backoff starts
+ * at 50 ms and doubles up to 5 s, or 1 s for a node that was up before; an accepted handshake
+ * resets it. An operation that needs the node cuts the pause short ({@link NodeLink.dial}). A
+ * silent connection is replaced after a {@link NodeLink.check}.
  *
  * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
  */
@@ -31,11 +31,11 @@ const PAUSE_MS_MAX_KNOWN = 1_000;
 /** The shortest time between two attempts, however many operations need the node. */
 const DIAL_MS = 100;
 
-/** How long a check by HTTP may take: it must not hold a browser's connections from the next. */
+/** The timeout of an HTTP check, so that it frees its browser connections for the next check. */
 const CHECK_FETCH_MS = 1_900;
 const PING_MS = 200;
 
-/** A node whose connection has more bytes unsent than this is asked for nothing more. */
+/** A node gets no more requests while its connection has more unsent bytes than this. */
 const BUFFERED_BYTES_MAX = 5 * 2 ** 19;
 
 /** After so many bytes sending yields to the event loop, because `ws` masks each byte. */
@@ -43,7 +43,7 @@ const TURN_BYTES = 2 ** 18;
 
 const { setImmediate } = globalThis as { setImmediate?(callback: () => void): unknown };
 
-/** The link to one node: a connection, and another when it is lost. */
+/** The link to one node. It reconnects when its connection is lost. */
 export class NodeLink {
   session: Session | undefined;
   /** The longest TTL that the node has stated. */
@@ -71,7 +71,7 @@ export class NodeLink {
     return Object.entries(this.#endpoint).every(([name, value]) => fields[name] === value);
   }
 
-  /** Returns those of `links` that have its address, a bit each. */
+  /** Returns a bit mask of the `links` that have the same address as this link. */
   aliasesAmong(links: readonly NodeLink[]): number {
     return links.reduce((bits, link, at) => bits | (Number(link.leadsTo(this.#endpoint)) << at), 0);
   }
@@ -103,7 +103,7 @@ export class NodeLink {
     return isGreeting;
   }
 
-  /** Notes why the node `id` does not count although it answers, unless `text` is empty. */
+  /** Records why node `id` is excluded from quorums although it answers, if `text` is set. */
   noteConflict(id: string, text: Uint8Array): void {
     if (text.length > 0) {
       const reason = new TextDecoder().decode(text);
@@ -113,8 +113,8 @@ export class NodeLink {
   }
 
   /**
-   * Opens a second connection, and replaces the link if that is answered while it is still silent.
-   * The connections of ports and transports are the application's.
+   * Opens a second connection, and replaces the link if the second answers while the first is still
+   * silent. Ports and transports are not checked, because the application owns them.
    */
   check(): void {
     const { session } = this;
@@ -178,7 +178,7 @@ export class NodeLink {
     clearTimeout(this.#pause);
   }
 
-  /** Ends the pause between two attempts, in this turn if it may: {@link rest} could follow. */
+  /** Cuts the backoff short; synchronously if possible, since {@link rest} may cancel a timer. */
   dial(): void {
     if (this.#pause !== undefined) {
       const ms = this.#begunAt + DIAL_MS - performance.now();
@@ -209,7 +209,7 @@ export class NodeLink {
     void openSession(session, this.#endpoint);
   }
 
-  /** Closes the connection for good. */
+  /** Closes the connection permanently. */
   stop(): void {
     this.#isStopped = true;
     clearTimeout(this.#pause);
@@ -220,7 +220,7 @@ export class NodeLink {
   }
 
   #retry(wasGood: boolean): void {
-    // Late replies to a port's last connection could not be told from those to its next.
+    // A port is not reopened: late replies could be mistaken for those of the new session.
     if (!this.#isStopped && this.isKept) {
       this.#isKnown ||= wasGood;
       this.#attempt = wasGood ? 0 : this.#attempt + 1;
@@ -238,7 +238,7 @@ export class NodeLink {
   }
 }
 
-/** What a {@link FrameSender} needs of the coordinator. */
+/** The part of the coordinator that a {@link FrameSender} uses. */
 export interface FrameSource {
   readonly links: readonly NodeLink[];
   /** Returns the next frame for a node, an empty one if there is none. */
@@ -250,10 +250,9 @@ export interface FrameSource {
 /**
  * Sends frames to the nodes.
  *
- * A frame waits until the present turn of the event loop is over, so that all operations begun in
- * it share the frame. While others are under way that is the end of the whole turn, where the
- * runtime has `setImmediate`: the replies of several nodes arrive in one turn, and each would
- * otherwise cause a frame of its own.
+ * A frame is deferred, so that operations started together share it. While other requests are
+ * pending, it waits for `setImmediate` if the runtime has that: the replies of several nodes arrive
+ * in one turn of the event loop, and each would otherwise cause a frame of its own.
  */
 export class FrameSender {
   readonly #source: FrameSource;
@@ -262,7 +261,7 @@ export class FrameSender {
   readonly #full = new Set<number>();
   /** Whether frames are sent soon. */
   isScheduled = false;
-  /** The node to which something was sent last: they take turns. */
+  /** The node that was served last, for round-robin order. */
   #last = 0;
 
   constructor(source: FrameSource) {
@@ -366,8 +365,8 @@ export function withReasons(
     const isTooLong = cause.state === 'refused' && ttlMs > maxTtlMs;
     Object.assign(cause, isTooLong && { reason: ttlTooLong(maxTtlMs) }, refusals[node]);
     if (cause.state === 'nodes') {
-      // One node has clients with other nodes, so none may be asked. `refused` is the closest of
-      // the states that programs know.
+      // One node's clients have a different node list, so no node may be used. `refused` is the
+      // closest of the public states.
       const found = refusals.find((refusal) => refusal?.reason.startsWith(NODES_DIFFER));
       Object.assign(cause, { state: 'refused', reason: `${NODES_DIFFER}their ids differ` }, found);
     }

@@ -1,9 +1,9 @@
 /**
- * What a distributed cache does with a call, whichever backend holds the entries: encode, try the
- * near copy, ask the backend, decode, count.
+ * The steps of a distributed cache's call that are the same for all backends: encode, try the near
+ * copy, ask the backend, decode, count.
  *
- * A call reaches the backend in the turn of the event loop in which it is made, so that a node gets
- * all that one turn asks of it in one frame.
+ * A call reaches the backend in the turn of the event loop in which it is made, so that all
+ * requests of a turn to one node share a frame.
  */
 
 import { decode, encode, encodeKey, STRUCTURED, TEXT } from '../../base/codec.js';
@@ -120,7 +120,7 @@ export class CacheOperations<V> {
     if (bytes.length > valueBytesMax) {
       throw tooLarge(key, bytes.length, valueBytesMax);
     }
-    // The caller, or its codec, may go on writing to its own array before that is sent.
+    // Copies the bytes, because the caller or its codec may change them before they are sent.
     const isOurs = flags === TEXT || flags === STRUCTURED;
     return { key, keyBytes, flags, bytes: isOurs ? bytes : new Uint8Array(bytes) };
   }
@@ -200,7 +200,7 @@ export class CacheOperations<V> {
     return abortable(run(keys, PAUSE_MS_MIN), given.signal).catch(fail);
   }
 
-  /** Returns what was counted, frozen. */
+  /** Returns a frozen snapshot of the counters. */
   stats(): DistributedStats {
     const { hits, misses } = this.#counts;
     const none = { repairs: 0, hints: 0, hedges: 0, failovers: 0 };
@@ -214,7 +214,7 @@ export class CacheOperations<V> {
     });
   }
 
-  /** Ends everything under way, drops the near copies and closes the connections. */
+  /** Rejects pending calls, drops the near copies and closes the connections. */
   async close(): Promise<void> {
     if (!this.backend.isClosed) {
       this.#near?.drop();
@@ -262,11 +262,11 @@ export class CacheOperations<V> {
   }
 
   /**
-   * Resolves with the entry, or with the right to load it. A lease that nobody waits for any more
-   * is given back: it would keep all other clients waiting until it expires.
+   * Resolves with the entry, or with a lease to load it. A lease is released if all its callers
+   * have aborted, since it would block other clients until it expires.
    */
   async #findOrLease(key: EncodedKey, loading: Loading<V>): Promise<Lookup> {
-    // A round never joins a lookup that may wait for another client; the reverse does no harm.
+    // A round must not join a lookup that may wait for another client. The reverse is safe.
     if (loading.round !== undefined && this.#lookups.has(`true ${key.key}`)) {
       return 'taken';
     }
@@ -290,7 +290,7 @@ export class CacheOperations<V> {
     if (waits || loading.round !== undefined) {
       return found;
     }
-    // The Promise lets the round, which has asked first, start the load.
+    // The extra Promise delays this call, so that the round, which asked first, starts the load.
     return found === 'taken' ? this.#findOrLease(key, loading) : Promise.resolve(found);
   }
 
@@ -340,7 +340,7 @@ export class CacheOperations<V> {
           const fill = () => this.backend.fill(lease!, entry, ttl, this.#config.timeout);
           isStored = lease !== undefined && (await (round?.inTurn(fill) ?? fill()));
         } catch (error) {
-          // The callers get what was loaded even if it cannot be stored.
+          // The callers get the loaded value even if it cannot be stored.
           if (!(error instanceof CacheConnectionError)) {
             throw error;
           }
@@ -354,9 +354,9 @@ export class CacheOperations<V> {
 /**
  * Merges concurrent calls that have the same name.
  *
- * Only those that begin in one turn may share a read: one that joined a read sent earlier could
- * miss a write that was acknowledged in between. Frames are sent when the turn is over. Where a
- * lease is valid for one call only, the others have to wait for that call until it settles.
+ * Only reads that begin in the same turn are merged: a read that joined an earlier request could
+ * miss a write acknowledged in between. Frames are sent when the turn is over. If a lease is valid
+ * for one call only, other calls have to wait until that call settles.
  */
 class SharedCalls<T> {
   readonly #open = new Map<string, Flight<T>>();
@@ -392,8 +392,8 @@ class SharedCalls<T> {
 }
 
 /**
- * Decoded copies for reads of consistency `one`, in a cache of the caller's. The backend knows
- * which of them are valid. If the caller's cache fails, that is a miss: the backend has the value.
+ * Decoded copies for reads of consistency `one`, in a cache that the caller provides. The backend
+ * tracks which are valid. An error of that cache counts as a miss, since the backend has the value.
  */
 class NearCopies<V> {
   readonly #store: NearStore<V>;
@@ -412,8 +412,8 @@ class NearCopies<V> {
   }
 
   /**
-   * Drops the copy of a key, or all. The backend's connections hold this function, so it must not
-   * refer to the cache: one that is dropped without `close` could not be collected.
+   * Drops the copy of a key, or all copies. The backend's connections hold this function, so it
+   * must not refer to the cache, or an unclosed cache could not be garbage-collected.
    */
   readonly drop = (key?: Key): void => {
     void attempt<unknown>(() =>
@@ -422,7 +422,7 @@ class NearCopies<V> {
   };
 }
 
-/** Resolves with what `use` does, or with `undefined` if it fails. */
+/** Resolves with the result of `use`, or with `undefined` if it fails. */
 async function attempt<T>(use: () => Promise<T>): Promise<T | undefined> {
   try {
     return await use();
@@ -465,15 +465,15 @@ export async function mapLimited<T, R>(
   return results;
 }
 
-/** What a running loader needs of its cache. */
+/** The functions of a cache that a running loader uses. */
 interface LoadHost<V> {
   /** Returns the TTL that a loader asks for, or throws. */
   readTtl(options: { ttl?: Duration }): number | undefined;
   /** Stores the loaded value under the version of its lease. */
   store(loaded: V, ttl: number): Promise<void>;
   /**
-   * Gives the right to load back; called once, when the loader has ended and all is stored, or when
-   * nobody waits for it any more.
+   * Releases the lease. Called once: after the loader has ended and its value is stored, or when no
+   * caller waits for it any more.
    */
   release(): void;
 }
@@ -488,7 +488,7 @@ class LoaderRuns<V> {
   loads = 0;
   errors = 0;
   #running: RunsByName<V> = new Map<unknown, Flight<V>>();
-  /** All that run, also those that nobody joins any more. */
+  /** All running loaders, including detached loaders that new callers cannot join. */
   #all: Set<Flight<V>> | WeakMembers<Flight<V>> = new Set();
 
   /**
@@ -502,7 +502,7 @@ class LoaderRuns<V> {
     }
   }
 
-  /** Returns the loader that was started as `name`, usually its key, and runs. */
+  /** Returns the running loader that was started as `name`, which is usually its key. */
   find(name: unknown): Flight<V> | undefined {
     return this.#running.get(name);
   }

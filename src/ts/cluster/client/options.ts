@@ -222,7 +222,7 @@ export interface Loading<V> {
   readonly shouldCache: ((value: V) => boolean) | undefined;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
   readonly loadsWhenUnavailable: boolean;
-  /** Of `getOrSetMany`. */
+  /** Set only by `getOrSetMany`. */
   readonly round?: Round<V>;
 }
 

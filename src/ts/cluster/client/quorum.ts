@@ -29,7 +29,7 @@ import {
 } from './coordinator.js';
 import type { ClusterConfig, Membership, Reading, Writing } from './options.js';
 
-/** A lease and its coordinator, by whose id the nodes recognise the holder. */
+/** A lease and the coordinator that acquired it. Nodes identify the holder by its id. */
 interface HeldLease extends NodeLease {
   readonly holder: Coordinator;
 }
@@ -45,8 +45,8 @@ function clientModule(): WasmModule {
 }
 
 /**
- * Makes its coordinator with the first call, since that compiles the module. Nothing that the
- * coordinator keeps refers to this object, or a cache that is dropped could not be collected.
+ * Creates its coordinator on the first call, since that compiles the module. The coordinator must
+ * not refer to this object, or an unclosed cache could not be garbage-collected.
  */
 export class Quorum implements Backend {
   readonly valueBytesMax = VALUE_BYTES_MAX;
@@ -169,7 +169,7 @@ export class Quorum implements Backend {
   watchRead({ keyBytes }: EncodedKey): (found: FoundEntry | undefined) => number {
     return (found) => {
       const { mayFillNear, version, expiresAtMs, createdAtMs } = (found ?? {}) as NodeEntry;
-      // A push that arrived in the same turn may have ended the copy already.
+      // A push that arrived in the same turn may already have invalidated the copy.
       const isValid = mayFillNear && this.#coordinator?.hasValidCopy(keyBytes, version);
       return isValid === true ? expiresAtMs - createdAtMs : 0;
     };
@@ -237,7 +237,7 @@ export class Quorum implements Backend {
   }
 }
 
-/** Returns a lease as the module takes it. */
+/** Encodes a lease for the module. */
 function encodeLease({ version, key }: NodeLease): Uint8Array {
   return Uint8Array.of(...version, ...key);
 }
@@ -249,7 +249,7 @@ function transportsOf({ nodes }: Membership): Transport[] {
   );
 }
 
-/** Disposes of transports; what they throw is ignored. */
+/** Disposes of transports, and ignores their errors. */
 async function dispose(transports: readonly Partial<Transport>[]): Promise<void> {
   await Promise.allSettled(transports.map(async (one) => one[Symbol.asyncDispose]?.()));
 }

@@ -1,7 +1,7 @@
 /**
- * `getOrSetMany` in a cluster. A client that waited for one lease while it held another could wait
- * for a client that does the same. So a round loads the keys whose leases are free, and leaves
- * those that are taken to the next round.
+ * `getOrSetMany` in a cluster. Waiting for one lease while holding another could deadlock with
+ * another client. So a round loads the keys whose leases are free, and leaves the other keys to the
+ * next round.
  */
 
 import { Batch } from '../../base/batch.js';
@@ -10,12 +10,12 @@ import { checkAborted } from '../../base/waiting.js';
 import type { LoaderContext } from '../links/types.js';
 import { isUnavailable } from './breaker.js';
 
-/** How many calls of `getMany` and its like run at once: fewer than a node takes. */
+/** The concurrency of `getMany` and similar methods. It is below a node's initial window. */
 export const CALLS_MAX = 64;
 
 /** One attempt to read or load some keys. */
 export class Round<V> extends Batch<V, LoaderContext<V>> {
-  /** How many more leases are renewed. A node remembers no more, and each costs messages. */
+  /** How many more leases may be renewed. Nodes track no more, and each renewal costs messages. */
   leasesLeft = 1024;
   readonly #lanes = new KeyedQueue();
   #calls = 0;

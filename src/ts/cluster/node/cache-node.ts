@@ -9,12 +9,12 @@ import { listen, type ListenOptions, type NodeAddressInfo, type RunningServer } 
 import { readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
 import { attachPort, bunHandlers } from './sockets.js';
 
-/** `Response`, by whatever types the program is checked with. */
+/** The type `Response`, if the program's type declarations have it. */
 export type PlatformResponse = typeof globalThis extends { Response: { prototype: infer R } }
   ? R
   : object;
 
-/** What a node has counted since it was made. Frozen. */
+/** A frozen snapshot of a node's counters since it was created. */
 export interface CacheNodeStats {
   /** Entries it holds, some of which may have expired. */
   readonly entries: number;
@@ -22,7 +22,7 @@ export interface CacheNodeStats {
   readonly gone: number;
   /** Open connections and HTTP requests. */
   readonly connections: number;
-  /** Connections that were turned away because there were too many. */
+  /** Connections that were rejected because there were too many. */
   readonly turnedAway: number;
   /** Commands that were answered, refused ones too. */
   readonly commands: number;
@@ -34,7 +34,7 @@ export interface CacheNodeStats {
   readonly misses: number;
   /** Messages to near caches that were queued. */
   readonly pushes: number;
-  /** Messages to near caches that were left out since nobody read them. */
+  /** Messages to near caches that were skipped because the client was not reading. */
   readonly pushesSkipped: number;
 }
 
@@ -52,8 +52,8 @@ const NOTHING_COUNTED: CacheNodeStats = Object.freeze({
 });
 
 /**
- * One node: what a {@link DistributedCache} reads from and writes to. In a worker, in Node, Deno,
- * Bun or an edge worker; it starts empty with its first use and keeps everything in memory.
+ * A node that stores entries for a {@link DistributedCache}. It runs in a worker, Node, Deno, Bun
+ * or an edge worker. It starts empty on its first use and keeps everything in memory.
  *
  * ```ts
  * // In Node (with the package `ws`), Deno or Bun:
@@ -176,7 +176,7 @@ export class CacheNode implements AsyncDisposable {
     await this.#host.restart(epoch, readIds(nodes));
   }
 
-  /** Returns what was counted, frozen. */
+  /** Returns a frozen snapshot of the counters. */
   getStats(): CacheNodeStats {
     return Object.freeze({ ...(this.#host.stats() ?? NOTHING_COUNTED) });
   }

@@ -19,7 +19,7 @@ import type { NodeConfig } from './options.js';
 
 const CHECK_MS = 1_000;
 
-/** When a node of this program was closed last, by `Date.now()`. */
+/** When a node of this program was last closed, by `Date.now()`. */
 let endedMs = 0;
 
 /** The module of all nodes. It is made at its first use, so that bundlers can leave it out. */
@@ -94,7 +94,7 @@ export class NodeHost {
     return connection;
   }
 
-  /** Answers the body of a request, as far as one frame of replies goes. */
+  /** Answers the body of a request, up to the first frame of replies. */
   exchange(core: NodeCore, body: Uint8Array): Exchange | undefined {
     const id = core.open(Date.now(), AUTHENTICATED);
     if (id === 0) {
@@ -147,13 +147,13 @@ export class NodeHost {
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 
-  /** Returns what the module has counted. */
+  /** Returns the module's counters. */
   stats(): NodeCounters | undefined {
     this.checkOpen();
     return this.guard((core) => core.stats());
   }
 
-  /** Ends everything. */
+  /** Closes all connections and frees the node's memory. */
   close(): void {
     if (!this.#closed) {
       this.#closed = true;
@@ -172,9 +172,9 @@ export class NodeHost {
       epoch: this.epoch,
       random: [...crypto.getRandomValues(new Uint32Array(6))],
     };
-    // A new node refuses versions that a former one may have acknowledged: all before its start,
-    // and the largest drift after it. If no former node was open then, it starts a millisecond ago,
-    // or it would refuse its own first writes for the rest of this millisecond.
+    // A new node refuses versions that a previous node may have acknowledged: all up to its start
+    // plus the maximum drift. The start is backdated by 1 ms unless a node was open then, or the
+    // node would refuse its own first writes for the rest of this millisecond.
     const core = (this.core = new NodeCore(settings, Math.max(Date.now() - 1, endedMs)));
     core.setNodes(this.#nodes);
     for (const [connection, trust] of this.#early) {
@@ -278,7 +278,7 @@ export interface FrameSocket {
   pause?(): void;
   /** Reads again. */
   resume?(): void;
-  /** Sends a ping; its pong is to call {@link ClientConnection.note}. */
+  /** Sends a ping. The pong handler must call {@link ClientConnection.note}. */
   ping?(): void;
 }
 
@@ -286,7 +286,7 @@ export interface FrameSocket {
 const UNSENT_BYTES_MAX = 1 << 20;
 /** How much a client may send while it does not read. */
 const INBOX_BYTES_MAX = 4 << 20;
-/** What each message costs beside its bytes. */
+/** The memory overhead of each message, in bytes. */
 const MESSAGE_BYTES = 64;
 /** How long a full send buffer may stay full without progress, and how often it is polled. */
 const STUCK_MS = 10_000;
@@ -351,7 +351,7 @@ export class ClientConnection {
     }
   }
 
-  /** Sends what is pushed to this connection. */
+  /** Sends the pending pushes of this connection. */
   push(): void {
     const { core } = this.#host;
     this.#hasPushes = true;

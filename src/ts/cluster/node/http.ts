@@ -86,7 +86,7 @@ export async function admit(
     // The first command may authenticate it.
     return { trust: ANONYMOUS };
   }
-  // A page is not told the status of a refused upgrade, so the first reply says what is wrong.
+  // A page cannot see the status of a refused upgrade, so the first reply reports the error.
   return { trust: core.permits(token) ? AUTHENTICATED : REJECTED };
 }
 
@@ -277,7 +277,7 @@ function spaced(request: Request): Request {
   return Object.create(request, { headers: { value: headers } }) as Request;
 }
 
-/** Returns a response as the platform has it. */
+/** Converts a response to the platform's `Response`. */
 function toResponse({ status, headers, body }: HttpResponse): Response {
   const isPlain = body === undefined || body instanceof Uint8Array;
   const content = isPlain ? (body ?? null) : streamOf(body);

@@ -1,5 +1,5 @@
 import { text } from '../../../../target/wasm/node/inline.js';
 import { readModuleText } from '../../wasm/module-text.js';
 
-/** Gives the node's module, for almost everybody: it is inside. */
+/** Returns the node's WebAssembly module from the copy that is inlined in the bundle. */
 export const nodeSource = (): Uint8Array<ArrayBuffer> => readModuleText(text);

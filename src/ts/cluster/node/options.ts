@@ -111,7 +111,7 @@ export function readNodeOptions(options: CacheNodeOptions): NodeConfig {
   };
 }
 
-/** Returns the checked limits that a Redis server as a node has too. */
+/** Returns the checked limits that `CacheNode` and `redisNode` share. */
 export function readNodeLimits(
   options: Pick<CacheNodeOptions, 'maxEntries' | 'maxTtl' | 'maxTimeout' | 'maxDrift'>,
 ): Pick<NodeSettings, 'maxEntries' | 'maxTtlMs' | 'maxOpMs' | 'maxDriftMs'> {

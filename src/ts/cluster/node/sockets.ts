@@ -141,7 +141,7 @@ function socketOf(socket: Omit<SocketLike, 'addEventListener'>): FrameSocket {
       try {
         socket.close(code);
       } catch {
-        // A socket with the browser's interface takes only few codes.
+        // The browser's interface accepts only a few close codes.
         socket.close();
       }
     },
@@ -194,7 +194,7 @@ export function attachPort(node: NodeHost, attached: Set<PortLike>, port: Listen
     send(frame) {
       port.postMessage({ tidecache: frame }, [frame.buffer]);
     },
-    // A port does not say what is unsent.
+    // A port does not report its unsent bytes.
     unsent: () => 0,
     close() {
       detach();

@@ -2,8 +2,8 @@
  * Adapts functions like `fetch` that have classes of their own, or none: undici from npm,
  * node-fetch, mocks.
  *
- * A function gets a `Request`, as the platform's takes it. One that does not know this class takes
- * it for a URL and converts it to text. That is the sign that it needs `(url, init)` instead.
+ * The function is first called with a `Request`. If it does not know that class, it treats the
+ * request as a URL and converts it to a string. That conversion shows that it needs `(url, init)`.
  */
 
 import type { FetchFunction } from '../rules/types.js';
@@ -13,10 +13,10 @@ import { isRead, isUsual, isWorker, responseOf } from './responses.js';
 /** The functions that are known to need a URL. */
 const takeUrls = new WeakSet<FetchFunction>();
 
-/** The text of a request if `init` cannot carry the rest. It is invalid as a URL. */
+/** The string form of a request if `init` cannot carry its options. It is an invalid URL. */
 const NO_URL = 'http://[object Request]';
 
-/** The error of a function that takes the request for a string. */
+/** Matches the error of a function that calls string methods on the request. */
 const AS_TEXT =
   /\.(starts|ends|includes|replace|match|split|slice|indexOf|sub|toLower|trim)\w* is not a f/;
 
@@ -42,8 +42,8 @@ export async function requestOf(
 }
 
 /**
- * Sends a request with `network`. `input` and `given` are the arguments that it was made of.
- * Resolves with a standard response, where it can be made one.
+ * Sends a request with `network`. `input` and `given` are the caller's original arguments. Resolves
+ * with a standard response, if the result can be converted.
  */
 export async function callFetch(
   network: FetchFunction,
@@ -82,8 +82,8 @@ export async function callFetch(
 }
 
 /**
- * Makes a request convert to its URL, and fill `init` with the rest at that moment. Where that is
- * too late, because `init` was read or the body is no string, it converts to no URL.
+ * Makes the request's string conversion return its URL and copy its options into `init`. If `init`
+ * was already read or the body is not a string, the conversion returns an invalid URL.
  */
 function offerOf(
   request: Request,
@@ -135,7 +135,7 @@ export function isReadable(response: Response): boolean {
   return Boolean(headers?.forEach && (body === null || body?.getReader));
 }
 
-/** Returns a response whose body is a stream of Node, or missing, as a standard one. */
+/** Converts a response whose body is a Node stream, or missing, to a standard response. */
 async function standard(response: Response): Promise<Response> {
   const { body, headers, arrayBuffer, status = 0, statusText = '' } = response as Foreign;
   if (isReadable(response) || !headers?.forEach || !arrayBuffer || !isUsual(status)) {

@@ -1,8 +1,8 @@
 /**
  * Bodies while they are stored. Each is split for two readers: the caller and the store.
  *
- * `tee()` would buffer without limit what one of them has not read. Here the network is read at the
- * caller's pace after {@link AHEAD}, or at the store's pace if other requests wait for it.
+ * `tee()` would buffer unread data without limit. Here the network is read at most {@link AHEAD}
+ * ahead of the caller, or at the store's pace if other requests wait for the response.
  */
 
 import type { Bucket } from '../storage/bucket.js';
@@ -19,7 +19,7 @@ export class SplitBody {
   readonly store: ReadableStream<Uint8Array>;
   /** Whether a caller gets the first stream. If not, the store sets the pace. */
   readonly hasCaller: boolean;
-  /** Called with the length of each chunk for the store, and with nothing when none follows. */
+  /** Called with the length of each chunk for the store, and without an argument at the end. */
   onStored: (bytes?: number) => void = () => undefined;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
   #caller: Controller | undefined;
@@ -51,7 +51,7 @@ export class SplitBody {
     }
   }
 
-  /** Ends the store's stream with an error. The caller's goes on. */
+  /** Ends the store's stream with an error. The caller's stream continues. */
   giveUp(reason: unknown): void {
     this.#store?.error(reason);
     this.#cancelStore(reason).catch(() => undefined);
@@ -120,16 +120,16 @@ export class SplitBody {
 
 /** How long other requests, and `close`, wait for a body of unknown length. */
 export const SHORT_WAIT_MS = 1_000;
-/** How long other requests wait for one whose type is that of a file, which mostly ends. */
+/** The longer wait for a content type of static files, whose bodies are rarely endless. */
 const FILE_WAIT_MS = 3_000;
-/** How long `settled` waits for it. */
+/** How long `settled` waits for a body of unknown length. */
 export const LONG_WAIT_MS = 5_000;
-/** How long it is read if the cache cannot see whether its caller is still there. */
+/** How long such a body is read if the cache cannot detect that its caller has gone. */
 const UNATTENDED_MS = 60_000;
 
 /**
- * The bodies without a `Content-Length` that one cache is storing. Each may be endless, so no
- * request waits long for one, and together they take no more memory than their bucket allows.
+ * The bodies without a `Content-Length` that one cache is storing. Each may be endless, so waits
+ * for them are short, and their total size is limited to that of their bucket.
  */
 export class OpenBodies {
   readonly #open = new Set<SplitBody>();
@@ -138,8 +138,8 @@ export class OpenBodies {
   #isClosed = false;
 
   /**
-   * Gives a body up when the open bodies exceed their bucket. Resolves when it has ended for the
-   * store, in any way. `isAttended`: a caller will cancel it when it is no longer needed.
+   * Stops storing a body when the open bodies exceed their bucket's limit. Resolves when the
+   * store's stream has ended or failed. `isAttended`: a caller cancels the body when it is done.
    */
   watch(body: SplitBody, bucket: Bucket, isAttended: boolean): Promise<void> {
     let own = 0;
@@ -166,7 +166,7 @@ export class OpenBodies {
     return ended;
   }
 
-  /** Gives up all bodies that have not ended, and soon those that come later. */
+  /** Stops storing all unfinished bodies. Bodies that start later get only a short time. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const body of this.#open) {

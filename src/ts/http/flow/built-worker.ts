@@ -1,4 +1,4 @@
-/** The workers that `tidecache/vite` writes itself. The plugin carries this file as text. */
+/** The service workers that `tidecache/vite` generates. The plugin embeds this file as text. */
 
 import type { HandlerContext } from '../rules/types.js';
 import { folderOf, isPage, PrecacheList, type ListedFile } from '../storage/precache-list.js';

@@ -78,7 +78,7 @@ export class CacheState implements BucketHost {
   readonly #ownLimits = new Map<string, OwnLimits>();
   /** The keys whose last response could not be stored. */
   readonly unstorable = new Set<string>();
-  /** The rules of each strategy: the usual ones, and those for one user of `partition`. */
+  /** The rules of each strategy: the default rules, and those for a partitioned user. */
   readonly #rules = new WeakMap<StrategyConfig, Rules[]>();
   readonly #work = new Set<Promise<unknown>>();
   /** The part of their limits that the buckets may use. */
@@ -174,7 +174,7 @@ export class CacheState implements BucketHost {
     }
   }
 
-  /** Returns a strategy's rules. For one user's responses they allow more: no other gets them. */
+  /** Returns a strategy's rules. They are more permissive for responses private to one user. */
   rulesOf(strategy: StrategyConfig, isOfUser = false): Rules {
     const { shared, targets, permissive } = this.config;
     const both =
@@ -197,7 +197,7 @@ export class CacheState implements BucketHost {
     const { config } = this;
     const own = this.#ownLimits.get(name);
     if (own === undefined) {
-      // The bucket belongs to another context or to a later strategy, which have its limits.
+      // Another context or a later strategy owns the bucket and enforces its limits.
       return NO_LIMITS;
     }
     // Precached files are never evicted.

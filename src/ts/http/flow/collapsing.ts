@@ -1,6 +1,6 @@
 /**
- * Single-flight for responses. One request for a key at a time has the turn to ask the network, and
- * the others wait until its response is stored. Between tabs a Web Lock does the same.
+ * Single-flight for responses. For each key, one request at a time holds the *turn* and asks the
+ * network; the others wait until its response is stored. Between tabs a Web Lock does the same.
  */
 
 import { endFlight } from '../../base/single-flight.js';
@@ -10,7 +10,7 @@ import type { StoredHead } from '../rules/rules.js';
 /** Longest time to wait for another request, because some bodies never end. */
 const WAIT_MS = 10_000;
 
-/** After this time a request counts as lost: workerd ends those of a client that has left. */
+/** A request counts as lost after this time, since workerd cancels it if its client leaves. */
 const LOST_MS = 30_000;
 
 const nothing = (): void => undefined;
@@ -21,7 +21,7 @@ export class Turn {
   hasWaited = true;
   /** Whether the whole body has arrived and only has to be written. */
   isWriting = false;
-  /** Whether it has ended by an abort. In workerd no request may read the signal of another. */
+  /** Whether its request was aborted. In workerd, other requests cannot read that signal. */
   isAborted = false;
   /** Called when other requests start to wait for the body. */
   onAwaited = nothing;
@@ -33,7 +33,7 @@ export class Turn {
   readonly ended: Promise<void>;
   readonly begunAt = performance.now();
 
-  /** Without `onLeave` it is the turn of a request that has waited, and blocks no other. */
+  /** Without `onLeave`, the turn blocks no other request. Requests that have waited get those. */
   constructor(onLeave = nothing) {
     this.ended = new Promise((resolve) => {
       this.leave = () => {
@@ -69,7 +69,7 @@ export class Collapsing {
     return turn && performance.now() - turn.begunAt < LOST_MS ? turn : undefined;
   }
 
-  /** Returns the turn of any response for `key` that is on its way, also a part or a stale one. */
+  /** Returns the turn of any pending response for `key`, including partial and stale responses. */
   pending(key: string): Turn | undefined {
     return this.current(key) ?? this.#unshared.get(key);
   }
@@ -84,9 +84,9 @@ export class Collapsing {
   }
 
   /**
-   * Resolves with a turn. If there is a request for `key`, waits until its response is stored or
-   * its head is of no use, or until the time is up. The result then blocks no other request, so
-   * that no queue forms for a key that cannot be stored.
+   * Resolves with a turn. If a request for `key` is in progress, waits until its response is
+   * stored, its head turns out to be unusable, or the time is up. The turn after such a wait blocks
+   * no other request, so that no queue forms for a key that cannot be stored.
    */
   async enter(key: string, options?: WaitOptions): Promise<Turn> {
     const ms = Math.min(WAIT_MS, options?.ms ?? WAIT_MS);
@@ -121,7 +121,7 @@ async function lock(name: string, ended: Promise<void>, ms: number): Promise<boo
   if (!locks || typeof BroadcastChannel === 'undefined' || scope.process?.versions?.node) {
     return false;
   }
-  // Resolves with whether another tab has the lock. Where storage is forbidden, locks are, too.
+  // Resolves with whether another tab has the lock. Browsers that forbid storage forbid locks.
   const isTaken = (options: LockOptions): Promise<boolean> =>
     new Promise((resolve) => {
       const hold = (granted: Lock | null): Promise<void> | null => {

@@ -47,17 +47,17 @@ export class Exchange {
   readonly #tasks: Promise<unknown>[] = [];
   /** A request whose body is never sent, for plugins to read. */
   readonly #spareRequest: Request | undefined;
-  /** Ends the waiting of `settled` for the tasks. */
+  /** Stops `settled` from waiting for the tasks. */
   #release = (): void => undefined;
   readonly #released = new Promise<void>((resolve) => (this.#release = resolve));
-  /** Whether it is a POST whose key a plugin has made of its body. It counts as a GET then. */
+  /** Whether it is a POST that a plugin has keyed by its body. It is then treated as a GET. */
   isQuery = false;
   /** Bytes of the stored body in the response. */
   servedBytes = 0;
   #preload: Promise<unknown> | undefined;
   /** The key under which the request is looked up. */
   key = '';
-  /** Whether there is a response already; then a request to the network is no miss. */
+  /** Whether a response was already served, so that a network request is not counted as a miss. */
   isServed = false;
   /** Whether the option `partition` has returned a user. */
   #isPartitioned = false;
@@ -143,8 +143,8 @@ export class Exchange {
   }
 
   /**
-   * Returns the end of a body that is being stored, if it has no known length. Then `settled` waits
-   * for it for some seconds, and again when it has ended.
+   * For a body of unknown length that is being stored, returns a Promise for its end. `settled`
+   * waits only a few seconds for such a body, but does wait for the work after it has ended.
    */
   watch({ headers }: Answer, body: SplitBody): Promise<void> | undefined {
     if (fieldOf(headers, 'content-length') !== undefined) {
@@ -294,7 +294,7 @@ export class Exchange {
     this.state.emit(type, this.request.url, this.bucket.name, reason);
   }
 
-  /** Returns header lines for the request's cache mode, which `fetch` expresses in no field. */
+  /** Returns header lines equivalent to the request's cache mode, which is not a header field. */
   #modeLines(): string {
     const { cache } = this.request;
     // As `fetch` does it: `max-age=0` does not revalidate a fresh response that is `immutable`.

@@ -10,8 +10,8 @@ import { gatewayTimeout, passOn, serve } from './serve.js';
 import { mayAnswer, store, storeQuietly } from './storing.js';
 
 /**
- * How long a request for a part waits for a response that is being stored. It is short, so that
- * seeking in a film does not wait for the rest; longer if the body only has to be written.
+ * How long a range request waits for a response that is being stored. The wait is short, so that
+ * seeking in a video does not wait for the download; it is longer if only the write is left.
  */
 const PART_WAIT_MS = 20;
 const WRITE_WAIT_MS = 2_000;
@@ -90,7 +90,7 @@ async function fromCache(
   return isServed ? serve(exchange, record, { reason }) : undefined;
 }
 
-/** Asks the network, with one request for all that want the same. */
+/** Asks the network. Concurrent requests for the same key share one fetch. */
 async function fromNetwork(exchange: Exchange): Promise<Response> {
   const collapsed = await collapse(exchange, fromCache);
   try {

@@ -89,7 +89,7 @@ export class HttpCache {
     this.#register(this.#default);
   }
 
-  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  /** The type tag. Vue does not wrap objects with a custom tag in a Proxy. */
   get [Symbol.toStringTag](): string {
     return 'HttpCache';
   }

@@ -1,4 +1,4 @@
-/** Tells which requests a path, URL or `RegExp` names. */
+/** Matches requests against a path, URL or `RegExp`. */
 
 import type { RouteCall, RouteMatch } from '../rules/types.js';
 

@@ -67,8 +67,8 @@ export async function send(
   }
   const init = { ...options, headers };
   if (isSameOrigin && request.mode === 'no-cors' && (conditional !== '' || headers.has('range'))) {
-    // Browsers remove conditional fields and `Range` from copied requests of images and films,
-    // unless their mode is `same-origin`.
+    // Browsers remove conditional fields and `Range` from copied image and video requests, unless
+    // their mode is `same-origin`.
     const kept = copyOf(request, { ...init, mode: 'same-origin', redirect: 'manual' });
     const response = await network(kept);
     if (response.type !== 'opaqueredirect') {
@@ -79,9 +79,9 @@ export async function send(
 }
 
 /**
- * Sends a navigation as it is, because a copy counts as a request of the own site, wherever it came
- * from. A copy is sent only for `headers`, or if the browser's own cache has answered against
- * `cache`; and never for a form of another site.
+ * Sends a navigation unchanged, because a copy counts as same-site wherever it came from. A copy is
+ * sent only to set `headers`, or if the browser's HTTP cache has answered although `cache` forbids
+ * that. A cross-site form submission is never copied.
  */
 async function navigate(request: Request, network: Network, init: RequestInit): Promise<Response> {
   const isGet = request.method === 'GET';

@@ -20,7 +20,7 @@ const FOLLOW_MS = 10_000;
 /** The pages of one handler. */
 export class Pages {
   readonly #options: PageOptions;
-  /** Pages by the URL to which the browser was sent for them. */
+  /** Pages that wait for a redirected navigation, by the target URL. */
   readonly #awaited = new Map<string, Response>();
 
   constructor(options: PageOptions) {
@@ -46,8 +46,8 @@ export class Pages {
   }
 
   /**
-   * Resolves with the response for a request that no route matches, if the app shell applies: its
-   * own precached page, or the shell. A name with an extension may be a file: it gets no shell.
+   * For a request that no route matches, resolves with its precached page or the app shell, if the
+   * shell applies. A name with an extension may be a file, so it does not get the shell.
    */
   async shell(call: RouteCall): Promise<Response | undefined> {
     const { request, url, event } = call;
@@ -76,8 +76,8 @@ export class Pages {
   }
 
   /**
-   * Returns a response as browsers accept it. If it was redirected, and its relative links need the
-   * other URL, the browser is sent there.
+   * Returns a response that the browser accepts. If the response was redirected to another folder,
+   * the browser is redirected too, so that relative links resolve correctly.
    */
   #deliver(request: Request, response: Response): Response {
     const page = inPlace(request, response);

@@ -102,7 +102,7 @@ export class Precache {
   /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */
   async match(url: string, context?: HandlerContext): Promise<Response | undefined> {
     const file = this.list.find(url);
-    // Without the preload, which is of another URL.
+    // Omits the preloaded response, which belongs to another URL.
     const waitUntil = (work: Promise<unknown>): void => context?.waitUntil?.(work);
     const found =
       file && (await this.serve(file, new Request(file.url), { waitUntil }).catch(() => undefined));
@@ -186,7 +186,7 @@ export class Precache {
     await (this.#name && dropCopies(this.#name, isGone));
   }
 
-  /** Resolves in a page with a file that a service worker has stored. */
+  /** In a page, resolves with a file that a service worker has stored. */
   async #readOfWorker(file: ListedFile): Promise<Response | undefined> {
     return this.#name ? readFile(this.#name, keyUrl(file)) : undefined;
   }
@@ -221,7 +221,7 @@ function readEntry(entry: unknown): ListedFile {
 
 /** The key of the recent removals in a precache. They apply to files that are being fetched. */
 const REMOVALS = '/.tidecache/removals';
-/** The field of a key with its {@link FileNote}. */
+/** The header field of a cache key that holds its {@link FileNote}. */
 const NOTE = 'tidecache-file';
 /** How often the search for missing files is deferred while there are hits. */
 const PAUSES_MAX = 20;
@@ -282,7 +282,7 @@ class WorkerFiles extends PrecacheStore {
   /** Removes the files that are not listed, and resolves with their keys. */
   async pruneOwn(): Promise<string[]> {
     const { buckets, prefix } = this.#state;
-    // Files of the bucket are taken over first.
+    // Waits until `add` has migrated the files of the old bucket.
     await this.#adding;
     const keys = await this.prune((name) => name === BUILT || `${name}/` === prefix);
     buckets.delete(PRECACHE);
@@ -316,7 +316,7 @@ class WorkerFiles extends PrecacheStore {
       await state.makeRoom(note.bytes);
       await cache.put(request, response);
     });
-    // A purge writes its removal and then looks for files, so one of the two sees the other.
+    // A purge records its removal before it lists files, so it or this check removes the file.
     if ((await removalsOf(cache)).some((one) => askedAt < one.at && isSelected(one, note))) {
       await cache.delete(key, { ignoreVary: true });
     } else {
@@ -342,7 +342,7 @@ class WorkerFiles extends PrecacheStore {
         : super.check(file, type, bytes);
     }
     if (isPage(url)) {
-      // An unchanged page is an old one if it names a script that only other versions list.
+      // A page is outdated if it equals an old revision and refers to an unlisted script or style.
       const text = textOf(bytes);
       const isNamed = ({ url: other }: FileNote): boolean =>
         /js$|css$/.test(other) && !this.list.find(other) && text.includes(other.split('/').pop()!);
@@ -365,7 +365,7 @@ class WorkerFiles extends PrecacheStore {
     }
   }
 
-  /** Stores a missing file and answers with it. If the host has another, the request goes there. */
+  /** Stores and serves a missing file. If it cannot be stored, forwards the request. */
   async #recover(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
     const parts = { fwd: 'uri-miss', fwdStatus: 200, stored: true } as const;
     const missing = isPage(file.url) ? await this.missing(this.list.all()).catch(() => []) : [];

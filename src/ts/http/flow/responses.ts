@@ -10,7 +10,7 @@ interface Origin {
   readonly type: ResponseType;
 }
 
-/** Whether this is a service worker. Its page sees nothing that a script defines on a response. */
+/** Whether this is a service worker. Properties defined on a response do not reach its page. */
 export const isWorker = (): boolean => 'ServiceWorkerGlobalScope' in globalThis;
 
 /** Whether a request is a GET or HEAD. */
@@ -26,8 +26,8 @@ export function isUnique({ status, redirected }: Response): boolean {
 }
 
 /**
- * Returns a response that takes the URL of the request. Browsers refuse a redirected one for a
- * request that follows no redirects, as navigations do not.
+ * Returns a response that takes the URL of the request. Browsers refuse a redirected response if
+ * the request does not follow redirects, as is the case for navigations.
  */
 export function inPlace({ redirect }: Request, response: Response): Response {
   const isRefused = isWorker() && redirect !== 'follow' && response.redirected;
@@ -44,7 +44,7 @@ export function reusable({ referrer }: Request, response: Response): Response {
   return isCopied ? responseOf(response.body, response, response) : response;
 }
 
-/** Returns a response that has `origin`, as have its clones. */
+/** Returns a response whose `url`, `redirected` and `type` are set, also in its clones. */
 export function responseOf(
   body: BodyInit | null,
   { status, statusText = '', headers }: ResponseInit & { status: number; headers: HeadersInit },
@@ -57,7 +57,7 @@ export function responseOf(
   return define(response, { url, redirected, type, statusText });
 }
 
-/** Gives a response these values where it has others; each property costs a hit microseconds. */
+/** Overrides only the properties that differ, since each adds microseconds to a hit. */
 function define(response: Response, values: Origin & Pick<Response, 'statusText'>): Response {
   const set = (name: string, value: unknown): Response =>
     Object.defineProperty(response, name, { value, configurable: true, writable: true });

@@ -55,7 +55,7 @@ async function find(exchange: Exchange): Promise<Found | undefined> {
   return record && { record, plan: exchange.rules.plan(exchange.head, record, exchange.now()) };
 }
 
-/** Resolves with a response if none of the network is needed, else with `undefined`. */
+/** Resolves with a response if the network is not needed, else with `undefined`. */
 async function fromCache(exchange: Exchange): Promise<Response | undefined> {
   const { cache } = exchange.request;
   const found = await find(exchange);

@@ -86,7 +86,7 @@ async function respond(
     return make(304, null, bare);
   }
   const { status, statusText } = record;
-  // A stored part is served as it is for the same `Range`.
+  // A stored partial response is served unchanged if the request has the same `Range`.
   const isAsIs = record.part !== undefined && record.part.asked === request.headers.get('range');
   const range: RangePlan = isAsIs ? { kind: 'whole' } : rules.range(head, record, record.bytes);
   if (range.kind === 'unsatisfiable') {
@@ -104,7 +104,7 @@ async function respond(
   }
   const body = await bucket.read(record);
   exchange.servedBytes = record.bytes;
-  // The browser's own response was stored. It refuses one of the type `cors` in other modes.
+  // Serves the browser's original response. Browsers reject the type `cors` in non-CORS modes.
   const isOriginal = isWorker() && body instanceof Response && body.url !== '';
   if (isOriginal && (body.type !== 'cors' || /cors/.test(request.mode))) {
     return body;

@@ -309,7 +309,7 @@ async function throughPlugins(exchange: Exchange, answer: Answer): Promise<Answe
   return { ...answer, ...changed, original: undefined };
 }
 
-/** Returns the FNV-1a hash of a body in memory. It is stored, and pages may lack `subtle`. */
+/** Returns a body's FNV-1a hash. Stored records fix the algorithm; pages may lack `subtle`. */
 function digestOf(body: BufferedBody): number {
   let hash = 0x811c9dc5;
   for (const chunk of body.beginning) {

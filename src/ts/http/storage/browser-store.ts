@@ -62,7 +62,7 @@ export class BrowserStore implements ResponseStore {
   }
 
   async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
-    // Without a journal other tabs learn of it only through the channel.
+    // Without a journal, other tabs learn of the removal only through the `BroadcastChannel`.
     return (await this.#journal?.writeRemoval(removal)) ?? [];
   }
 
@@ -139,7 +139,7 @@ export class BrowserStore implements ResponseStore {
     const cache = await this.#cache();
     for (const request of await cache.keys()) {
       const id = request.url.slice(request.url.lastIndexOf('/') + 1);
-      // Bodies that are being written are spared. An id without a time is not of this package.
+      // Keeps recent bodies, which may be mid-write. An id without a time is foreign and deleted.
       if (!records.has(id) && !(requestTimeOf({ id }) > oldest)) {
         await cache.delete(request);
       }
@@ -147,8 +147,8 @@ export class BrowserStore implements ResponseStore {
   }
 
   /**
-   * Opened each time. A program may delete all caches when a user signs out, but an open one would
-   * still return its responses.
+   * Opens the cache on every use. A program may delete all caches when a user signs out, and a
+   * retained handle would still return the deleted responses.
    */
   #cache(): Promise<Cache> {
     return this.#caches.open(this.#name);
@@ -174,9 +174,9 @@ interface Snapshot {
   readonly records: readonly StoredRecord[];
 }
 
-/** Small data that can be read without the snapshot. */
+/** Metadata that is stored separately, so that it can be read without loading the snapshot. */
 interface Notes {
-  /** As in the snapshot; `undefined` if that is older than these notes. */
+  /** A copy of the snapshot's `through`; `undefined` until a compaction writes it. */
   readonly through?: number;
   /** Recent removals. */
   readonly removals: readonly Removal[];
@@ -192,9 +192,9 @@ const NOTES = 1;
  * Each commit is one transaction. When the journal is long, a transaction joins it with the
  * snapshot. It reads both from the database, because other tabs and workers write at the same time.
  *
- * The database also has recent removals. A transaction that writes a record checks them, and one
- * that adds a removal reads all earlier records. So a purge in one context always applies to a
- * response that another is storing.
+ * The database also has recent removals. Writing a record checks them, and adding a removal reads
+ * all earlier records, each in one transaction. So a purge in one context always applies to a
+ * response that another context is storing.
  */
 class Journal {
   readonly #name: string;

@@ -38,7 +38,7 @@ export interface BucketHost {
   makeRoom(bytes: number): Promise<boolean>;
 }
 
-/** Records to write, each with the most opaque responses that the bucket may hold then. */
+/** Records to write, each with the bucket's limit on opaque responses. */
 type Batch = Map<StoredRecord, number>;
 
 /** The reasons for which records of a batch were refused. */
@@ -218,7 +218,7 @@ export class Bucket {
     }
   }
 
-  /** Removals come first, so that this context needs no eviction that the other did not need. */
+  /** Applies removals first, so that this context evicts no more than the other context did. */
   async #apply(removed: readonly string[], put: Iterable<StoredRecord>): Promise<void> {
     const ids = new Set(removed);
     this.records.delete(ids.size === 0 ? [] : this.records.all().filter(({ id }) => ids.has(id)));
@@ -283,7 +283,7 @@ export class Bucket {
     return records.map(({ id }) => id);
   }
 
-  /** Whether a record, with this head or another, is still the one of its slot. */
+  /** Whether a record's slot still holds the same body, possibly with a newer head. */
   #has(record: StoredRecord): boolean {
     return this.records.current(record)?.id === record.id;
   }
@@ -339,7 +339,7 @@ export class Bucket {
     return refusals;
   }
 
-  /** Writes records. After an error it tries smaller groups, so that one cannot fail all. */
+  /** Writes records. After an error it retries in smaller groups, to isolate a bad record. */
   async #write(
     records: readonly StoredRecord[],
     isNew: boolean,

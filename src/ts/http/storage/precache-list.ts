@@ -1,6 +1,6 @@
 /** The listed files of an application: the URLs that each one answers, and their digests. */
 
-/** A file of the list. Its `url` is whole. */
+/** A file of the list. Its `url` is absolute. */
 export interface ListedFile {
   readonly url: string;
   readonly revision?: string | null | undefined;
@@ -73,7 +73,7 @@ export function keyUrl({ url, revision }: ListedFile): string {
 /** Returns the URL of the folder that has `url`. */
 export const folderOf = (url: string): string => new URL('.', url).href;
 
-/** Returns one text for all ways to escape a path. What would end a segment stays escaped. */
+/** Normalises the percent-encoding of a path. Delimiters and `%` stay escaped. */
 const unescaped = (url: string): string =>
   url.replace(/\?.*|%([\da-f]{2})/gi, (all, digits?: string) =>
     !digits || /2[35f]|3f/i.test(digits) ? all : String.fromCharCode(parseInt(digits, 16)),

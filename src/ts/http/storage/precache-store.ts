@@ -2,16 +2,16 @@
  * The precache of a service worker: one cache of Cache Storage for each name and scope, which has
  * each file under its URL and revision, as it is served. A hit is one `match`.
  *
- * All versions of the worker share the cache, so an update fetches only what has changed. Three
- * rules keep each of them whole:
+ * All versions of the worker share the cache, so an update fetches only the changed files. Three
+ * rules keep each version complete:
  *
- * 1. Only the cache says what is stored, since a program may delete it at any time.
- * 2. Pages are stored last. A page whose scripts are gone would hide the working one of the host.
+ * 1. The cache is the only record of the stored files, since a program may delete it at any time.
+ * 2. Pages are stored last. A stored page without its scripts would hide the host's working page.
  * 3. Nothing is pruned while another version installs or waits; its activation does that.
  *
- * A file that differs from the build's may have been changed on purpose, as by an optimizer of
- * images. Unless it is plainly wrong, it is stored as doubtful. Each use then first asks the host
- * for the right file. If the host still lacks that after an hour, the stored one is accepted.
+ * A file that differs from the build may have been changed on purpose, as by an image optimizer.
+ * Unless it is clearly wrong, it is stored as *doubtful* (unverified). Each use then refetches it
+ * first. If the host still does not have the built file after an hour, the stored file is accepted.
  */
 
 import { byteRange, headPairs } from '../rules/fields.js';
@@ -29,8 +29,8 @@ import {
 import { hashOfKey, keyOf, metaOf, STORAGE_PREFIX, urlOf } from './record.js';
 
 /**
- * Prefix of the names of the caches; `NAME/SCOPE` follows. No escaped name is `%precache`, so no
- * release takes them for its buckets, and programs that spare `tidecache/` spare them.
+ * Prefix of the cache names; `NAME/SCOPE` follows. No escaped name is `%precache`, so no release
+ * mistakes these caches for buckets. Programs that keep `tidecache/` caches also keep these.
  */
 export const PRECACHES = 'tidecache/%precache/';
 /** The NAME of the worker that `tidecache/vite` writes. */
@@ -39,7 +39,7 @@ export const BUILT = '-';
 export const HIT = 'tidecache;hit;detail=CacheFirst';
 /** Most files that are fetched at the same time. */
 export const AT_ONCE = 6;
-/** The field of a doubtful file: the time from which it can be accepted; 0 once it was. */
+/** The header of a doubtful file: the earliest time to accept it, or 0 once it is accepted. */
 export const DOUBT = 'tidecache-doubt';
 const DOUBT_MS = 3_600_000;
 /** How long a use of a doubtful file waits for the host. */
@@ -105,7 +105,7 @@ export class PrecacheStore {
     return { updated: updated.length, kept: files.length - updated.length };
   }
 
-  /** Fills the cache after a miss, once at a time. It fails while the host has another version. */
+  /** Refills the cache after a miss, one run at a time. Fails if the host has another version. */
   repair(): Promise<unknown> {
     return (this.#repair ??= Promise.allSettled([this.fill()]).then(
       () => (this.#repair = undefined),
@@ -153,7 +153,7 @@ export class PrecacheStore {
     });
   }
 
-  /** Waits while another version prunes, so that nothing is counted that is about to go. */
+  /** Returns the files not stored. Waits for a running prune, which may delete more of them. */
   protected async missing(files: readonly ListedFile[]): Promise<ListedFile[]> {
     const held = new Set(await this.#locked(() => this.keys()));
     return files.filter((file) => !held.has(keyUrl(file)));
@@ -188,7 +188,7 @@ export class PrecacheStore {
     ) {
       return true;
     }
-    // The types of error messages.
+    // Content types that indicate an error page.
     const isMessage = (
       /json|txt|xml|manifest/.test(extension) ? /html/ : /html|json|plain|\/xml/
     ).test(type);
@@ -222,7 +222,7 @@ export class PrecacheStore {
     return copyPages(this.#name, pages, isChanged, (page) => this.#read(page));
   }
 
-  /** Fetches a file. For other content it asks again, by a URL that no CDN has seen. */
+  /** Fetches a file. If its content is wrong or doubtful, retries with a cache-busting URL. */
   async #fetch(file: ListedFile, cache: RequestCache): Promise<Candidate> {
     const askedAt = Date.now();
     const get = async (url: string): Promise<Candidate> =>
@@ -366,9 +366,9 @@ async function bucketReader(): Promise<(key: string) => Promise<Response | undef
 
 /**
  * Removes the files of one application from a cache, if that is a bucket, and resolves with their
- * keys. Buckets do not record the owner of a file. It is the application's if it is in one of its
- * `folders`, or below its `scope` in a bucket that has a file there; but not in a folder with a
- * page and scripts of its own, which is another application.
+ * keys. Buckets do not record the owner of a file. A file belongs to the application if it is in
+ * one of `folders`, or below `scope` in a bucket that has a file there. A folder with its own page
+ * and scripts is excluded, because it belongs to another application.
  */
 export async function emptyBucket(
   name: string,

@@ -1,6 +1,6 @@
 /**
- * An index that evicts the response with the lowest rank. On web traffic it hits about as many
- * bytes as the best policy of `TTLCache` (benches/js/http-bytes.mjs), with far less code.
+ * An index that evicts the response with the lowest rank. On web traffic its byte hit ratio is
+ * close to that of the best policy of `TTLCache` (benches/js/http-bytes.mjs), with far less code.
  */
 
 /** The limits of an index. */

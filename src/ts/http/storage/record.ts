@@ -11,7 +11,7 @@ export const META = 'x-tidecache-meta';
 export interface StoredRecord extends StoredHead {
   /** Set by newer formats, if the record is stored with its body. */
   readonly version?: number;
-  /** Name of the body. Each write uses a new one, so that a head never gets the body of another. */
+  /** Name of the body. It is unique per write, so a head is never paired with a wrong body. */
   readonly id: string;
   /** The key for lookups: partition, line feed, URL. */
   readonly key: string;

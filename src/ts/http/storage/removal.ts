@@ -50,7 +50,7 @@ export function matchesRemoval(
   );
 }
 
-/** Returns the removals with one more, which replaces an equal one. */
+/** Returns the removals with `removal` appended, replacing any with the same filter. */
 export function withRemoval(removals: readonly Removal[], removal: Removal): readonly Removal[] {
   const textOf = (one: Removal): string => JSON.stringify({ ...one, at: 0 });
   const text = textOf(removal);

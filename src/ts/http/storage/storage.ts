@@ -54,11 +54,11 @@ export async function storedNames(storage: StorageOption): Promise<readonly stri
 export const namesBelow = (prefix: string, names: readonly string[]): string[] =>
   names.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []));
 
-/** Returns the browser's Cache Storage if `storage` uses it. That of servers is incomplete. */
+/** Returns the browser's Cache Storage if `storage` uses it. Servers implement it only partly. */
 export function cacheStorage(storage: StorageOption = 'auto'): CacheStorage | undefined {
   try {
     const scope = globalThis as Partial<typeof globalThis>;
-    // Deno's has no origin, so bodies could not have URLs.
+    // Deno has no origin, so bodies could not have URLs in its Cache Storage.
     return storage === 'auto' && scope.location !== undefined ? scope.caches : undefined;
   } catch {
     // In a sandboxed frame the getter throws.

@@ -124,7 +124,7 @@ export class UndiciStore<Result = never, Stream = never> {
     this.#entries = new Records({ maxBytes, maxEntries, policy }, ({ value }) => varyOf(value));
   }
 
-  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  /** The type tag. Vue does not wrap objects with a custom tag in a Proxy. */
   get [Symbol.toStringTag](): string {
     return 'UndiciStore';
   }

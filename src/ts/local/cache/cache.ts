@@ -103,7 +103,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
       }
       return hostOf(await this.#root.ready());
     };
-    // For adapters: the TTL of an entry that the framework gives none; `undefined`: `defaultTtl`.
+    // For adapters: the TTL for an entry without a framework TTL; `undefined`: `defaultTtl`.
     const forEver = function (this: object): number | undefined {
       // `this` may be an object that only inherits from a cache.
       if (!(#scope in this) || this.#scope.config.hasOwnTtl) {
@@ -578,7 +578,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     this.#scope.namespace.atReset = this.#scope.counts();
   }
 
-  /** Calls `listener` at each event. Returns a function that ends this. */
+  /** Calls `listener` at each event. Returns a function that removes the listener. */
   on<E extends keyof CacheEvents<V>>(
     event: E,
     listener: (payload: CacheEvents<V>[E]) => void,
@@ -587,8 +587,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /**
-   * Calls `listener` after the value of `key` has come, changed or gone, for whatever reason, also
-   * when its TTL ends. Returns a function that ends this. It fits React's `useSyncExternalStore`.
+   * Calls `listener` after the value of `key` is added, changed or removed for any reason,
+   * including expiry. Returns a function that unsubscribes. It fits React's `useSyncExternalStore`.
    *
    * ```ts
    * const end = users.subscribe('ada', () => show(users.sync.peek('ada')));
@@ -703,8 +703,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
       yield* of(scope.view(scope.root.atOnce() ?? (await scope.root.ready())));
     })();
     const refuse = (): Iterator<T> => {
-      // Released versions gave `Array.from` no entries, so it gets a warning and no error. The same
-      // goes for every caller where the runtime has no stack traces.
+      // In released versions `Array.from` returned no entries, so it gets a warning instead of an
+      // error. So does every caller if the runtime has no stack traces.
       if (/^.*(?:$|\n.*from \()/.test(stackOf(refuse))) {
         warnOnce(NOT_SYNC);
         return [].values();

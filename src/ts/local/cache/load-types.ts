@@ -89,8 +89,8 @@ export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOp
   /** Returns the key for these arguments. @defaultValue a text of all arguments */
   key?(...args: A): Key;
   /**
-   * Prefix of all keys. A change of what `key` returns, such as `cache.delete(key)`, removes the
-   * result as well. @defaultValue unique to each wrapped function; none with `key`
+   * Prefix of all keys. Writing or deleting the key that `key` returns, as by `cache.delete(key)`,
+   * also removes the result. @defaultValue unique to each wrapped function; none with `key`
    */
   keyPrefix?: string;
 }
@@ -98,8 +98,8 @@ export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOp
 /** A function whose results are cached. */
 export type Wrapped<A extends unknown[], R> = ((...args: A) => Promise<R>) & {
   /**
-   * Removes the results for these arguments, of a method those of all instances. Resolves with
-   * whether there were any.
+   * Removes the results for these arguments; for a method, on all instances. Resolves with whether
+   * there were any.
    */
   invalidate(...args: A): Promise<boolean>;
 };

@@ -216,7 +216,7 @@ export class Loads<V> {
     const flight = new SharedLoad<V>(watch, load.lifetime.tags, timeout);
     const stale = held && this.#scope.view(store).getEntry(key, { allowStale: true });
     this.#flights.set(key, flight);
-    // A batch waits for the hooks of its keys, and one of these may be the caller that joins.
+    // Avoids a deadlock: a batch waits for its keys' hooks, and a hook may join this load.
     flight.onJoin = load.batch?.open;
     if (load.batch?.isFirst('loads') !== false) {
       this.#count(store, 'loads');

@@ -1,6 +1,6 @@
 /**
- * `TTLCache` with a fixed policy and a required limit. The names are static fields, because
- * bundlers keep an unused class if it has a static block.
+ * Subclasses of `TTLCache` with a fixed policy and a required limit. Each sets `name` in a static
+ * field, because bundlers keep an unused class if it has a static block.
  */
 
 import { wrongType } from '../../base/errors.js';

@@ -22,7 +22,7 @@ use crate::cluster::client::platform::{
 use crate::cluster::coordinator::link::{ANSWERED, BUSY, FAILED, NO_AUTH, NO_PERM};
 use crate::local::future::BoxFuture;
 
-/// How many frames are under way at a time: a browser opens six connections to a server.
+/// The maximum number of frames in flight. A browser opens at most six connections to a server.
 const UNDER_WAY_MAX: usize = 4;
 
 /// How much is read of an error response; a node sends one line.
@@ -82,7 +82,7 @@ impl Requests {
         init.set_headers(&self.headers);
         init.set_body(&Uint8Array::from(body));
         init.set_signal(Some(&controller.signal()));
-        // Edge workers do not know `error`. With `manual` a redirect never has the status 200.
+        // Edge workers do not support `error`. With `manual` a redirect never has the status 200.
         init.set_redirect(RequestRedirect::Manual);
         // The future handles the rejection from now on, also if it is dropped before it is polled.
         let response = JsFuture::from(fetch(&self.url, &init)?);
@@ -100,7 +100,7 @@ impl Requests {
                 Ok((status, body)) => answer(request.frame, status, body),
                 Err(_) => Err(not_connected(&self.url)),
             });
-            // Both a result and room for a frame are there now, and the caller asks for one only.
+            // `poll_receive` and `poll_ready` can both progress now, but the caller polls only one.
             self.waker.wake_by_ref();
             false
         });
@@ -126,7 +126,7 @@ impl Connection for Requests {
         Ok(())
     }
 
-    /// Only its answer shows that a request has left.
+    /// Waits for the responses, since `fetch` does not report when a request has been sent.
     fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<Result<(), LinkFailure>> {
         self.advance(context);
         if self.under_way.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
@@ -176,8 +176,8 @@ async fn read(response: JsFuture) -> Result<(u16, Vec<u8>), JsValue> {
     }
 }
 
-/// Returns what a response means. The first frame is the greeting: without an answer to it the link
-/// is of no use, and the failure can say why.
+/// Interprets a response. Frame 0 is the greeting: if it gets no valid answer, the whole link fails
+/// with a reason.
 fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailure> {
     let status = match (status, frame) {
         (200, _) if !body.is_empty() => {

@@ -1,7 +1,7 @@
-//! Pages, workers and service workers: only what all their global scopes have, so no `window`.
+//! The platform layer for pages, workers and service workers. It uses only globals common to all.
 //!
-//! Objects of JavaScript are bound to their thread. They live in the client's task, and the client
-//! itself holds none, so it is `Send` and `Sync` also in a module with threads.
+//! JavaScript objects are bound to their thread. The client's task owns them and the client itself
+//! holds none, so the client is `Send` and `Sync` even in a module with threads.
 
 mod fetch;
 mod port;
@@ -39,7 +39,7 @@ extern "C" {
     pub(in crate::cluster::client) fn warn(text: &str);
 }
 
-/// Opens connections. TLS and certificates are the browser's.
+/// Opens connections. The browser handles TLS and certificates.
 pub(in crate::cluster::client) struct Connector;
 
 impl Connector {
@@ -71,7 +71,7 @@ pub(in crate::cluster::client) fn spawn(
     Ok(())
 }
 
-/// Reads both clocks.
+/// Reads the monotonic clock and the wall clock.
 pub(in crate::cluster::client) fn now() -> Now {
     Now { instant: instant(), wall_ms: Date::now() as u64 }
 }
@@ -86,7 +86,7 @@ pub(in crate::cluster::client) fn random() -> u64 {
     u64::from(word(0)) << 32 | u64::from(word(1))
 }
 
-/// `setTimeout` fires at once if it is given more.
+/// The longest delay of `setTimeout`. With a longer delay it fires at once.
 const DELAY_MS_MAX: u64 = i32::MAX as u64;
 
 /// Wakes a task at a deadline.
@@ -106,7 +106,7 @@ impl Alarm {
         end: Instant,
         context: &mut Context<'_>,
     ) -> Poll<()> {
-        // The clock decides, since a hidden page gets its timeouts up to a minute late.
+        // Checks the clock first, since timeouts in a hidden page fire up to a minute late.
         let nanos = end.as_nanos().saturating_sub(instant().as_nanos());
         if nanos == 0 {
             return Poll::Ready(());
@@ -124,7 +124,7 @@ impl Alarm {
     }
 }
 
-/// Passes values from a callback to a task. The task runs in a microtask, so before the next event.
+/// Passes values from a callback to a task. The task runs in a microtask, before the next event.
 struct Queue<T> {
     values: RefCell<VecDeque<T>>,
     waker: Cell<Option<Waker>>,
@@ -144,7 +144,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Returns the next value, and has the task woken for the one after it.
+    /// Returns the next value, and registers the task's waker for the next push.
     fn poll_next(&self, context: &mut Context<'_>) -> Poll<T> {
         self.waker.set(Some(context.waker().clone()));
         self.values.borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)
@@ -205,7 +205,7 @@ fn bytes_of(data: &JsValue) -> Option<Uint8Array> {
         let (buffer, offset) = (property(data, "buffer"), number("byteOffset")?);
         return Some(Uint8Array::new_with_byte_offset_and_length(&buffer, offset, length));
     }
-    // A message cannot carry a function, so no plain object passes for a buffer.
+    // A message cannot carry a function, so a plain object cannot be mistaken for a buffer.
     let is_buffer = property(data, "slice").is_function();
     (is_buffer && length > 0).then(|| Uint8Array::new(data))
 }

@@ -114,7 +114,7 @@ impl Channel {
 }
 
 impl Connection for Channel {
-    /// A port does not say what is still unsent.
+    /// Always ready, because a port does not report its unsent bytes.
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), LinkFailure>> {
         Poll::Ready(Ok(()))
     }
@@ -141,7 +141,7 @@ impl Connection for Channel {
 
 impl Drop for Channel {
     fn drop(&mut self) {
-        // The port itself is the application's, and stays open.
+        // The application owns the port, so only the link is closed.
         _ = self.post(&JsValue::NULL, &Array::new());
     }
 }

@@ -20,7 +20,7 @@ const POLICY_VIOLATION: u16 = 1008;
 /// Frames wait in the client while the socket has more unsent bytes than this.
 const BUFFERED_BYTES_MAX: u32 = 1 << 20;
 
-/// How often a full socket is looked at: no event says that it has room again.
+/// The polling interval for a full socket. There is no event for a drained buffer.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(4);
 
 /// How long a socket that was dropped may go on connecting.
@@ -59,7 +59,7 @@ impl Connection for Socket {
     }
 
     fn send(&mut self, frame: Vec<u8>) -> Result<(), LinkFailure> {
-        // A copy: a socket takes no view of a memory that threads share.
+        // Copies the frame, because `send` refuses a view of shared memory.
         let bytes = Uint8Array::from(frame.as_slice());
         self.inner.send_with_js_u8_array(&bytes).map_err(|_| LinkFailure::Lost(None))
     }

@@ -67,7 +67,7 @@ export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): En
   });
 }
 
-/** Returns where a gateway is, by one of its two kinds of addresses. */
+/** Parses the address of a gateway, which is a WebSocket or an HTTP URL. */
 function readAddress(given: string | URL): GatewayAddress {
   const wanted = "the address of tidecache-node --engine, such as wss://HOST, or a Redis 'client'";
   const { protocol, host, pathname } = parseUrl(String(given), 'url', wanted);
@@ -79,13 +79,13 @@ const UPGRADE_MS = 60_000;
 /** How many calls may be queued. */
 const WAITING_MAX = 100_000;
 
-/** The entries below a prefix. */
+/** The entries whose keys share a prefix. */
 class GatewayStore implements EngineStore {
   readonly isAtEdge = 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis;
   readonly #link: GatewayTransport;
   readonly #prefix: string;
   readonly #values = new ValueWrapper();
-  /** Whether the gateway has the commands that 0.1.0 lacks, and when it last said so. */
+  /** Whether the gateway has the commands that 0.1.0 lacks, and when that was last checked. */
   #hasGuards = false;
   #askedAt = -Infinity;
 
@@ -143,7 +143,7 @@ class GatewayStore implements EngineStore {
     const release = (next: CallSignal) => this.#ask('TC.YIELD', key, [token], next);
     const renew = async (next: CallSignal): Promise<boolean> => {
       const held = await this.#ask('TC.HOLD', key, args, next, true);
-      // With an earlier gateway another client may take the lease between these two.
+      // With an older gateway, another client may take the lease between these two commands.
       const anew = () => Promise.all([release(next), this.#ask('TC.CLAIM', key, args, next)]);
       return (held ?? (await anew())[1]) === 1;
     };
@@ -189,7 +189,7 @@ class GatewayStore implements EngineStore {
     this.#link.close();
   }
 
-  /** Resolves with the reply; with `undefined` if a command that `isNew` is unknown there. */
+  /** Resolves with the reply; with `undefined` if `isNew` and the gateway lacks the command. */
   async #ask(
     name: string,
     key: string | undefined,

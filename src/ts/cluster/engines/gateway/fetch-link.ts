@@ -2,11 +2,11 @@
  * Sends commands to a gateway over HTTP: `POST {url}/v1/frames`.
  *
  * For edge workers, where a socket ends with the request that opened it, and for other platforms
- * without WebSockets. The commands of one turn of the event loop share a body, so no I/O of one
- * request is used by another. Changes cannot be watched.
+ * without WebSockets. Only commands of the same event loop turn are batched, so incoming requests
+ * never share I/O. Changes cannot be watched.
  *
- * After a failure or silence the next gateway is used, if there are several, and reads are sent
- * there again. Other commands are not, because they may have been applied.
+ * After an error or a late reply the link fails over to the next gateway, if any, and retries reads
+ * there. Other commands are not retried, because they may have been applied.
  */
 
 import type { CacheError } from '../../../base/errors.js';
@@ -43,13 +43,13 @@ interface Body {
 
 /** The requests to one of several gateways. */
 export class FetchLink implements GatewayTransport {
-  /** The first one is in use. */
+  /** The first address is the current gateway. */
   readonly #addresses: GatewayAddress[];
   token: Token;
-  /** The token that a function has given, until it is rejected. */
+  /** The cached result of the token function, kept until a request is rejected. */
   #lastToken: string | undefined;
   #body: Body | undefined;
-  /** Whether the gateway has said which engine it has. */
+  /** Whether the current gateway has reported its engine. */
   #isKnown = false;
   #state: NodeHealth['state'] = 'suspect';
   #rttMs = 0;
@@ -136,7 +136,7 @@ export class FetchLink implements GatewayTransport {
     const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
     const address = this.#addresses[0]!;
     try {
-      // Waiting for a token may outlast some of the calls.
+      // Calls may abort while the token is fetched. `PING` replaces them to keep the reply order.
       const live = (): Uint8Array[] =>
         commands.map((command, at) => (signals[at]!.aborted ? encodeCommand(['PING']) : command));
       const body = (): Uint8Array => joinBytes([...greeting, ...live()]);
@@ -160,7 +160,7 @@ export class FetchLink implements GatewayTransport {
     }
   }
 
-  /** Goes on to the next gateway, unless another call has. */
+  /** Switches to the next gateway, unless another call has already switched. */
   #failOver(address: GatewayAddress): void {
     if (this.#addresses.length > 1 && this.#addresses[0] === address) {
       this.#addresses.push(this.#addresses.shift()!);

@@ -1,12 +1,12 @@
 /**
- * Sends commands to a gateway over one WebSocket, which is opened with the first command and again
- * when it was lost; to the next gateway, if there are several. Reads are then sent again.
+ * Sends commands to a gateway over one WebSocket, which the first command opens. A lost connection
+ * is reopened, to the next gateway if there are several, and pending reads are retried.
  *
- * A connection is used once the gateway has said which engine it has. While changes are watched, it
- * is kept open and pinged.
+ * A connection is used once the gateway has reported its engine. While changes are watched, it is
+ * kept open and pinged.
  *
- * A silent connection may be dead, or carry a large value slowly. So it is replaced but stays open
- * for the commands that it has, and for later ones that must not overtake its writes.
+ * A silent connection may be dead, or may be transferring a large value. So it is replaced, but
+ * stays open for its pending commands and for later commands that must follow its writes.
  */
 
 import { setIdleTimer } from '../../../base/clock.js';
@@ -41,7 +41,7 @@ import {
 /** The shortest and the longest pause between attempts to connect. */
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2000;
-/** After this time an attempt to connect may be dead, and another begins beside it. */
+/** After this time a connection attempt may be dead, so another starts in parallel. */
 const ATTEMPT_MS = 2000;
 /** How often a watched connection is pinged, and how long a reply may take. */
 const PING_MS = 15_000;
@@ -133,7 +133,7 @@ export class SocketLink implements GatewayTransport {
     }
   }
 
-  /** Opens a connection, or joins a recent attempt. The failure of the last one fails all calls. */
+  /** Opens a connection, or joins a recent attempt. If the latest fails, queued calls fail. */
   #openAnother(): Promise<Connection> {
     if (this.#opening === undefined || performance.now() > this.#openingAt + ATTEMPT_MS) {
       this.#unsent = this.#unsent.filter(({ signal }) => signal?.aborted !== true);
@@ -300,7 +300,7 @@ class Connection {
   rttMs = 0;
   /** Called with each push. */
   onPush: ((parts: readonly Reply[]) => void) | undefined;
-  /** Called each time the patience of a command has passed without a reply. */
+  /** Called each time a command has waited for `patienceOf` without any reply arriving. */
   onSilence: (isRepeated: boolean) => void = () => undefined;
   /** Called once, with the commands that have no reply. */
   onEnd = (commands: readonly Command[], error: Error): void => {
@@ -319,7 +319,7 @@ class Connection {
     };
   }
 
-  /** Opens one. */
+  /** Opens a connection. */
   static open(
     url: string,
     token: string | undefined,
@@ -378,7 +378,7 @@ class Connection {
     }
   }
 
-  /** Whether a write is under way that a command must not overtake. */
+  /** Whether this connection has a pending write that the given command must follow. */
   isAheadOf([name, key]: readonly Argument[]): boolean {
     return this.#pending.some(
       ({ command: { args, signal } }) =>

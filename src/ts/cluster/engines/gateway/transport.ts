@@ -1,4 +1,4 @@
-/** What the two transports to a gateway share: their interface, and the gateway's errors. */
+/** The interface that both gateway transports implement, and the gateway's errors. */
 
 import { CacheError, CacheSerializationError } from '../../../base/errors.js';
 import { CacheConnectionError, connectionError } from '../../links/errors.js';
@@ -26,7 +26,7 @@ export interface GatewayTransport {
   open(): Promise<unknown>;
   /** Sends a command; also resolves with an error reply. */
   ask(args: readonly Argument[], signal: CallSignal): Promise<Reply>;
-  /** Reports pushes until {@link close}, and an empty one whenever some may have been lost. */
+  /** Reports pushes until {@link close}. An empty push means that some may have been lost. */
   watch?(onPush: (parts: readonly Reply[]) => void): Promise<void>;
   /** Returns the last known state of the gateway in use. */
   server(): NodeHealth;
@@ -80,7 +80,7 @@ export function errorOfStatus(status: number): CacheError {
   }
 }
 
-/** Throws unless a reply says which engine a gateway has. */
+/** Throws unless the reply is a gateway's description of its engine. */
 export function checkEngine(reply: Reply | undefined): void {
   if (reply instanceof Map) {
     return;

@@ -16,13 +16,13 @@ export interface BucketOptions {
   readonly maxBytes?: number;
 }
 
-/** What is known of an open bucket. */
+/** The properties of an open bucket. */
 export interface Bucket {
   /** The longest TTL of messages that expire, in milliseconds; 0 for no limit. */
   readonly maxAgeMs: number;
   /** The server's clock minus `performance.now()`. */
   readonly clockMs: number;
-  /** By how much `clockMs` may be wrong. */
+  /** The maximum error of `clockMs`. */
   readonly clockErrorMs: number;
   /** Where the stream is. */
   readonly cluster: StreamInfo['cluster'];
@@ -57,10 +57,10 @@ interface StreamInfo {
   readonly ts: string;
 }
 
-/** The first version whose TTLs work as they are needed here. */
+/** The oldest server version with the TTL behaviour that this engine needs. */
 const VERSION: readonly number[] = [2, 12, 3];
 
-/** How full a bucket is after room was made: the next writes fit too. */
+/** The fill level after an eviction. It leaves room for the next writes. */
 const KEPT_SHARE = 15 / 16;
 
 /** The error if two clients have created it at once with different settings. */

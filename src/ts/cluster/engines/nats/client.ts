@@ -6,7 +6,7 @@ export interface NatsHeaders {
   readonly code: number;
   /** Returns a header's value, or the empty string. */
   get(name: string): string;
-  /** Gives a header its value. */
+  /** Sets a header. */
   set(name: string, value: string): void;
 }
 
@@ -14,13 +14,13 @@ export interface NatsHeaders {
 export interface NatsMessage {
   /** Where it was published. */
   readonly subject: string;
-  /** Where answers go. */
+  /** The subject for replies. */
   readonly reply?: string | undefined;
   /** Its headers. */
   readonly headers?: NatsHeaders | undefined;
   /** Reads it as JSON. */
   json(): unknown;
-  /** Answers with nothing. */
+  /** Sends an empty reply. */
   respond(): boolean;
 }
 
@@ -67,10 +67,10 @@ export interface NatsConnection {
   reconnect?(): Promise<void>;
   /** The events of the connection. */
   status(): AsyncIterable<{ readonly type: string }>;
-  /** Whether it has ended for good. */
+  /** Whether the connection is permanently closed. */
   isClosed(): boolean;
   /** Returns the address of its server. */
   getServer(): string;
-  /** Ends it. */
+  /** Closes the connection. */
   close(): Promise<void>;
 }

@@ -1,10 +1,10 @@
 /**
  * Reads from a bucket that may be on the other side of a leaf node's link.
  *
- * `STREAM.MSG.GET` answers in base64. A server closes a leaf link, for all its clients, when a
- * message on it exceeds `max_payload`, which the reply with a value of 770 KiB does. A direct read
- * brings the value as it is, but from any replica or mirror. So the leader is asked for its last
- * sequence first, and a direct read counts only if its server has come that far.
+ * `STREAM.MSG.GET` replies in base64, so a value of 770 KiB exceeds the default `max_payload`. The
+ * server then closes the leaf link for all its clients. A direct read returns the raw value, but
+ * from any replica or mirror, which may lag. So the leader is asked for its last sequence first,
+ * and a direct read is accepted only if its server has reached that sequence.
  */
 
 import { abortable } from '../../../base/waiting.js';
@@ -19,15 +19,15 @@ interface DirectReply {
   readonly headers: NatsHeaders & { toString(): string };
 }
 
-/** What the client has beyond {@link NatsConnection}. */
+/** The client's members that {@link NatsConnection} does not declare. */
 interface FullConnection {
   readonly info?: { readonly cluster?: string };
   requestMany(to: string, payload: string, options: object): Promise<AsyncIterable<DirectReply>>;
 }
 
-/** With this `max_payload` the largest value passes in base64. */
+/** The `max_payload` at which the largest value fits in base64. */
 const BASE64_PAYLOAD_BYTES = 1.5 * 1024 * 1024;
-/** How long the change of the bucket may take. A denial by another server is not reported. */
+/** The timeout for updating the bucket. A denial by a remote server produces no reply. */
 const UPDATE_MS = 10_000;
 
 /** Returns whether a reply in base64 might close a link between the bucket and this server. */
@@ -104,7 +104,7 @@ export class DirectReads {
     return undefined;
   }
 
-  /** Takes an error that the server has reported. A request that it denies may get no reply. */
+  /** Handles an asynchronous error from the server. A denied request may get no reply. */
   takeError(error: unknown): void {
     if (String(error).includes('.STREAM.UPDATE.')) {
       this.#endAllowing.abort();
@@ -114,7 +114,7 @@ export class DirectReads {
     }
   }
 
-  /** Returns a message and the status that follows it, only a status, or if denied nothing. */
+  /** Returns a message and its trailing status, only a status, or nothing if access is denied. */
   async #read(subject: string, signal: AbortSignal): Promise<DirectReply[]> {
     const connection = this.#link.connection as NatsConnection & FullConnection;
     const to = `$JS.API.DIRECT.GET.${this.#link.subjects.stream}`;

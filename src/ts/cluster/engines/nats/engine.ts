@@ -55,7 +55,7 @@ const HEADERS_BYTES = 1024;
 /** The servers' default for the size of a message (`max_payload`). */
 const PAYLOAD_BYTES = 1024 * 1024;
 
-/** How long a socket may take to open while calls time out; twice that until it is connected. */
+/** How long a socket may take to open while calls time out; twice this with the NATS login. */
 const DIAL_MS = 2500;
 
 const LIMITS: EngineLimits = {
@@ -111,7 +111,7 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
     names: ['nats'],
     open: () => openChecked(connection, subjects, options),
     reconnect: (isOpen) => {
-      // A connection that must not reconnect would end for good.
+      // With `reconnect: false`, this call would close the connection permanently.
       const { options: own } = connection as { options?: { reconnect?: boolean } };
       if (isOpen && own?.reconnect !== false) {
         connection.reconnect?.().catch(() => undefined);

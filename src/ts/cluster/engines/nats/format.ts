@@ -18,7 +18,7 @@ export class NatsSubjects {
   readonly stream: string;
   /** All subjects of the stream. */
   readonly all: string;
-  /** Those of users' keys and of the marker of a clear: one token. Leases have two. */
+  /** Matches keys and the clear marker, which have one token. Leases have two. */
   readonly keys: string;
   /** The subject that announces a `clear`. */
   readonly cleared: string;
@@ -43,7 +43,7 @@ export class NatsSubjects {
     return this.#prefix + tokenOf(key);
   }
 
-  /** Returns the subject of the right to load a key. */
+  /** Returns the subject of a key's lease. */
   ofLease(key: string): string {
     return `${this.#prefix}=lease.${tokenOf(key)}`;
   }
@@ -70,20 +70,20 @@ function tokenOf(key: string): string {
 /** The newest message of a subject, as the server holds it. */
 export interface HeldMessage {
   readonly sequence: number;
-  /** Whether it is an entry, and no marker of a deletion. */
+  /** Whether it is an entry rather than a deletion marker. */
   readonly isEntry: boolean;
   /** Whether it is the marker that guards a load. */
   readonly isGuard: boolean;
   /** The header of 20 bytes and the value. */
   readonly payload: Uint8Array;
-  /** The server's clock at its deadline, in milliseconds; `Infinity` without an end. */
+  /** Its deadline on the server's clock, in milliseconds; `Infinity` if it never expires. */
   readonly deadlineMs: number;
 }
 
 /** The headers of a message that is published. */
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
-/** A message as `STREAM.MSG.GET` answers with it. */
+/** A message in the reply to `STREAM.MSG.GET`. */
 export interface MessageAnswer {
   readonly seq: number;
   readonly time: string;

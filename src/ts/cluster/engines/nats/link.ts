@@ -3,7 +3,7 @@
  * server has died, does not reply: idempotent requests are repeated until the caller gives up,
  * other writes only if no server can have received them.
  *
- * A late reply may also be on its way over a slow line, which a repetition would fill further. So a
+ * A late reply may only be delayed by a slow connection, which a retry would congest further. So a
  * request counts as lost only when a probe, a small request that was sent later, has been answered.
  */
 
@@ -55,13 +55,13 @@ const WRITE_PROBE_MS = 10_000;
 export class NatsLink {
   readonly connection: NatsConnection;
   readonly subjects: NatsSubjects;
-  /** Whether it is connected. Otherwise the client would send requests when it is too late. */
+  /** Whether it is connected. If not, the client would buffer requests and send them too late. */
   isUp = true;
-  /** Rejects each request under way when the connection is lost: their answers are lost too. */
+  /** The reject functions of pending requests, called when the connection is lost. */
   readonly #underWay = new Set<(error: Error) => void>();
   /** The last probe, which late requests share. It resolves when it was answered. */
   #probe: { readonly atMs: number; readonly answered: Promise<void> } | undefined;
-  /** Whether JetStream has been there. From then on requests wait for it when it is away. */
+  /** Whether JetStream has answered before. If so, requests wait while it is unavailable. */
   hasJetStream = false;
   /** Sends the requests while the bucket is open. */
   inbox: NatsInbox | undefined;
@@ -100,7 +100,7 @@ export class NatsLink {
     });
   }
 
-  /** Calls `send` until it has a result, `signal` aborts, or a repetition might act twice. */
+  /** Calls `send` until it has a result, `signal` aborts, or a retry might be applied twice. */
   async exchange<T>(
     subject: string,
     mayRepeat: boolean,
@@ -216,7 +216,7 @@ export function unsuitable(message: string): CacheConnectionError {
   return new CacheConnectionError('ERR_CACHE_UNSUPPORTED', message);
 }
 
-/** Waits before a repetition: at random, so that many clients do not repeat at once. */
+/** Waits for a random time before a retry, so that clients do not all retry at once. */
 export function pauseAtRandom(): Promise<void> {
   return pause(50 + 100 * Math.random());
 }
@@ -228,7 +228,7 @@ interface PendingRequest {
   readonly reject: (error: Error) => void;
 }
 
-/** The status of the reply if nobody listens. */
+/** The status of the reply if the subject has no subscriber. */
 const NO_RESPONDERS = 503;
 const SWEEP_MS = 1000;
 
@@ -265,7 +265,7 @@ export class NatsInbox {
     });
   }
 
-  /** Like the client's `request`, but without timers: each request expires earlier ones. */
+  /** Like the client's `request`, but without timers: each call rejects expired requests. */
   request(
     subject: string,
     payload: Uint8Array | string | undefined,
@@ -287,7 +287,7 @@ export class NatsInbox {
     });
   }
 
-  /** Takes an error of the connection: the server denies a request by such an error. */
+  /** Handles a connection error, which is how the server reports a denied request. */
   takeError(error: Error & { readonly subject?: string }): void {
     for (const [reply, { subject, reject }] of this.#pending) {
       if (subject === error.subject && this.#pending.delete(reply)) {

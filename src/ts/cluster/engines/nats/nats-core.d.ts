@@ -1,6 +1,6 @@
 /**
- * What is taken from `@nats-io/nats-core`, an optional peer. Its own declarations do not hold under
- * `exactOptionalPropertyTypes`, which this package is checked with: tsconfig.json names these.
+ * Declarations for `@nats-io/nats-core`, an optional peer. Its own declarations fail under this
+ * package's `exactOptionalPropertyTypes`, so tsconfig.json maps the import to this file.
  */
 
 import type { NatsConnection, NatsHeaders } from './client.js';

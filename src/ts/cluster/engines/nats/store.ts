@@ -5,8 +5,8 @@
  * with a condition compare the sequence of the key's last message, and are repeated if another
  * write came first. A deletion leaves a marker for a minute, which is how watchers learn of it.
  *
- * The guard of a load is a marker too, and the loaded value has to follow it. So whatever writes or
- * purges the key in between keeps that value out.
+ * A load writes a *guard* marker first, and stores its value only if that is still the key's last
+ * message. So a write or purge during the load prevents the loaded value from being stored.
  */
 
 import type { FoundEntry } from '../../client/backend.js';
@@ -49,7 +49,7 @@ import {
 } from './link.js';
 import { NatsWatch } from './watch.js';
 
-/** How long a marker stays: longer than any connected watcher is behind. */
+/** The TTL of a marker. It exceeds the lag of any connected watcher. */
 const MARKER_TTL = '60s';
 /** Replaces a lease or guard, because buckets made by standard tools deny deleting messages. */
 const RELEASED = /* @__PURE__ */ removalHeaders('1s');
@@ -149,7 +149,7 @@ export class NatsStore implements EngineStore {
     const ttl = ttlHeaders(Math.max(ttlMs, MIN_TTL_MS));
     return this.#opening.within(signal, async (session) => {
       const subject = session.subjects.ofLease(key);
-      // The sequence identifies this lease: a later one of another client has another.
+      // The sequence identifies this lease, since any later lease has a different sequence.
       let sequence = await putIfAbsent(session, subject, NOTHING, ttl, signal);
       const lease: StoreLease = {
         renew: async (next) => {
@@ -184,7 +184,7 @@ export class NatsStore implements EngineStore {
       this.#source.reconnect(false);
     } else if (isSilent && !this.#isChecking) {
       this.#isChecking = true;
-      // The ping may wait behind messages for the program, which another connection would lose.
+      // The ping may be queued behind the program's messages, which a reconnect would lose.
       const received = () => (link.connection as { stats?(): { inMsgs: number } }).stats?.().inMsgs;
       const before = received();
       const cancel = startTimeout(SILENT_MS, () => {
@@ -277,7 +277,7 @@ async function putIfAbsent(
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
 const OPEN_MS = 10_000;
-/** More than the headers of a message and what the server stores with it. */
+/** An upper bound on the size of a message's headers and the server's metadata. */
 const OVERHEAD_BYTES = 256;
 
 /** One connection to a bucket that was checked. It tracks the server's clock. */
@@ -322,7 +322,7 @@ export class NatsSession {
     return message?.isEntry === true ? message.deadlineMs - (now + this.#bucket.clockMs) : 0;
   }
 
-  /** Returns the newest message of a subject, a marker perhaps. */
+  /** Returns the newest message of a subject, which may be a marker. */
   async last(subject: string, signal: AbortSignal): Promise<HeldMessage | undefined> {
     const isDirect = needsDirectReads(this.link.connection, this.#bucket);
     const direct = isDirect ? await this.#direct.last(subject, signal) : undefined;
@@ -341,8 +341,8 @@ export class NatsSession {
   }
 
   /**
-   * Publishes after the message whose sequence is `after`, 0 for none; `undefined` if there is
-   * another by now. Without `after` there is no condition.
+   * Publishes if the subject's last sequence is `after` (0 for no message), and returns the new
+   * sequence; `undefined` on a conflict. Without `after` there is no condition.
    */
   async publish(
     subject: string,
@@ -402,7 +402,7 @@ export class NatsSession {
     const signal = AbortSignal.timeout(OPEN_MS);
     try {
       const bucket = await openBucket(this.link, this.#options, signal);
-      // The reply may have waited behind large values, so the clock moves only into its range.
+      // The reply may have been delayed, so the old offset is only clamped to the measured range.
       const least = bucket.clockMs - bucket.clockErrorMs;
       const most = bucket.clockMs + bucket.clockErrorMs;
       this.#bucket = { ...bucket, clockMs: Math.min(Math.max(this.#bucket.clockMs, least), most) };

@@ -15,7 +15,7 @@ import { refusal, type NatsLink } from './link.js';
 
 const HEARTBEAT_MS = 5000;
 const NANOSECONDS = 1e6;
-/** How long the server keeps a consumer that nobody listens to. */
+/** How long the server keeps a consumer without a subscriber. */
 const INACTIVE_MS = 30_000;
 
 /** The status of heartbeats and of flow control. */
@@ -37,7 +37,7 @@ export class NatsWatch {
     this.#link = link;
   }
 
-  /** Ends it for good. */
+  /** Stops watching permanently. */
   end(): void {
     this.#listener = undefined;
     this.#ended.abort(engineClosed());
@@ -128,7 +128,7 @@ export class NatsWatch {
       void this.restart();
       return;
     }
-    // The subject of a `clear` is that of no key.
+    // The subject of a `clear` maps to `undefined`, which invalidates all keys.
     this.#listener?.(this.#link.subjects.keyOf(message.subject));
   }
 
@@ -149,7 +149,7 @@ export class NatsWatch {
   }
 }
 
-/** Returns which delivery of the consumer a message is. Longer forms name domain and account. */
+/** Returns a message's consumer sequence. Longer reply subjects add a domain and an account. */
 function numberOf({ reply = '' }: NatsMessage): number {
   const tokens = reply.split('.');
   return Number(tokens[tokens.length > 9 ? 8 : 6]);

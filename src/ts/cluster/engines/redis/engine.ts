@@ -1,8 +1,8 @@
 /**
  * `redisEngine`: an engine over Redis or Valkey, through the program's own client or a gateway.
  *
- * Entries are strings below a prefix. A call is one command or one script, run by the master of
- * the key's slot, so that a cluster behaves as one server does.
+ * Entries are Redis strings whose names share a prefix. A call is one command or one script, run by
+ * the master of the key's slot, so that a cluster behaves like a single server.
  */
 
 import { CacheError, kindOf, wrongType } from '../../../base/errors.js';
@@ -110,9 +110,9 @@ function linkOf(client: object): RedisLink {
 const VERSION_MIN = 6;
 /** How long connecting may take. */
 const OPEN_MS = 5000;
-/** When one master has told its version, the others are given this long. */
+/** How long to wait for the other masters after the first has reported its version. */
 const OTHER_MASTERS_MS = 250;
-/** An entry with a shorter TTL may expire while its key is loaded, so its write ends the guard. */
+/** A write with a shorter TTL may expire during a load, so it deletes the load's guard key. */
 const SHORT_TTL_MS = 10_000;
 const FOREIGN = 'was written by another program or a newer version of this package: delete the key';
 
@@ -126,7 +126,7 @@ class RedisStore implements EngineStore {
   readonly #watch: RedisWatch;
   readonly #opening = new Opening(() => this.#probe());
   #rttMs = 0;
-  /** Whether the servers take scripts with flags, as far as is known. */
+  /** Whether the servers accept scripts with flags. True until such a script fails. */
   #takesFlags = true;
 
   constructor(link: RedisLink, prefix: string) {
@@ -199,7 +199,7 @@ class RedisStore implements EngineStore {
         const args = [ticket, stored, ttlText(ttlMs)];
         return isOne(await FILL.run(this.#link, [guard, name], args, next));
       } catch (error) {
-        // While their slot moves, no script has both keys.
+        // While the slot migrates, a script cannot access both keys.
         if (!/^(?:TRYAGAIN|CROSSSLOT) /.test(messageOf(error))) {
           throw error;
         }
@@ -210,7 +210,7 @@ class RedisStore implements EngineStore {
   }
 
   check(isSilent: boolean): void {
-    // In a cluster the answers may be those of other masters.
+    // In a cluster, replies from other masters can hide an unresponsive master.
     if (isSilent || this.#link.isCluster === true) {
       this.#silence.check();
     }
@@ -255,7 +255,7 @@ class RedisStore implements EngineStore {
     return leftMs === 0 ? undefined : unwrapValue(found![0], key, leftMs);
   }
 
-  /** Sends a write that leaves the key a TTL of `ttlMs`; if that is short, ends the guard first. */
+  /** Sends a write that sets the TTL to `ttlMs`. With a short TTL, deletes the guard key first. */
   #write<T>(
     key: string,
     ttlMs: number,
@@ -308,7 +308,7 @@ class RedisStore implements EngineStore {
   async #probe(): Promise<RedisLink> {
     await this.#link.open();
     const masters = await this.#link.masters();
-    // While writes are paused, the hash of an unknown script waits as a write does.
+    // Preloads the read script: while writes are paused, `EVALSHA` of an unknown script blocks.
     masters.forEach((master) => {
       READ_ONLY.load(master);
     });

@@ -14,7 +14,7 @@ import {
   type RedisMaster,
 } from './link.js';
 
-/** What is used of a client, of one server or of a cluster. */
+/** The used part of a client, for a single server or a cluster. */
 export interface IoredisClient extends Emitter {
   readonly isCluster?: boolean;
   readonly status: string;
@@ -38,7 +38,7 @@ export interface IoredisClient extends Emitter {
   disconnect(): void;
 }
 
-/** What is used of a command. The library calls `toWritable` each time it sends it. */
+/** The used part of a command. The library calls `toWritable` each time it sends it. */
 interface Command {
   toWritable: (stream: { writableCorked: number; cork(): void; uncork(): void }) => unknown;
   reject: (error: Error) => void;
@@ -72,7 +72,7 @@ export function ioredisLink(client: IoredisClient): RedisLink {
       if (client.status === 'wait' || client.status === 'end') {
         await client.connect().catch(rethrow);
       }
-      // Until a cluster is ready, its nodes are the addresses it was given, and no masters.
+      // Until a cluster is ready, it lists its seed addresses instead of its masters.
       const mustWait = isCluster
         ? client.status !== 'ready'
         : client.options.enableOfflineQueue === false && client.status.startsWith('connect');

@@ -23,8 +23,8 @@ export function reservedName(prefix: string, rest: string): Uint8Array {
 
 /**
  * Returns a function that names the guard of an entry. The guard is in the entry's slot, so that
- * one script can use both: its name is the entry's behind a stem that ends with its own CRC, and
- * such a stem does not change the CRC of the bytes that follow.
+ * one script can use both. Its name is a stem, the stem's CRC, and the entry's name. Data followed
+ * by its own CRC has the CRC 0, so the first two parts do not change the slot.
  */
 export function guardNames(prefix: string, word = 'load:'): (name: string) => Uint8Array {
   const stem = reservedName(prefix, word);
@@ -51,9 +51,9 @@ function crcOf(bytes: Uint8Array): number {
   return crc & 0xffff;
 }
 
-/** How long the library is given to learn of a master. */
+/** How long to wait for the library to discover a master. */
 const LEARN_MS = 50;
-/** So many numbers behind a prefix cover all slots. */
+/** Appending the numbers below this limit to a prefix reaches every slot. */
 const NAMES_MAX = 2 ** 18;
 
 /** The masters that can hold keys. */
@@ -93,7 +93,7 @@ export async function clearPrefix(
     } while (cursor !== '0');
   };
   const scan = async ({ masters }: Layout): Promise<void> => {
-    // The guards first: in one scan a load could store its value where the scan has been.
+    // Removes guards first, or a load could store its value behind the scan's cursor.
     await Promise.all(masters.map((master) => remove(master, true)));
     for (const master of masters) {
       await remove(master, false);
@@ -108,8 +108,8 @@ export async function clearPrefix(
 }
 
 /**
- * Resolves when the library knows every master that can hold a key below `prefix`. It learns of a
- * new one only from a redirection, so a key of that master is asked for.
+ * Resolves when the library knows every master that can hold a key with `prefix`. The library
+ * discovers a new master only through a redirection, so this requests a key of that master.
  */
 async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal): Promise<Layout> {
   for (;;) {
@@ -133,7 +133,7 @@ async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal):
   }
 }
 
-/** Returns the servers of the cluster as a master sees them; none if it refuses to say. */
+/** Returns a master's view of the cluster's servers; empty if it refuses `CLUSTER NODES`. */
 async function membersOf({ send }: RedisMaster): Promise<Member[]> {
   const reply = await send(['CLUSTER', 'NODES']).catch((error: unknown) => {
     if (!/^(?:NOPERM|ERR) /.test(messageOf(error))) {

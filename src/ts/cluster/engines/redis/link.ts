@@ -39,7 +39,7 @@ export interface RedisLink {
   readonly canListen: boolean;
   /** Whether its keys lie in slots, which can move between masters. */
   readonly isCluster?: boolean;
-  /** Connects the client unless it is, and waits if it would refuse commands until then. */
+  /** Connects the client if needed. Waits for the connection if it has no offline queue. */
   open(): Promise<void>;
   /**
    * Sends a command to the server of a key, and again to another where the slot has moved. Once

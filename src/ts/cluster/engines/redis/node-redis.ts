@@ -16,7 +16,7 @@ import {
   type RedisMaster,
 } from './link.js';
 
-/** What all kinds of clients have. */
+/** The members that all kinds of clients have. */
 interface Connectable extends Emitter {
   readonly isOpen: boolean;
   /** Missing in the clusters of node-redis 5. */
@@ -25,7 +25,7 @@ interface Connectable extends Emitter {
   destroy(): unknown;
 }
 
-/** What is used of a client of one server. */
+/** The used part of a client for a single server. */
 export interface NodeRedisClient extends Connectable {
   readonly options?: {
     readonly socket?: { host?: string; port?: number; path?: string };
@@ -44,7 +44,7 @@ interface ClusterNode {
   readonly client?: NodeRedisClient;
 }
 
-/** What is used of a client of a cluster. */
+/** The used part of a cluster client. */
 export interface NodeRedisCluster extends Connectable {
   readonly masters: readonly ClusterNode[];
   readonly replicas: readonly ClusterNode[];
@@ -59,7 +59,7 @@ export interface NodeRedisCluster extends Connectable {
   ): Promise<unknown>;
 }
 
-/** What is used of a client that finds the master through Sentinel. */
+/** The used part of a client that finds the master through Sentinel. */
 export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
   duplicate(): NodeRedisSentinel;
@@ -72,7 +72,7 @@ export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
   const master = masterOf(serverName(client.options?.socket), client);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
-  // The library merges a command's options into these, which is faster if it adds no name.
+  // The library merges a command's options into these, which is faster without new properties.
   const sender = client.withCommandOptions?.(commandOptions()) ?? client;
   return {
     canListen: true,
@@ -93,7 +93,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
     canListen: true,
     isCluster: true,
     open: async () => {
-      // Somebody else is connecting it. Not all versions have an event for the end of that.
+      // Polls while other code connects the cluster, since not all versions emit an event.
       while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
         await pause(POLL_MS);
       }
@@ -154,7 +154,7 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   };
 }
 
-/** A client without a listener for its errors ends the process with the first. */
+/** Without an error listener, the client's first error would end the process. */
 function ignoreErrors(client: Emitter): void {
   client.on('error', () => undefined);
 }
@@ -165,14 +165,14 @@ async function openOnce(client: Connectable): Promise<void> {
   }
 }
 
-/** How often a cluster that is connecting is looked at. */
+/** The polling interval while a cluster is connecting. */
 const POLL_MS = 10;
 
 let typeMapping: object | undefined;
 
 /**
- * Bulk strings come as bytes; what is not sent yet when the signal aborts is not sent. That
- * replaces the library's timeout, which costs a signal for each command.
+ * Returns options that deliver bulk strings as bytes, and drop an unsent command when the signal
+ * aborts. This replaces the library's timeout, which creates a signal for each command.
  */
 function commandOptions(signal?: AbortSignal): object {
   typeMapping ??= { [BULK]: buffers() };
@@ -264,7 +264,7 @@ function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnec
   };
 }
 
-/** Ends the connection and opens another. That rejects the program's own commands which wait. */
+/** Closes the connection and reconnects. This also rejects the program's pending commands. */
 async function reconnect(client: Connectable): Promise<void> {
   if (client.isOpen && retries.get(client) !== true) {
     await client.destroy();

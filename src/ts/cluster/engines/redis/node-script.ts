@@ -1,10 +1,9 @@
 /**
  * A server of Redis or Valkey as one of our nodes: the script that answers frames.
  *
- * It does to the server's memory what `src/cluster/replica/mod.rs` does to a node's, by the same
+ * It implements the replica of `src/cluster/replica/mod.rs` in the server's memory, with the same
  * rule: a key's version never decreases. One run answers many commands at one moment of the
- * server's clock. It is written for the oldest servers, so `PSETEX` stands where newer ones have
- * `PXAT`.
+ * server's clock. It uses `PSETEX` instead of `PXAT`, which the oldest supported servers lack.
  *
  * | name behind the prefix | |
  * |---|---|
@@ -13,12 +12,12 @@
  * | `v` and a key | a string that expires with the entry: version, flags, value |
  * | `l` and a key | a string that expires with the lease: holder and deadline |
  *
- * **What a server may lose.** A server that restarts, from a snapshot or a log too, that has been a
- * replica, or that was emptied no longer knows what it has acknowledged. `node` names the process
- * and the replication history that made it. If it is missing or names others, the same run of the
- * script starts empty, with a floor above the present time. All cells are made at that start, so a
- * missing cell was evicted and gets such a floor too. An evicted value is reported as *gone*. Under
- * any `maxmemory-policy`, lost data never reads as "never written".
+ * **Data loss.** A server may have lost acknowledged writes if it restarted (even from a snapshot
+ * or log), was a replica, or was flushed. So `node` records the run id and the replication id. If
+ * it is missing or they differ, the script resets the data, with a floor above the current time.
+ * That reset creates all cells, so a missing cell was evicted and gets such a floor too. An evicted
+ * value is reported as *gone*. Under any `maxmemory-policy`, lost data is never reported as "never
+ * written".
  *
  * **Bounds.** A cell remembers 64 keys, on average 32 of `maxEntries`. With one more, keys are
  * removed until 48 are left: dead ones first, then the oldest. The highest removed version becomes
@@ -61,7 +60,7 @@ local function top(at)
 end
 `;
 
-/** Starts empty if the data is of another server process, or of an earlier epoch. */
+/** Resets the data if it belongs to another server process or to an earlier epoch. */
 const START = `
 local NAMES = { 'run', 'epoch', 'cells', 'ttl', 'op', 'drift', 'start', 'all', 'new' }
 local is = call('HMGET', stamp, unpack(NAMES))

@@ -149,7 +149,7 @@ class RedisTransport implements Transport {
     return abortable(abortable(this.#answer(frame, signal), signal), this.#connection.signal);
   }
 
-  /** The client is the program's. */
+  /** Does nothing, because the program owns the client. */
   [Symbol.asyncDispose](): Promise<void> {
     return Promise.resolve();
   }

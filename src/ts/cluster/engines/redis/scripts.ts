@@ -14,7 +14,7 @@ export class RedisScript {
     this.#text = lines.join('\n');
   }
 
-  /** Makes it known to a server by a run without a key, which needs no right to `SCRIPT LOAD`. */
+  /** Loads the script by running it without keys, which needs no `SCRIPT LOAD` permission. */
   load({ send }: RedisMaster): void {
     send(['EVAL', this.#text, '0']).catch(() => undefined);
     this.#hash();
@@ -66,7 +66,7 @@ export const READ_ONLY = new RedisScript(
   READ_TEXT,
 );
 
-/** Stores if the entry has a version: 1, else 0; -1 if the value is of another program. */
+/** Stores if the entry has the given version: 1, else 0; -1 if another program wrote it. */
 export const REPLACE = new RedisScript(
   "local head = redis.call('GETRANGE', KEYS[1], 0, 19)",
   "if head == '' then return 0 end",

@@ -1,19 +1,19 @@
 /**
- * Replaces connections on which nothing arrives any more. The libraries keep them until the system
- * gives up, which takes minutes.
+ * Replaces half-open connections. The libraries keep them until the operating system's TCP timeout,
+ * which takes minutes.
  *
- * The client is the program's, and its commands are on the same connection. So that is replaced
- * only if the server answers on a new one meanwhile: the client waits for a busy or absent server.
+ * The program owns the client and sends its own commands on the same connection. So the connection
+ * is replaced only if the server answers on a new connection, and not if it is just busy or down.
  */
 
 import { within } from '../../../base/waiting.js';
 import { pause, SILENT_MS } from '../opening.js';
 import type { RedisLink, RedisMaster } from './link.js';
 
-/** The least time between two checks, and how long the new connection of one may take to answer. */
+/** The minimum interval between checks. `PROBE_MS` is the timeout of the new connection. */
 const CHECK_MS = 750;
 const PROBE_MS = 4000;
-/** How much later than the new connection the old one may answer. */
+/** The extra time that the old connection gets after the new connection has answered. */
 const LAG_MS = 250;
 /** A small request that the documented access list allows. */
 const ASK = ['INFO', 'cluster'];
