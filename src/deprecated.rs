@@ -1,4 +1,4 @@
-//! Names of earlier versions. Each is exported where it was, and the compiler names the new one.
+//! Deprecated names. Each keeps its old path, and the compiler's warning gives the new name.
 #![allow(missing_docs, reason = "the new name has the documentation")]
 
 #[deprecated(note = "renamed to `cluster::KnownVersion`")]
@@ -37,7 +37,7 @@ pub type Tidings = crate::cluster::session::Invalidations;
 #[cfg(feature = "node")]
 #[deprecated(note = "renamed to `cluster::session::ShardExecutor`")]
 pub type Visit = crate::cluster::session::ShardExecutor;
-/// A trait has no alias that programs could implement, so the compiler cannot name the new one.
+/// A re-export without a deprecation warning, since a trait alias could not be implemented.
 pub use crate::cluster::session::CommandInterceptor as Apart;
 #[deprecated(note = "renamed to `http::ParsedResponse`")]
 pub type Kept = crate::http::ParsedResponse;

@@ -1,5 +1,5 @@
-//! Caches with lifetimes, limits by count or weight, and loads that run once for all who wait. They
-//! need no thread of their own, and run natively and in browsers.
+//! Caches with TTLs, limits by count or weight, and single-flight loads: concurrent misses share
+//! one load. They need no background thread, and run natively and in browsers.
 //!
 //! | Take | For |
 //! |---|---|
@@ -65,7 +65,7 @@ extern crate alloc;
 
 pub mod cluster;
 mod deprecated;
-// Internals are hidden, except from clippy, which would no longer ask for their documentation.
+// Internals are hidden from the docs, but not under clippy, which skips doc lints on hidden items.
 #[cfg_attr(not(clippy), doc(hidden))]
 pub mod http;
 #[cfg_attr(not(clippy), doc(hidden))]

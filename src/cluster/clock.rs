@@ -5,10 +5,10 @@
 //! nor that of one node can distort it. *Versions* come from a hybrid logical clock [1] over
 //! corrected time: each is unique, and above all that the client has seen.
 //!
-//! The time that has passed is the larger of what the monotonic and the wall clock show: a
-//! monotonic clock may stop while a laptop sleeps, and a wall clock may be set back. Time that is
-//! too far ahead causes misses or refused writes, and a refusal starts a new measurement. Time that
-//! is behind would return expired entries.
+//! Elapsed time is the larger of the monotonic and the wall clock's readings, since a monotonic
+//! clock may stop while a laptop sleeps and a wall clock may be set back. Running ahead is the safe
+//! error: it causes misses or refused writes, and a refusal starts a new measurement. Running
+//! behind would return expired entries.
 //!
 //! [1] S. Kulkarni et al., "Logical Physical Clocks", OPODIS 2014.
 
@@ -29,7 +29,7 @@ pub struct Now {
 }
 
 impl Now {
-    /// Returns the time since `earlier`, by the clock that shows more.
+    /// Returns the time since `earlier`: the larger of the two clocks' readings.
     pub fn since(self, earlier: Self) -> Duration {
         let by_wall = Duration::from_millis(self.wall_ms.saturating_sub(earlier.wall_ms));
         self.instant.saturating_since(earlier.instant).max(by_wall)
@@ -100,7 +100,7 @@ impl HybridClock {
         self.sample.is_some()
     }
 
-    /// Whether the error of corrected time is at most `drift_ms` / 2: it is half a round trip.
+    /// Whether corrected time is within `drift_ms` / 2. Its error is half a round trip.
     pub(super) fn is_precise(&self, drift_ms: u64) -> bool {
         self.sample.is_some_and(|sample| sample.round_trip <= Duration::from_millis(drift_ms))
     }
@@ -152,8 +152,8 @@ impl HybridClock {
         let mut samples: Vec<Sample> = self.samples.iter().map(|&(_, sample)| sample).collect();
         sort_few(&mut samples, |sample| sample.wall_ms_at(now));
         if samples.len() < self.samples_min {
-            // Time that is too far ahead is refused again; time that is behind would return expired
-            // entries.
+            // Uses the latest clock: running ahead only causes another refusal, but running behind
+            // would return expired entries.
             self.sample = samples.last().copied();
             return;
         }
@@ -227,7 +227,7 @@ impl HybridClock {
 /// Requests ask for the time again when the sample is older than this.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(30);
 
-/// The minimum time between two such questions.
+/// The minimum interval between two requests for the time.
 const ASK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Refusals older than this are ignored in a reset.

@@ -36,9 +36,9 @@ pub enum Rule {
     NearVoid,
     /// A missing push drops the near copies from that node.
     NearGap,
-    /// What a node saves when it stops includes its floor.
+    /// The state that a node saves at shutdown includes its floor.
     StateHasFloor,
-    /// A node removes what it has saved before it answers again.
+    /// A restarted node deletes its saved state before it answers.
     StateReadOnce,
 }
 

@@ -75,8 +75,8 @@ impl Directives {
         }
     }
 
-    /// Ignores the restrictions of a response that has both `pre-check` and `post-check`: sites
-    /// copy that line without the intent to forbid caching.
+    /// Ignores the restrictions of a response that has both `pre-check` and `post-check`. Sites
+    /// copy that header as boilerplate and do not intend to forbid caching.
     pub(super) fn drop_cargo_cult(&mut self) -> bool {
         let is_cult = self.has(flag::PRE_CHECK) && self.has(flag::POST_CHECK);
         if is_cult {

@@ -1,5 +1,5 @@
-//! The public modules of released versions whose files have been merged into others. Nothing in the
-//! crate uses them.
+//! Compatibility modules for public paths of released versions. Their code has moved to other
+//! files, and nothing in the crate uses these paths.
 
 /// Now [`freshness`](super::freshness).
 pub mod age {

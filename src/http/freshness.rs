@@ -102,8 +102,8 @@ pub struct Times {
     pub received_at_ms: i64,
 }
 
-/// Returns the current age in milliseconds (4.2.3). If the clock was set back, the age is at least
-/// that at the time of receipt.
+/// Returns the current age in milliseconds (4.2.3). Even if the clock was set back, the result is
+/// at least the age at the time of receipt.
 pub(super) fn current_age_ms(response: &ResponseHead<'_>, times: Times, now_ms: i64) -> i64 {
     let Times { requested_at_ms, received_at_ms } = times;
     let since = |later: i64, earlier: i64| later.saturating_sub(earlier).max(0);

@@ -2,9 +2,9 @@
 
 use super::fields::Fields;
 
-/// Returns the values of Location and Content-Location, each if present: the responses stored for
-/// them are invalidated, and so is that for the request's own URL. `None` if nothing is, since the
-/// method is safe or the request failed.
+/// Returns the values of Location and Content-Location, if present. The responses stored for these
+/// URLs and for the request's own URL are invalidated. Returns `None` if nothing is invalidated,
+/// because the method is safe or the request failed.
 ///
 /// The caller resolves the values against the request's URL and must ignore those of another
 /// origin; otherwise one site could empty the cache of another.

@@ -144,7 +144,7 @@ impl<'a> RequestHead<'a> {
                 }
                 "pragma" => is_pragma |= value.eq_ignore_ascii_case("no-cache"),
                 "authorization" => request.is_authorized = true,
-                // Of several lines the last one counts.
+                // If the field is repeated, the last line counts.
                 "range" => request.range = Some(value),
                 "if-range" => request.if_range = Some(value),
                 "if-none-match" => request.if_none_match = true,

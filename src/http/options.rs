@@ -3,14 +3,14 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What kind of cache this is, and what it does where the origin gives no directive.
+/// The kind of cache, and its defaults for responses without directives.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Whether several users share the cache.
     pub is_shared: bool,
     /// Whether a shared cache stores everything that RFC 9111 allows. If not, it excludes two kinds
-    /// of responses unless they are `public`: those that set a cookie (7.3), and those without a
-    /// lifetime to requests with credentials.
+    /// of responses unless they are `public`: responses that set a cookie (7.3), and responses that
+    /// have no lifetime and answer a request with credentials.
     pub is_permissive: bool,
     /// The heuristic lifetime, as a fraction of the time since the last modification.
     pub heuristic_fraction: f64,
@@ -20,8 +20,8 @@ pub struct Options {
     pub stale_while_revalidate_ms: i64,
     /// The window for stale-if-error if the origin gives none.
     pub stale_if_error_ms: i64,
-    /// Whether a response with both `pre-check` and `post-check` may be cached despite the
-    /// restrictions beside them: sites copy that line without the intent to forbid caching.
+    /// Whether a response with both `pre-check` and `post-check` may be cached despite its other
+    /// directives. Sites copy that header as boilerplate and do not intend to forbid caching.
     pub ignores_cargo_cult: bool,
     /// The targeted fields that this cache obeys (RFC 9213, 2.2), in lower case, the most specific
     /// first.

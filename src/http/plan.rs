@@ -185,7 +185,7 @@ fn decide(
         plan.reason = Reason::ResponseNoCache;
         return;
     }
-    // Such a response was stored by other rules, or for a `must-understand` that was removed since.
+    // It was stored under other rules, or an update has since removed its `must-understand`.
     if given.has(flag::NO_STORE) && !given.has(flag::MUST_UNDERSTAND) {
         plan.reason = Reason::ResponseNoStore;
         return;
@@ -217,7 +217,7 @@ fn decide(
     };
 }
 
-/// Returns the directive of the request for which the response is too old.
+/// Returns the request directive, if any, under which the response is too old.
 fn too_old_for(
     request: &RequestHead<'_>,
     response: &ResponseHead<'_>,

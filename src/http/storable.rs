@@ -78,7 +78,7 @@ fn forbidden(
     None
 }
 
-/// Returns why a response seems to be for one user, although the standard allows to store it.
+/// Returns why a response looks personal, even though the standard allows storing it.
 fn personal(
     request: &RequestHead<'_>,
     response: &ResponseHead<'_>,
@@ -115,8 +115,8 @@ fn has_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
         || response.expires != DateField::Absent
 }
 
-/// Whether the response has a lifetime, or may get a heuristic one, or a directive allows to store
-/// it.
+/// Whether the response has an explicit lifetime, may get a heuristic one, or has a directive that
+/// allows storing it.
 fn may_have_lifetime(response: &ResponseHead<'_>, options: &Options) -> bool {
     let allows = flag::PUBLIC | if options.is_shared { 0 } else { flag::PRIVATE };
     has_lifetime(response, options)

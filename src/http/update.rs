@@ -73,8 +73,8 @@ fn shares_cookies(fields: Fields<'_>, options: &Options) -> bool {
         || ParsedHead::read(200, fields, options, 0).directives.has(flag::PUBLIC)
 }
 
-/// Returns a test for the fields of a message that are not stored: those of the connection (3.1),
-/// those in `no-cache`, which need validation before each use (5.2.2.4), and those in `private`,
+/// Returns a predicate for the fields that are not stored: connection fields (3.1), fields listed
+/// in `no-cache`, which need validation before each use (5.2.2.4), and fields listed in `private`,
 /// which are for one user (5.2.2.7).
 fn excluded(fields: Fields<'_>, options: &Options) -> impl Fn(&str) -> bool {
     let mut named = Vec::new();

@@ -40,9 +40,9 @@ pub fn selects(stored: &str, not_modified: &str) -> bool {
     }
 }
 
-/// Whether the conditions of a client's request allow to answer 304 for a stored response that may
-/// be served (4.3.2; RFC 9110, 13.2.2). Requests with If-Match or If-Unmodified-Since never get
-/// here: their plan sends them to the origin.
+/// Whether a client's conditional request can be answered with 304 from a usable stored response
+/// (4.3.2; RFC 9110, 13.2.2). Requests with If-Match or If-Unmodified-Since never get here: their
+/// plan sends them to the origin.
 pub fn validates(
     (method, request): (&str, &str),
     (status, stored): (u16, &str),
@@ -100,7 +100,7 @@ pub fn head(stored: &str, status: u16, update: &str) -> HeadVerdict {
             Tag::read(stored).matches_weakly(Tag::read(update))
         }
         (Some(stored), Some(update)) => stored == update,
-        // A field that only one of them has is no difference.
+        // A field that is missing from either response does not count as a difference.
         _ => true,
     };
     let are_same = ["etag", "last-modified", "content-length"].into_iter().all(is_same);

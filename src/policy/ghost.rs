@@ -106,7 +106,7 @@ impl Ghosts {
         }
     }
 
-    /// Returns the index of the place that is `after` places behind the oldest.
+    /// Returns the ring index that is `after` places past the oldest.
     fn place(&self, after: u32) -> u32 {
         let place = self.oldest as usize + after as usize;
         (if place < self.ring.len() { place } else { place - self.ring.len() }) as u32

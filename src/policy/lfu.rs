@@ -1,10 +1,10 @@
 //! Least frequently used in O(1), after Shah, Mitra and Matani [1].
 //!
-//! The slots of one frequency are in a list in the order of their last use, and the frequencies in
-//! use are in a list in ascending order, so a use moves a slot to the next list. The victim is the
-//! least recently used slot of the lowest frequency. Frequencies are exact and do not age: an entry
-//! that was used ten times a year ago outlives one that was used nine times today. Where that
-//! hurts, use `w-tinylfu` or `adaptive`.
+//! Each frequency has a list of its slots in the order of their last use. These lists are linked in
+//! ascending order of frequency, so a use moves a slot to the next list. The victim is the least
+//! recently used slot of the lowest frequency. Frequencies are exact and do not age: an entry that
+//! was used ten times a year ago outlives one that was used nine times today. If that is a problem,
+//! use `w-tinylfu` or `adaptive`.
 //!
 //! Memory: 8 bytes of links and a 4-byte frequency index for each slot, 24 bytes for each
 //! frequency.

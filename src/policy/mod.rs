@@ -1,10 +1,10 @@
 //! Eviction policies: which slot is evicted next.
 //!
-//! A policy sees slots with their marks, weights and key hashes; never keys, values, deadlines or
-//! clocks. It is told when a slot is claimed, used and released, and names a
-//! [victim](Policy::victim) when room is needed. The owner of the slots evicts the victim and
-//! reports that with [`Policy::on_release`]. Some policies also decide whether a new entry is
-//! [admitted](Policy::admit), and remember the hashes of evicted keys (*ghosts*).
+//! A policy sees slots with their weights, key hashes and *marks* (one `u32` per slot for the
+//! policy's own use); never keys, values, deadlines or clocks. It is told when a slot is claimed,
+//! used and released, and names a [victim](Policy::victim) when room is needed. The owner of the
+//! slots evicts the victim and calls [`Policy::on_release`]. Some policies also decide whether a
+//! new entry is [admitted](Policy::admit), and remember the hashes of evicted keys (*ghosts*).
 //!
 //! # What a hit does
 //!
@@ -71,15 +71,15 @@ pub enum PolicyKind {
     Fifo,
     /// SIEVE: first in, first out, but an entry that was used since the last check is kept.
     Sieve,
-    /// S3-FIFO: entries that are used once leave soon; those used again, or that come back, stay
-    /// long.
+    /// S3-FIFO: entries that are used once are evicted early. Entries that are used again, or are
+    /// reinserted soon after their eviction, stay longer.
     S3Fifo,
     /// W-TinyLFU: an entry that leaves a small LRU window stays only if its key was used more often
     /// than that of the entry it would displace. May refuse entries heavier than an eighth of the
     /// weight limit.
     WTinyLfu,
-    /// Learns how many hits keys yield by their use count and age, and evicts those that yield the
-    /// fewest. May refuse entries heavier than an eighth of the weight limit.
+    /// Estimates the future hits of entries from their use count and age, and evicts those with the
+    /// lowest estimate. May refuse entries heavier than an eighth of the weight limit.
     Adaptive,
 }
 
@@ -154,7 +154,7 @@ impl Capacity {
     pub const UNLIMITED: Self = Self { entries: ENTRIES_MAX, weight: u64::MAX };
 }
 
-/// What a policy learns of a new entry before it has a slot.
+/// The properties of a new entry that a policy sees before the entry has a slot.
 #[derive(Debug, Clone, Copy)]
 pub struct NewEntry {
     /// The hash of its key. Seed it per cache, so that an attacker who chooses the keys cannot

@@ -2,10 +2,10 @@
 //!
 //! New slots enter the *small* queue, a tenth of the capacity. At its end, a slot that was used
 //! more than once moves to the *main* queue with its use count reset; any other is evicted, and its
-//! key becomes a [ghost](super::ghost). There are nine ghosts for ten entries. A key that comes
-//! back while it is a ghost enters the main queue at once. At the end of the main queue, a slot
-//! with a use count loses one and starts again at the front; a slot without one is evicted. Victims
-//! come from the small queue while it has its tenth or more, otherwise from the main queue.
+//! key becomes a [ghost](super::ghost). There are nine ghosts for ten entries. A key that is
+//! reinserted while it is a ghost enters the main queue at once. At the end of the main queue, a
+//! slot with a use count of zero is evicted; otherwise its count is decremented and it moves to the
+//! front. Victims come from the small queue while that is full, otherwise from the main queue.
 //!
 //! So entries that are used once leave soon and displace little, and those that come back stay. A
 //! hit adds one to the count in the mark, up to three. A new value for an existing key is a use.

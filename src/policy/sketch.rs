@@ -11,9 +11,9 @@
 //! The doorkeeper of [2], a Bloom filter that keeps keys with one use out of the sketch, and
 //! minimal increments are left out: each lowers the mean hit ratio by more than half a point.
 //!
-//! Cost: O(1); reset and growth visit the whole sketch, which is amortised O(1). 11 bytes for each
-//! entry that was ever held at once, up to a sixteenth more for small limits; 6 to 12 bytes without
-//! an entry limit.
+//! Cost: O(1); reset and growth visit the whole sketch, which is amortised O(1). Memory: 11 bytes
+//! per entry at the peak number of entries, up to a sixteenth more for small limits; 6 to 12 bytes
+//! without an entry limit.
 //!
 //! [1] G. Cormode, S. Muthukrishnan, "An improved data stream summary: the count-min sketch and its
 //! applications", J. Algorithms 55(1), 2005.

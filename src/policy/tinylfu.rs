@@ -87,8 +87,8 @@ impl WTinyLfu {
         self.window_capacity.is_exceeded_by(entries + more, weight.saturating_add(heavier))
     }
 
-    /// Whether the key with `hash` was used more often than the last entries of the main region
-    /// together: as many of them as weigh `displaced`, at least one, and at most [`EXAMINED_MAX`].
+    /// Whether the key with `hash` was used more often than the next victims of the main region
+    /// together. It sums victims until their weight reaches `displaced`: 1 to [`EXAMINED_MAX`].
     fn is_worth<T: Moment>(&self, slots: &Slab<T>, hash: u32, displaced: u64, except: u32) -> bool {
         let worth = self.sketch.count(hash);
         let (mut lost, mut weight, mut at) = (0, 0_u64, self.main_back(except));

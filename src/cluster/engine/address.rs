@@ -210,13 +210,13 @@ fn topology(kind: &str, path: &str) -> Result<(RedisTopology, u32), String> {
 fn host(text: &str, default_port: u16) -> Result<(String, u16), String> {
     let (host, port) = match text.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => {
-            // If the host is missing, this is a password: do not repeat it.
+            // If the URL lacks a host, `port` is a password, so the error must not quote it.
             (host, port.parse().map_err(|_| PORT)?)
         }
         _ => (text, default_port),
     };
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    // Clients see hosts, so a login with an escaped `@` must not pass as one.
+    // Hosts are shown to clients, so a login with an escaped `@` must not be taken for a host.
     let is_login = bare.contains([':', '%']) && !is_ipv6(bare);
     if bare.is_empty() || is_login || bare.contains(['?', '#', '/', ' ']) {
         return Err(USAGE.into());
@@ -244,7 +244,7 @@ const SETTINGS: &str = "the settings of a bucket are ?replicas=1, 3 or 5, &stora
 const NO_MASTER: &str = "add the name of the master after the sentinels, such as /mymaster";
 const PATH: &str =
     "only the number of a database may follow the servers, and a cluster has only /0";
-/// The error for a password of sentinels without them.
+/// The error for a sentinel password with an address that has no sentinels.
 pub(crate) const NO_SENTINELS: &str =
     "only an engine at redis+sentinel:// has sentinels; leave their password out";
 

@@ -1,7 +1,7 @@
 //! Notifications about changed entries.
 //!
-//! A feed is complete while it reports every change. While it is not, any entry may have changed
-//! unnoticed, so it repeatedly reports that all have.
+//! A feed is *complete* while it reports every change. An incomplete feed may miss any change, so
+//! it periodically reports that all entries have changed.
 
 use std::time::Duration;
 

@@ -28,7 +28,7 @@ impl EntryStore {
     }
 
     /// Returns some keys and the next cursor, 0 at the end. A full scan returns every key that
-    /// exists all the time.
+    /// exists throughout the scan.
     pub(crate) async fn scan(&self, request: KeyScan<'_>) -> EngineResult<(u64, Vec<Vec<u8>>)> {
         with!(self, store => store.scan(request).await)
     }

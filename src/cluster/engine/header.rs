@@ -14,13 +14,13 @@ pub(crate) type Header = [u8; HEADER_BYTES];
 
 /// The longest value without a header.
 pub(crate) const PLAIN_BYTES_MAX: usize = VALUE_BYTES_MAX - HEADER_BYTES;
-/// The error for a longer one.
+/// The error for a value that is longer than `PLAIN_BYTES_MAX`.
 pub(crate) const LONG: &str = "ERR the value and its header of 20 bytes are longer than 1 MiB";
 
 const MARK: u8 = 0xff;
 /// The format that this version reads and writes.
 pub(crate) const FORMAT: u8 = 1;
-/// Higher numbers belong to images and UTF-16 text, which also begin with 0xFF.
+/// The highest format number. Images and UTF-16 text begin with 0xFF and a higher byte.
 const FORMAT_MAX: u8 = 0x7f;
 
 /// Whether a value begins with a header of this format.

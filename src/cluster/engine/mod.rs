@@ -49,7 +49,7 @@ use changes::{ChangeFeed, OnChange};
 /// call has returned. The store is `Send` and `Sync`, and so are its futures.
 ///
 /// A load has a *lease*, the right to load, and a *guard*, the right to store what was loaded.
-/// Removing a key also removes its guard. The loads of a key share the guard that is there.
+/// Removing a key also removes its guard. Concurrent loads of a key share one guard.
 pub(crate) enum EntryStore {
     #[cfg(any(feature = "redis", feature = "node"))]
     Redis(Box<redis::Redis>),

@@ -10,7 +10,7 @@ use super::Shared;
 /// A connection that all callers share, or the error of the last attempt to open it.
 pub(crate) struct Reconnecting<T, E>(Shared<Option<Attempt<T, E>>>);
 
-/// Opening has a task of its own, since it may take longer than any one caller waits.
+/// An attempt to connect. It runs in its own task, since it may outlast any single caller.
 struct Attempt<T, E> {
     result: Arc<SetOnce<Result<T, E>>>,
     task: JoinHandle<()>,

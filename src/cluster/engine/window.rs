@@ -1,10 +1,10 @@
-//! Limits the commands under way on a connection to those that can be answered in time.
+//! Limits the commands in flight on a connection, so that each can be answered in time.
 //!
-//! Sockets hold seconds of commands, so under overload every answer would come too late. If the
-//! `n`th command under way took `t`, the throughput is `n / t`. The window is the number of
-//! commands that this throughput serves in [`TARGET`] of the timeout. Other commands wait here in
-//! their order, and are refused when too little of their time is left. There is no limit until
-//! commands queue.
+//! Socket buffers hold seconds of commands, so under overload every answer would come too late. If
+//! the `n`th command in flight took `t`, the throughput is `n / t`. The *window* is the number of
+//! commands that this throughput serves in [`TARGET`] of the timeout. Further commands queue here
+//! in order, and are refused when too little of their timeout is left. The window is unlimited
+//! until latency shows that commands queue on the connection.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ tokio::task_local! {
     static CALL: (Instant, Duration);
 }
 
-/// Runs a call for at most `limit`. Commands outside of calls, such as checks, pass every window.
+/// Runs a call for at most `limit`. Commands outside a call, such as checks, bypass the window.
 pub(crate) fn within<F: Future>(
     limit: Duration,
     call: F,
@@ -58,7 +58,7 @@ struct WindowState {
     last: Duration,
     /// When a command last found no room.
     full_at: Option<Instant>,
-    /// When the call began whose command was sent last.
+    /// The start time of the call that sent the latest command.
     last_call: Option<Instant>,
 }
 
@@ -67,7 +67,7 @@ struct Permit<'a> {
     window: &'a Window,
     start: Instant,
     limit: Duration,
-    /// How many were under way with it when it started.
+    /// The number of commands in flight when it started, including itself.
     number: u32,
     is_answered: bool,
 }
@@ -82,7 +82,7 @@ impl Window {
             {
                 let (start, mut state) = (Instant::now(), self.state.lock());
                 let needed = (state.last * 5 / 4).min(limit / 10 * 9);
-                // Later commands of a call are not refused, since that would waste its first.
+                // A call's later commands are not refused, since that would waste its earlier work.
                 let may_refuse = is_limited && state.last_call != Some(began);
                 if may_refuse && limit.saturating_sub(start - began) < needed {
                     return None;
@@ -106,7 +106,7 @@ impl Window {
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
         let (took, mut state) = (self.start.elapsed(), self.window.state.lock());
-        // So few commands do not queue. If they are slow, the round trip itself has grown.
+        // Up to `SIZE_MIN` commands do not queue, so their latency is the bare round trip.
         let is_alone = self.number <= SIZE_MIN;
         if self.is_answered && (is_alone || state.least.is_none_or(|least| took < least)) {
             state.least = Some(took);
@@ -142,8 +142,8 @@ mod tests {
 
     use super::*;
 
-    /// Begins a call of some `commands` each `gap_us`, on a line that takes `work_us` for each
-    /// command and is 200 ms long. Returns how many calls of the second half succeed.
+    /// Starts a call of `commands` commands every `gap_us`, on a link with 200 ms of latency and
+    /// `work_us` of work per command. Returns how many calls of the second half succeed.
     async fn succeeding(calls: u64, commands: u64, gap_us: u64, work_us: u64) -> usize {
         let (window, free_at) = (&Window::default(), &Shared::new(Instant::now()));
         let (start, us) = (Instant::now(), Duration::from_micros);

@@ -1,7 +1,7 @@
 //! The near cache: local copies of entries that the nodes hold, and when they become invalid.
 //!
-//! The values are stored by the owner. This module knows the version, the node and the age of each
-//! copy. Nodes *push* every write to their clients, with a sequence number. A copy becomes invalid
+//! The caller stores the values. This module tracks the version, the node and the age of each copy.
+//! Nodes *push* every write to their clients, with a sequence number. A copy becomes invalid
 //! 1. when a newer version is written or cleared, here or according to a push;
 //! 2. when a push of its node is missing, or the connection to the node was lost;
 //! 3. after `life`, see [`NearCache::new`], since a disconnected node pushes nothing;
@@ -145,8 +145,7 @@ impl<V: Copy + Ord> NearCache<V> {
             return false;
         }
         let former = self.copies.remove(key);
-        // The caller has read the newer version and may hold the older one, which has to be
-        // dropped.
+        // The caller has read a newer version, so it must drop the older value that it may hold.
         if let Some(copy) = former.as_ref().filter(|copy| copy.version < version) {
             self.dropped.push_back(Arc::clone(&copy.key));
         }

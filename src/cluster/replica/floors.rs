@@ -1,4 +1,4 @@
-//! Floors: the highest versions of forgotten keys and of cleared namespaces.
+//! Floors: upper bounds on the versions of forgotten keys and of cleared namespaces.
 //!
 //! Many keys share a floor, which is therefore higher than most of them need, and a write of a new
 //! key may be refused because of another key. That costs a second round, but never returns an old
@@ -85,8 +85,8 @@ impl Floors {
         }
     }
 
-    /// If there are too many namespaces, merges the lowest of those that these `passes` have swept
-    /// into the floor of unknown keys. O(namespaces).
+    /// While there are too many namespaces, merges the lowest floor into that of unknown keys. Only
+    /// namespaces that were swept within `passes` are merged. O(namespaces).
     pub(super) fn bound(&mut self, passes: u64) {
         while self.namespaces.len() > NAMESPACES_MAX {
             let swept = self.namespaces.iter().filter(|(_, own)| own.pass <= passes);

@@ -120,8 +120,8 @@ impl KeyTable {
         usage
     }
 
-    /// Returns the number of places at which a sweep looks: each slot, since these have the room,
-    /// and then each record. It never decreases.
+    /// Returns the number of places that a sweep visits: first each slot, since these use the
+    /// capacity, and then each record. The number never decreases.
     pub(super) const fn places(&self) -> usize {
         self.owners.len() + self.known.len()
     }
@@ -316,7 +316,7 @@ impl KeyTable {
 
     /// Removes the values of the keys that were evicted.
     fn drop_removed(&mut self) {
-        // By slot, before a new entry that may have got one of them is entered in `owners`.
+        // Looks up by slot, so it must run before `owners` assigns a freed slot to a new entry.
         for one in 0..self.slots.removals().len() {
             let removal = self.slots.removals()[one];
             let at = self.owners[removal.slot as usize];
@@ -398,7 +398,7 @@ impl KeyTable {
 /// Prefetches the records of several keys at once, so that the memory accesses overlap.
 #[cfg(feature = "node")]
 impl KeyTable {
-    /// Does each step for all keys, so that no access of a step waits for another.
+    /// Runs each step for all keys before the next step, so that the memory accesses overlap.
     pub(super) fn warm(&self, keys: &[&[u8]]) {
         let mut places = [NO_SLOT; 16];
         for (place, key) in places.iter_mut().zip(keys) {

@@ -442,17 +442,17 @@ struct Lease {
 /// The maximum number of leases. Beyond that, every request is granted.
 const LEASES_MAX: usize = 1024;
 
-/// What a replica knows apart from single keys.
+/// The saved state of a replica that does not belong to a single key.
 ///
-/// A replica that continues is like one that was unreachable for a while: it knows at least the
-/// same version of every key. That holds only if it has answered nothing since it was saved. So the
-/// node saves after its last answer, and removes what it has saved before its first one.
+/// A resumed replica is like one that was unreachable for a while: it knows at least the same
+/// version of every key. That holds only if it has answered nothing since it was saved. So a node
+/// saves after its last reply, and deletes the saved state before its first reply after a restart.
 ///
 /// All floors are saved as one, the highest. So nothing depends on the hash keys, the capacity or
 /// the number of threads, and what was written while the node was away is still above the floor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SavedVersions {
-    /// No key but the saved ones had a version above this.
+    /// An upper bound on the versions of all keys that were not saved.
     pub floor: Version,
     /// The highest version that was ever applied.
     pub newest: Version,
@@ -483,15 +483,15 @@ pub enum SavedValue<B> {
 }
 
 impl Replica {
-    /// Returns what [`resume`](Self::resume) needs. O(capacity).
+    /// Returns the versions to pass to [`resume`](Self::resume). O(capacity).
     pub fn saved_versions(&self) -> SavedVersions {
         let has_floor = self.config.rules.holds(Rule::StateHasFloor);
         let floor = if has_floor { self.floors.highest() } else { Version::ZERO };
         SavedVersions { floor, newest: self.newest }
     }
 
-    /// Returns what [`restore`](Self::restore) needs: the keys without a value, the oldest first,
-    /// and then the entries. O(keys).
+    /// Returns the keys to pass to [`restore`](Self::restore): first those without a value, oldest
+    /// first, and then the entries. O(keys).
     pub fn saved_keys(&self, wall_ms: u64) -> impl Iterator<Item = SavedKey<&[u8]>> {
         let keys = self.table.iter().filter(|(key, it)| it.version > self.floors.cleared_of(key));
         keys.map(move |(key, known)| {
@@ -540,7 +540,7 @@ impl Replica {
 }
 
 impl SavedVersions {
-    /// Returns versions that are right for the keys of both replicas.
+    /// Returns versions that are valid for the keys of both replicas.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         Self { floor: self.floor.max(other.floor), newest: self.newest.max(other.newest) }

@@ -1,8 +1,8 @@
 //! Removes the records that a clear has hidden.
 //!
-//! A clear only raises a floor, however many records it concerns. The sweep then passes over the
-//! table in steps: one with the clear, one before each write, so that new entries get the room of
-//! cleared ones, and more whenever the owner calls [`Replica::sweep`].
+//! A clear only raises a floor, however many records it covers. The sweep then scans the table in
+//! steps: one with the clear, one before each write, so that new entries reuse the space of cleared
+//! ones, and more whenever the caller runs [`Replica::sweep`].
 
 use super::Replica;
 use super::floors::NAMESPACES_MAX;
@@ -53,14 +53,14 @@ impl Replica {
 
     /// Hides the records of `namespace` up to `version`, and begins to remove them.
     pub(super) fn hide(&mut self, namespace: &[u8], version: Version) {
-        // A pass that has begun has missed some of them.
+        // A pass in progress has already skipped some of the records, so another is needed.
         self.sweep.passes_due = self.sweep.passes + 1 + u64::from(self.sweep.next > 0);
         self.floors.raise(namespace, version, self.sweep.passes_due);
         self.sweep(CLEAR_PLACES + self.table.places() / CLEARS_A_PASS);
         self.floors.bound(self.sweep.passes);
     }
 
-    /// Sweeps before a write: enough for the room of `value`, if all keys were cleared.
+    /// Sweeps before a write, far enough to free space for `value` if all keys were cleared.
     #[inline]
     pub(super) fn sweep_for(&mut self, value: Option<&[u8]>) {
         if self.is_sweeping() {
@@ -69,7 +69,7 @@ impl Replica {
     }
 }
 
-/// The places that each clear and each write sweep at least.
+/// The minimum number of places that a clear and a write sweep.
 const CLEAR_PLACES: usize = 1024;
 const WRITE_PLACES: usize = 32;
 

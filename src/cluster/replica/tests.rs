@@ -118,8 +118,8 @@ fn one_holder_has_a_lease_until_it_ends_or_is_given_back() {
     assert_eq!(ask(WALL + 1_003, 1, 1_000), Reply::Granted);
 }
 
-/// When a key and all its older records have expired, no floor is needed. One would refuse writes
-/// of other keys without a reason.
+/// When a key and all its older records have expired, no floor is needed. A floor would needlessly
+/// refuse writes of other keys.
 #[test]
 fn a_dead_key_that_is_forgotten_after_its_grace_raises_no_floor() {
     // The longest TTL, twice the maximum drift, and the longest timeout.

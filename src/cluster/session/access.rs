@@ -112,8 +112,8 @@ impl Tokens {
 /// The scope of a connection without a token.
 static ALL: Scope = Scope::ALL;
 
-/// Compares all bytes, without stopping at a difference. The crate `subtle` would stop at different
-/// lengths, and nodes in JavaScript do not have it.
+/// Compares in constant time, without stopping at a difference. The crate `subtle` returns early
+/// for different lengths, and the WebAssembly nodes do not depend on it.
 fn is_equal(token: &[u8], given: &[u8]) -> bool {
     let mut difference = token.len() ^ given.len();
     for (&byte, &other) in given.iter().zip(token.iter().cycle()) {

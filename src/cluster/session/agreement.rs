@@ -53,7 +53,7 @@ impl Agreement {
             return Ok(false);
         }
         let until_ms = wall_ms.saturating_add(keep_ms.min(KEEP_MS_MAX));
-        // A list from before the clock was set back is not valid for longer.
+        // An expiry too far ahead, as after the clock was set back, counts as expired.
         let is_kept = |until_ms: u64| (1..=KEEP_MS_MAX).contains(&until_ms.saturating_sub(wall_ms));
         match &mut self.current {
             Some(current) if current.spread == spread => {
@@ -78,7 +78,7 @@ impl Agreement {
         Ok(true)
     }
 
-    /// Removes a connection that counted.
+    /// Removes a connection for which `join` returned `true`.
     pub(super) fn leave(&mut self) {
         if let Some(current) = &mut self.current {
             current.sessions = current.sessions.saturating_sub(1);

@@ -229,10 +229,10 @@ impl Entries<'_> {
 /// The commands that only the native server has.
 #[cfg(feature = "node")]
 impl Entries<'_> {
-    /// Runs a command that changes one entry depending on what it contains, such as `INCR`.
+    /// Runs a read-modify-write command on one entry, such as `INCR`.
     ///
-    /// Every entry of a node has a deadline. One that was stored without a TTL has the latest that
-    /// the node allows, and counts as an entry without a TTL, as `EXPIRE` with `NX` asks for.
+    /// Every entry of a node has a deadline. An entry stored without a TTL gets the latest allowed
+    /// deadline, and commands such as `EXPIRE` with `NX` treat it as having no TTL.
     fn update(&mut self, update: &Update<'_>, out: &mut Encoder<'_>) -> Result<(), Reply> {
         let config = self.host.replica_config();
         // The clock of a version may be ahead of that of the deadline.

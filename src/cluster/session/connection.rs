@@ -32,7 +32,7 @@ pub struct Session {
     state: SessionState,
     /// The reply that did not fit the last frame.
     overflow: Vec<u8>,
-    /// Nodes in JavaScript are small, and so should their code be.
+    /// Native only: WebAssembly nodes hold few entries, and their code should stay small.
     #[cfg(feature = "node")]
     prefetcher: Prefetcher,
 }
@@ -145,7 +145,7 @@ impl Session {
         }
     }
 
-    /// Whether a command has arrived in part. A transport should limit the time for the rest.
+    /// Whether a command is partly received. A transport should limit the time for the rest.
     pub fn is_cut(&self) -> bool {
         self.decoder.finish().is_err()
     }

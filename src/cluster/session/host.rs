@@ -69,9 +69,9 @@ pub struct Host {
 impl Host {
     /// Returns a node that starts empty at `wall_ms`, in milliseconds since 1970.
     ///
-    /// In its first millisecond it refuses standard writes: their versions would have to be above
-    /// the floors, which is too far ahead of its clock. If no earlier process of this node can have
-    /// answered in this millisecond, pass the previous one.
+    /// In its first millisecond the node refuses standard writes, since a version above the floors
+    /// would be too far ahead of its clock. To avoid that, pass `wall_ms - 1` if no earlier process
+    /// of this node can have answered in the current millisecond.
     ///
     /// # Panics
     ///
@@ -279,7 +279,7 @@ impl Host {
         reply
     }
 
-    /// Returns the replica. Exchange it only before the first session or after the last one.
+    /// Returns the replica. Replace it only before the first session or after the last one.
     #[cfg(feature = "node")]
     pub(crate) const fn replica_mut(&mut self) -> &mut Replica {
         &mut self.replica

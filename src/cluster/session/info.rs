@@ -190,8 +190,8 @@ fn describe_command(&(name, arity, kind, keys): &CommandInfo, out: &mut Encoder<
     }
 }
 
-/// The version of Redis whose answers the commands have. Without it, some clients take the first
-/// version that they find for Redis'.
+/// The Redis version that the commands are compatible with. Without this line, some clients mistake
+/// the first version in `INFO` for that of Redis.
 const REDIS_VERSION: &str = if cfg!(feature = "node") { "redis_version:7.0.0\r\n" } else { "" };
 
 /// The longest name of a connection in bytes.

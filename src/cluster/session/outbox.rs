@@ -16,7 +16,7 @@ pub(super) enum Invalidation {
 }
 
 impl Invalidation {
-    /// Returns the change that a request makes. A touch is none: at worst, copies expire too early.
+    /// Returns a request's change. A touch is not pushed: at worst, copies expire too early.
     pub(super) fn of(request: &Request) -> Option<Self> {
         match request {
             Request::Put { key, version, .. } => {
@@ -33,7 +33,7 @@ impl Invalidation {
     }
 }
 
-/// The pushes for one subscriber, numbered from 1, with those that were dropped.
+/// The pushes for one subscriber. They are numbered from 1; dropped pushes also use a number.
 #[derive(Debug)]
 pub(super) struct Outbox {
     scope: Scope,

@@ -24,7 +24,7 @@ impl Prefetcher {
             let place = host.shard.place;
             let (mut keys, mut count, mut own) = ([&[][..]; GROUP], 0_usize, 0);
             for key in keys_ahead(input).take(GROUP) {
-                // The next key overwrites one of another host.
+                // If the key belongs to another host, the next key overwrites it.
                 keys[own] = key;
                 own += usize::from(place.hosts == 1 || place.of_key(key) == place.at);
                 count += 1;

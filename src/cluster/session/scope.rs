@@ -57,7 +57,7 @@ impl Scope {
     }
 }
 
-/// Returns what all keys of a namespace begin with. The empty namespace has all keys.
+/// Returns the key prefix of a namespace. The empty namespace contains all keys.
 fn prefix_of(namespace: &[u8]) -> Vec<u8> {
     if namespace.is_empty() { Vec::new() } else { [namespace, b":"].concat() }
 }

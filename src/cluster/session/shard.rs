@@ -33,7 +33,7 @@ impl ShardPlacement {
         (cursor % HOSTS_MAX == self.at as u64).then_some(index)
     }
 
-    /// Returns the cursor that continues at `index`; for 0 with the next host, if there is one.
+    /// Returns the cursor for `index`. Index 0 continues with the next host, or ends the scan.
     pub(super) const fn cursor_at(&self, index: usize) -> u64 {
         if index == 0 {
             ((self.at + 1) % self.hosts) as u64

@@ -29,9 +29,9 @@ pub(super) struct SessionState {
 /// The database of a connection. Only 0 exists.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Database {
-    /// 0, and no command was about entries yet.
+    /// Database 0, before any command on entries.
     Unused,
-    /// 0.
+    /// Database 0, after a command on entries.
     Used,
     /// Another one: commands about entries are refused.
     Other,
@@ -73,8 +73,8 @@ impl SessionState {
                 Err(refusal) => self.encoder(out).error(refusal),
             },
             Err(error) => {
-                // Clients select the database of their address when they connect. After an error
-                // some connect again forever, and their callers never see it.
+                // Clients send `SELECT` on connecting. Some reconnect forever if it fails, hiding
+                // the error. So it succeeds, and later commands on entries fail.
                 if error == CommandError::Database && self.database != Database::Used {
                     self.encoder(out).ok();
                 } else {

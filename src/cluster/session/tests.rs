@@ -82,7 +82,7 @@ fn put(key: &str, ms: u64) -> Request {
     Request::Put { key, version, expires_at_ms: ms + 5_000, flags: 3, value }
 }
 
-/// Returns what `parse` makes of each message in `bytes`.
+/// Returns the result of `parse` for each message in `bytes`.
 fn decode<T>(mut bytes: &[u8], parse: impl Fn(Frame<'_>) -> T) -> Vec<T> {
     let (mut decoder, mut all) = (Decoder::of_replies(), Vec::new());
     while let Some(frame) = decoder.decode(&mut bytes).expect("it is RESP") {

@@ -39,7 +39,7 @@ impl OpenTransaction {
         self.released.take()
     }
 
-    /// Answers a command around a transaction.
+    /// Answers `MULTI`, `EXEC` or `DISCARD`.
     fn answer(&mut self, command: Transaction, out: &mut Encoder<'_>) -> Intercepted {
         match (command, self.open.take()) {
             (Transaction::Multi, None) => {

@@ -5,7 +5,7 @@
 //! parsed into an owned [`Request`], since a replica keeps its content.
 //!
 //! Names and options ignore case. Commands that are not listed in [`Command`] are refused, and so
-//! are unknown options: a `SET` that ignored `KEEPTTL` would do something else.
+//! are unknown options, since ignoring one, such as `KEEPTTL`, would change the result.
 //!
 //! A new command needs a variant of [`Command`], its syntax in [`Command::parse`] and a row of
 //! `COMMAND` in this file. The compiler then asks for its access, and for its execution by a node
@@ -111,7 +111,7 @@ pub enum Command<'a> {
     /// `KEYS pattern`
     #[cfg(feature = "node")]
     Keys(KeyScan<'a>),
-    /// A command that changes one entry depending on what it contains
+    /// A read-modify-write command on one entry, such as `INCR`
     #[cfg(feature = "node")]
     Update(Update<'a>),
     /// `MULTI`, `EXEC` or `DISCARD`
@@ -149,7 +149,7 @@ pub enum Command<'a> {
     Engine(EngineCommand<'a>),
 }
 
-/// The commands around a transaction.
+/// The commands that begin or end a transaction.
 #[cfg(feature = "node")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transaction {
@@ -161,8 +161,8 @@ pub enum Transaction {
     Discard,
 }
 
-/// What a command does to entries. Tokens are checked by it, and it decides on which thread or
-/// engine the command runs.
+/// How a command accesses entries. It is used to check a token's scope, and to choose the thread or
+/// engine that runs the command.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Access<'a> {
     pub(crate) target: Target<'a>,
@@ -174,7 +174,7 @@ pub(crate) struct Access<'a> {
     pub(crate) merge: Merge<'a>,
 }
 
-/// How the replies of several threads become one, if a command concerns more than one.
+/// How to merge the replies if a command runs on several threads.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only the server has threads"))]
 pub(crate) enum Merge<'a> {
@@ -182,7 +182,7 @@ pub(crate) enum Merge<'a> {
     None,
     /// The sum of the numbers.
     Sum,
-    /// `OK`, if all are.
+    /// `OK` if all replies are `OK`.
     Ok,
     /// `OK`, or the newest version that a thread has reported.
     Clear,
@@ -203,10 +203,10 @@ pub(crate) enum Target<'a> {
     Connection,
     /// The connections of all clients.
     Clients,
-    /// The server, as far as the token shows it.
+    /// The server, within the scope of the token.
     Server,
     Key(&'a [u8]),
-    /// Keys, which are the first word and each at this distance from it.
+    /// Several keys: every `n`th word, starting with the first. The number is `n`.
     Keys(Words<'a>, usize),
     /// All keys with this prefix, which may be empty.
     Prefix(&'a [u8]),
@@ -270,7 +270,7 @@ impl<'a> Command<'a> {
         let name = upper(given, &mut buffer);
         match name {
             b"GET" => one_key("get", words).map(|key| Self::Get { key }),
-            // Further options make it an update.
+            // A `SET` with further options is parsed as an update.
             #[cfg(feature = "node")]
             b"SET" => set(words).or_else(|_| update::set(words).map(Self::Update)),
             #[cfg(not(feature = "node"))]
@@ -594,7 +594,7 @@ fn refusal(given: &[u8]) -> CommandError {
     CommandError::Unknown
 }
 
-/// The commands of Redis that are refused by name, after the reason.
+/// The Redis commands that are refused by name, as pairs of a reason and the names.
 #[cfg(feature = "node")]
 const REFUSED: [(&str, &str); 7] = [
     (

@@ -46,7 +46,7 @@ impl<'a> Encoder<'a> {
         self.out.extend_from_slice(b"+OK\r\n");
     }
 
-    /// Writes a short string; with line breaks or too long, as a bulk string.
+    /// Writes a simple string, or a bulk string if the text has line breaks or is too long.
     pub fn simple(&mut self, text: &[u8]) {
         if is_line(text) { self.line(b'+', text) } else { self.bulk(text) }
     }
@@ -94,7 +94,7 @@ impl<'a> Encoder<'a> {
         }
     }
 
-    /// Writes a text for people in the format `txt` or `mkd`.
+    /// Writes a verbatim string in the format `txt` or `mkd`.
     pub fn verbatim(&mut self, format: [u8; 3], text: &[u8]) {
         if self.protocol == Protocol::Resp2 {
             return self.bulk(text);

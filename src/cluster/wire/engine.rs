@@ -32,7 +32,7 @@ pub(crate) const ENGINE_PROTOCOL: u64 = 1;
 ///
 /// `stored` is a header and a value. A `ttl_ms` is not zero, and `None` for no deadline. A `token`
 /// identifies the owner of a lock. A `ticket` is the answer to `TC.GUARD`, which a client sends
-/// before a load; whatever removes the key removes its guard.
+/// before a load. Removing a key also removes its guard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EngineCommand<'a> {
     Hello { protocol: u64 },

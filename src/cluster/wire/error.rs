@@ -40,8 +40,8 @@ pub enum WireError {
     Http,
     /// The frame ended within a message. Earlier messages are valid.
     Truncated,
-    /// The message is complete, but no known reply or push. The stream continues, but replies can
-    /// no longer be matched with requests by their order.
+    /// The message is complete, but is not a known reply or push. The stream continues, but replies
+    /// can no longer be matched with requests by their order.
     Reply,
     /// The key or value of a request is too long. Nothing was written.
     Request,
@@ -87,7 +87,7 @@ pub enum CommandError {
     Shape,
     /// The command is unknown.
     Unknown,
-    /// Redis has the command, named here, and this server does not, for this reason.
+    /// A Redis command that this server does not support: its name and the reason.
     Unsupported(&'static str, &'static str),
     /// The subcommand is unknown.
     Subcommand,

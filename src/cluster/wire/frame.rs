@@ -165,7 +165,7 @@ impl fmt::Debug for Words<'_> {
     }
 }
 
-/// Reads the elements of a copy of the frame in order. Any other element than the expected one is a
+/// Reads the elements in order, consuming this copy of the frame. An unexpected element is a
 /// [`WireError::Reply`].
 impl<'a> Frame<'a> {
     pub(super) fn token(&mut self) -> Result<Element, WireError> {

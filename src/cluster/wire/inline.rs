@@ -10,8 +10,8 @@ use super::error::WireError;
 use super::frame::{Element, TextSpan};
 use super::limits::ARGUMENTS_MAX;
 
-/// Appends the words of `line` to `out` and their elements, after that of their array, to `tokens`.
-/// Allocates at most the length of the line and 16 bytes for each word.
+/// Appends the words of `line` to `out`, and an array element with one element per word to
+/// `tokens`. Allocates at most the length of the line and 16 bytes for each word.
 pub(super) fn split(
     line: &[u8],
     out: &mut Vec<u8>,

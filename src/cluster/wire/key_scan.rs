@@ -66,7 +66,7 @@ impl<'a> KeyScan<'a> {
     }
 }
 
-/// How many keys to examine at a time for all of them.
+/// The batch size of a scan for `KEYS`.
 const ALL: usize = 1000;
 
 /// The default for `count`.
@@ -112,8 +112,8 @@ fn step(pattern: &[u8], byte: Option<u8>) -> Option<&[u8]> {
     }
 }
 
-/// Returns whether a set contains a byte, and the pattern after the set. A missing `]` ends the set
-/// with the pattern.
+/// Returns whether a set contains a byte, and the pattern after the set. Without a `]`, the set
+/// extends to the end of the pattern.
 fn set_has(mut set: &[u8], byte: u8) -> (bool, &[u8]) {
     let mut has = false;
     loop {

@@ -17,7 +17,7 @@ pub const VALUE_BYTES_MAX: usize = 1 << 20;
 /// of a transport that has frames.
 pub const FRAME_BYTES_MAX: usize = VALUE_BYTES_MAX + 4096;
 
-/// The longest reply to `MGET`. That of the native server is longer than a frame, as Redis' clients
+/// The longest reply to `MGET`. The native server allows more than one frame, as Redis clients
 /// expect.
 pub const VALUES_BYTES_MAX: usize = if cfg!(feature = "node") { 16 << 20 } else { FRAME_BYTES_MAX };
 

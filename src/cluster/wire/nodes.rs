@@ -58,7 +58,7 @@ impl<'a> KnownNodes<'a> {
     }
 }
 
-/// The joined ids, with a hash at the end, are no longer than a key may be.
+/// The limit for the joined ids. With a hash appended, they still fit the limit for keys.
 const IDS_BYTES_MAX: usize = 1000;
 
 #[cfg(test)]

@@ -16,9 +16,9 @@
 //! | [`Reply::Epoch`] | `-EPOCH epoch` |
 //! | [`Reply::Refused`] | `-WORD sentence`, else `-ERR reason` |
 //!
-//! In `hello`, `key value frame` are the node's limits in bytes. `identity` is a number that the
-//! node draws when it starts; older nodes have none. Further elements from later versions are
-//! ignored. Arrays take half the bytes of maps and are the same in both versions of RESP.
+//! In `hello`, `key value frame` are the node's limits in bytes. `identity` is a random number
+//! chosen at startup; older nodes do not send it. Further elements from later versions are ignored.
+//! Arrays take half the bytes of maps and are the same in both versions of RESP.
 //!
 //! A refusal is sent as an error line, so a gateway can pass on the errors of its engine. If the
 //! line could be mistaken for another reply, it gets the prefix `ERR`, which the client removes.
@@ -35,7 +35,7 @@ use super::version::Version;
 /// The error for clients without valid credentials, as in Redis.
 pub const NO_AUTH: &[u8] = b"NOAUTH Authentication required.";
 
-/// The error for a wrong password or token, which it does not repeat.
+/// The error for a wrong password or token. It does not quote the secret.
 pub const WRONG_PASS: &[u8] = b"WRONGPASS invalid username-password pair or user is disabled.";
 
 /// The error for clients without the right to run a command.
@@ -271,7 +271,7 @@ fn decode_hello(frame: &mut Frame<'_>) -> Result<Reply, WireError> {
     let (epoch, wall_ms) = (frame.unsigned()?, frame.unsigned()?);
     let (max_ttl_ms, max_op_ms) = (frame.unsigned()?, frame.unsigned()?);
     let (max_drift_ms, floor_ms) = (frame.unsigned()?, frame.unsigned()?);
-    // No write could succeed with other values for the clock or the limits.
+    // Refuses an impossible clock or zero limits, with which no write could succeed.
     let is_sane = wall_ms < 1 << Version::MS_BITS && max_ttl_ms > 0 && max_op_ms > 0;
     if !is_sane {
         return Err(WireError::Reply);

@@ -65,8 +65,8 @@ pub enum Request {
         /// The value; `None` for a delete.
         value: Option<Vec<u8>>,
     },
-    /// Extends the deadline of a record with exactly this version. Answered by `Applied`,
-    /// or by the state of the key if it has no such record: gone, superseded or forgot.
+    /// Extends the deadline of a record with exactly this version. Answered by `Applied`, or if
+    /// there is no such record by `Gone`, `Superseded` or `Forgot`.
     Touch {
         /// The key.
         key: Vec<u8>,
@@ -75,8 +75,8 @@ pub enum Request {
         /// The new deadline.
         expires_at_ms: u64,
     },
-    /// Raises the floor of a namespace, which removes its records. Answered by `Applied`,
-    /// or by `Superseded` if it is raised and the node has seen a higher version.
+    /// Raises the floor of a namespace, which removes its records. Answered by `Applied`, or by
+    /// `Superseded` if the node has seen a higher version; the floor is raised in both cases.
     Clear {
         /// The part of the keys before the first `:`; empty for all keys.
         namespace: Vec<u8>,

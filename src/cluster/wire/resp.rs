@@ -61,7 +61,7 @@ pub(crate) enum Decoded<'a> {
     Incomplete,
 }
 
-/// The place of a complete message.
+/// Where a complete message is stored: in the input or in `partial`.
 #[derive(Clone, Copy)]
 enum Whole<'a> {
     Input(&'a [u8]),
@@ -125,7 +125,7 @@ impl Decoder {
         Ok(Decoded::Skipped)
     }
 
-    /// Whether a command beyond the limits has arrived in part.
+    /// Whether an oversized command is partly received and is being skipped.
     pub(crate) const fn is_skipping(&self) -> bool {
         self.skipper.is_some()
     }
@@ -300,8 +300,8 @@ struct Scanner {
 }
 
 impl Scanner {
-    /// Returns how many bytes of a string are missing after the first `held`; `None` if the end of
-    /// a line is missing.
+    /// Returns how many bytes of the current string are missing after the first `held` bytes of the
+    /// message; `None` if the scanner is waiting for the end of a line instead.
     fn missing(&self, held: usize) -> Option<usize> {
         self.body.map(|body| (body.start + body.len + 2).saturating_sub(held))
     }
@@ -516,8 +516,8 @@ struct Skipper {
 }
 
 impl Skipper {
-    /// Removes the bytes of the command from `input`, beginning with its first one. Returns whether
-    /// it has ended. What is not an array of strings within [`LENGTH_MAX`] is an error.
+    /// Consumes the command's bytes from `input`, starting at its first byte. Returns whether it
+    /// has ended. Anything but an array of strings within [`LENGTH_MAX`] is an error.
     fn skip(&mut self, input: &mut &[u8]) -> Result<bool, WireError> {
         while self.lines != Some(0) {
             let passed = self.bytes.min(input.len());
@@ -548,5 +548,5 @@ fn length(digits: &[u8]) -> Result<u64, WireError> {
     if length <= LENGTH_MAX { Ok(length) } else { Err(WireError::TooLong) }
 }
 
-/// The longest string that Redis takes. Its clients send no more.
+/// The longest string that Redis accepts, and so the longest that its clients send.
 const LENGTH_MAX: u64 = 512 << 20;

@@ -1,4 +1,4 @@
-//! Commands that change one entry depending on what it contains, such as `INCR`.
+//! Read-modify-write commands on one entry, such as `INCR`.
 //!
 //! [`Update::apply`] decides what happens, for the entries of a node and for those of an engine.
 
@@ -68,7 +68,7 @@ pub enum UpdateAction<'a> {
 pub enum NewTtl {
     /// None: the entry lives as long as possible.
     None,
-    /// The present one.
+    /// The current TTL is kept.
     Kept,
     /// In milliseconds.
     For(u64),
@@ -237,7 +237,7 @@ impl Update<'_> {
 
 const TOO_LONG: &str = "ERR the value would be longer than 1 MiB";
 
-/// Adds to a number in the form that `INCR` writes: without zeros or a plus before the digits.
+/// Adds to a number, which must be in canonical form: no leading zeros and no plus sign.
 fn add(text: &[u8], count: i64) -> Result<i64, &'static str> {
     let number = number::signed(text).filter(|number| number.to_string().as_bytes() == text);
     let number = number.ok_or("ERR value is not an integer or out of range")?;
@@ -252,7 +252,7 @@ impl TtlCondition {
     }
 }
 
-/// Parses a command that changes one entry; `None` if `name` is another.
+/// Parses a read-modify-write command; `None` if `name` is not such a command.
 pub(super) fn parse<'a>(name: &[u8], words: Words<'a>) -> Option<Parsed<Update<'a>>> {
     let one = |name, action| exactly(name, words).and_then(|[key]| update(key, action));
     let add = |name, sign: i64| {

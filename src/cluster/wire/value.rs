@@ -15,7 +15,7 @@ pub enum Value {
     Simple(Vec<u8>),
     /// An error: a code in capitals and a message.
     Error(Vec<u8>),
-    /// A text for people.
+    /// A verbatim string: text to be shown as it is.
     Verbatim {
         /// `txt` or `mkd`.
         format: [u8; 3],

@@ -38,8 +38,8 @@ impl Version {
         self.writer
     }
 
-    /// Returns a version so little above this one that hardly any client can draw one between: the
-    /// step is a 32-bit hash of `by` in the writer's id. Two results are equal once in 2³².
+    /// Returns a slightly higher version, so that other versions rarely fall in between. It adds a
+    /// 32-bit hash of `by` to the writer's id, so two results collide with probability 2⁻³².
     pub(crate) const fn nudged(self, by: Self) -> Self {
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         let step = (by.writer.wrapping_mul(ODD) ^ by.clock).wrapping_mul(ODD) >> 32;

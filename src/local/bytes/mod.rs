@@ -5,8 +5,8 @@
 //! So each class has at most one page that is not full, and an empty page can be reused for any
 //! class, which bounds the overhead at all times.
 //!
-//! This module knows no deadlines and no policies. A pair is found by the slot that the owner gave
-//! it, or by its key.
+//! This module handles neither deadlines nor policies. A pair is found by its key, or by the slot
+//! that the caller assigned to it.
 
 mod chunks;
 mod classes;

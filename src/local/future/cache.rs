@@ -104,9 +104,9 @@ where
     /// Returns the value of `key`. On a miss, inserts the output of `load` with the default TTL. If
     /// several tasks miss the same key, one runs its load and the others wait for it.
     ///
-    /// Only its caller polls `load`, so it sees that task's locals, and a call that is kept but not
-    /// polled delays the waiters. If the call is dropped, a waiter continues `load`. It is dropped
-    /// with the last waiter, so give a load that may hang its own timeout.
+    /// Only the caller polls `load`, so `load` sees that task's locals, and a call that is kept but
+    /// not polled delays the waiters. If the call is dropped, a waiter continues `load`. The load
+    /// is dropped only with the last waiter, so give it its own timeout if it may hang.
     ///
     /// If the key is written or removed during the load, the loaded value is returned but not
     /// stored. If `load` panics, its own caller panics, and a waiter runs its own load.
@@ -212,10 +212,10 @@ where
         self.load(key, load, |loaded| loaded).await
     }
 
-    /// Returns the cached value of `key`, or else that of `load`.
+    /// Returns the cached value of `key`, or else the output of `load`.
     ///
-    /// This is not an `async fn`, because each of those would store `load` several times in its
-    /// future.
+    /// This is not an `async fn`, because each nested `async fn` would store more copies of `load`
+    /// in its future.
     fn load<Q, E, F>(
         &self,
         key: &Q,

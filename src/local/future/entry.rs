@@ -120,7 +120,7 @@ where
                 break caller;
             }
         };
-        // The ticket detects writes to the key. A compute nested in one of the same key has none.
+        // The ticket detects writes to the key. A nested compute of the same key gets no ticket.
         let mut writer = join(LoadKind::AsyncCompute);
         writer.take_if(|writer| writer.ticket().is_none());
         let ticket = writer.as_mut().and_then(Caller::ticket);

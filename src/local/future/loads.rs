@@ -1,14 +1,13 @@
 //! The callers of one load: a *leader* that polls it, and *waiters* that are woken when it ends.
 //!
-//! The leader holds the [`Ticket`] by which the entry's set knows the load. The first waiter
-//! allocates a [`Flight`]. If the leader is dropped, it leaves the ticket there as an *orphan*,
-//! with its load if that is `'static`, and the newest waiter is woken to take over. With equal
-//! timeouts the oldest waiter would be dropped next, and the load might never finish.
+//! The leader holds the [`Ticket`] that identifies the load in the entry's set. The first waiter
+//! allocates a [`Flight`]. A dropped leader leaves its ticket there as an *orphan*, with its load
+//! if that is `'static`, and the newest waiter is woken to take over. The oldest is not chosen:
+//! with equal timeouts it would be dropped next, and the load might never finish.
 //!
 //! The computes of a key pass a ticket on in the same way, but in the order of their calls.
 //!
-//! No other lock is held together with that of a flight, and no waker or load is run or dropped
-//! under it.
+//! While a flight's lock is held, no other lock is taken, and no waker or load is run or dropped.
 
 use alloc::borrow::{Cow, ToOwned};
 use alloc::collections::BTreeMap;
@@ -55,7 +54,7 @@ enum Role<V> {
         number: u64,
         is_same_key: bool,
     },
-    /// It has left the load, or would wait for itself. Its own load is not stored.
+    /// The caller has left the load, or would wait for itself. Its own load is not stored.
     Alone,
 }
 
@@ -97,8 +96,8 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         if let Role::Leader(ticket) = &mut self.role { Some(ticket) } else { None }
     }
 
-    /// Waits until the load has ended or this caller has to run one. With `inherits` that may be
-    /// the load of a dropped leader.
+    /// Waits until the load has ended or this caller has to run a load. With `inherits`, the caller
+    /// may continue the load of a dropped leader.
     #[inline]
     pub(super) fn poll_wait(&mut self, context: &Context<'_>, inherits: bool) -> Poll<Step<V>> {
         let Role::Waiter { flight, number, is_same_key } = &self.role else {
@@ -118,7 +117,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         self.role = Role::Leader(ticket);
         self.load = load.filter(|_| inherits);
         self.is_inherited = self.load.is_some();
-        // Otherwise a new load under this ticket would not be stored, or for the wrong key.
+        // A ticket for another key is useless, and so is a voided ticket for a new load.
         if is_same_key && (self.is_inherited || !is_void) {
             return Poll::Ready(Step::Run);
         }
@@ -126,7 +125,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
         Poll::Ready(Step::End(None))
     }
 
-    /// Waits for the outcome. A leader runs the load that it has inherited, or else that of
+    /// Waits for the outcome. A leader runs the load that it has inherited, or else the load from
     /// `take_load`. `None` means that the caller has to join again.
     #[inline]
     pub(super) fn poll_outcome(
@@ -145,7 +144,7 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
                     self.load = Some(load);
                     return Poll::Pending;
                 }
-                // The panic of an inherited load is not this caller's: it runs its own load.
+                // If an inherited load panics, this caller runs its own load instead.
                 Err(_) if mem::take(&mut self.is_inherited) => {}
                 Err(panic) => resume_unwind(panic),
             }
@@ -337,7 +336,7 @@ pub(super) fn poll_load<F: Future + ?Sized>(
     load: Pin<&mut F>,
     context: &mut Context<'_>,
 ) -> Poll<F::Output> {
-    // It fails only while the thread ends.
+    // This fails only during thread shutdown.
     _ = POLLED.try_with(|polled| polled.borrow_mut().push(load_id));
     let _polled = Polled;
     load.poll(context)

@@ -23,8 +23,8 @@ pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T>>>;
 /// An error of any type.
 pub(super) type AnyError = Arc<dyn Any>;
 
-/// A value shared by all tasks that can poll each other's futures: here each thread has its own. So
-/// a cache is `Send + Sync` although its loads are not.
+/// A value shared by all tasks that can poll each other's futures. On wasm32 each thread has its
+/// own instance, so a cache is `Send + Sync` although its loads are not.
 pub(super) struct Shared<T> {
     /// The key of its value in [`VALUES`].
     id: usize,
@@ -54,7 +54,7 @@ impl<T: Default + 'static> Shared<T> {
 
 impl<T> Drop for Shared<T> {
     fn drop(&mut self) {
-        // While a thread ends its values may be gone before its loads.
+        // During thread shutdown, `VALUES` may be destroyed before the thread's loads.
         drop(VALUES.try_with(|values| values.borrow_mut().remove(&self.id)));
     }
 }

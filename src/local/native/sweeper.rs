@@ -74,7 +74,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 pub trait Sweep {
     /// Runs one step of the sweep and returns when the next is due; `None` if the cache is gone.
     ///
-    /// Unless that is within `pause`, `waker` is woken when an entry gets an earlier deadline.
+    /// Unless the next step is due within `pause`, an earlier deadline wakes `waker`.
     fn sweep_step(&self, pause: Duration, waker: &Waker) -> Option<NextSweep>;
 }
 

@@ -49,7 +49,7 @@ impl<T: Moment> Expiry<T> {
         self.seen = earlier(self.seen, deadline);
     }
 
-    /// Returns a time from which on a new deadline need not be passed to `note`. O(1).
+    /// Returns the earliest deadline that need not be passed to `note`. O(1).
     pub(super) fn floor(&self) -> T {
         if self.seen < self.earliest { self.earliest } else { self.seen }
     }

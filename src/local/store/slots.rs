@@ -403,7 +403,7 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         self.policy.accept::<IS_FAST, _, _>(RecordUses { slab: &mut self.slab, slots, stamp });
     }
 
-    /// Has the `adaptive` policy replace its victim with a new entry with `hash`, and returns the
+    /// Makes the `adaptive` policy replace its victim with a new entry with `hash`, and returns the
     /// slot. The owner writes the record's deadline and hash, and counts the eviction, as with
     /// [`Slots::candidates`]. Amortised O(1).
     #[cfg(feature = "js-core")]

@@ -25,7 +25,7 @@ pub enum NextSweep {
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Frees the expired entries among the next [`SWEEP_SLOTS`](super::SWEEP_SLOTS) slots. Returns
-    /// whether any may remain that had expired when this pass began, so `while cache.advance() {}`
+    /// whether entries that expired before this pass may remain, so `while cache.advance() {}`
     /// terminates. Bounded work, meant for idle time. Inserts also sweep when the clock has moved.
     pub fn advance(&mut self) -> bool {
         self.flush_hits();

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::text::is_plain;
 
-/// Returns the text of a file in UTF-8 or UTF-16. Errors do not repeat what may be a secret.
+/// Returns the text of a file in UTF-8 or UTF-16. Errors never quote a possible secret.
 pub(crate) fn read(path: &Path) -> Result<String, String> {
     let text = text_of(&bytes(path)?);
     text.map_err(|_| format!("{}: not valid UTF-8 or UTF-16", name_of(path)))
@@ -37,8 +37,8 @@ fn text_of(bytes: &[u8]) -> Result<String, String> {
     }
 }
 
-/// Returns a path for errors, unless it may be a secret in the wrong place: then it leads nowhere
-/// and does not look like a path.
+/// Returns a path for error messages. If it neither exists nor looks like a path, it may be a
+/// misplaced secret, and a placeholder is returned.
 pub(crate) fn name_of(path: &Path) -> String {
     let is_in_folder =
         path.parent().is_some_and(|folder| folder.components().count() > 1 && folder.is_dir());

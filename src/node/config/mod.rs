@@ -61,7 +61,7 @@ const SETTINGS: &[[&str; 4]] = &[
     ["log", "LEVEL", "info", "error, warn, info, debug"],
 ];
 
-/// Settings whose text may be anything, also in quotes.
+/// Settings that take any text, so surrounding quotes are part of the value.
 const FREE_TEXTS: [&str; 6] =
     ["id", "nodes", "engine_user", "engine_password", "engine_sentinel_password", "prefix"];
 
@@ -115,7 +115,7 @@ pub struct Config {
     pub prefix: String,
     /// The level of the log.
     pub log: Level,
-    /// Settings that are valid and look like mistakes, a sentence each. They contain no secret.
+    /// One sentence for each valid setting that looks like a mistake. They contain no secret.
     pub warnings: Vec<String>,
 }
 
@@ -193,7 +193,7 @@ impl RawSettings {
         self.value(name, |text| text::number(text, max))
     }
 
-    /// Returns milliseconds. Warns of a number without a unit that is possible as seconds too.
+    /// Returns milliseconds. Warns about a number without a unit that could be meant as seconds.
     fn duration(&mut self, name: &str, max_ms: u64) -> Result<u64, String> {
         let (text, place) = &self.texts[name];
         if let Ok(number) = text::number(text, max_ms / 1000) {
@@ -207,7 +207,7 @@ impl RawSettings {
 
     /// Returns the engine's address, with a login that was given apart from it.
     fn engine(&self) -> Result<Option<Address>, String> {
-        // Many files and variables end with a line break; no login does.
+        // Strips the trailing line break of a file or variable, which is never part of a login.
         let [user, password, of_sentinels] =
             ["engine_user", "engine_password", "engine_sentinel_password"].map(|name| {
                 self.texts.get(name).map(|(text, _)| text.trim_end_matches(['\r', '\n']).to_owned())
@@ -267,7 +267,7 @@ impl Config {
     }
 }
 
-/// Returns a random id for a node. It is no secret: without random bytes it is still valid.
+/// Returns a random id for a node. The id is not secret, so 0 will do if there is no randomness.
 fn random_id() -> String {
     format!("{:016x}", getrandom::u64().unwrap_or(0))
 }

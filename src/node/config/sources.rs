@@ -1,9 +1,9 @@
 //! The sources of settings: the command line, the environment and the configuration file.
 //!
 //! `lexopt` splits the arguments and `toml` parses the file; this module only maps their names to
-//! [`SETTINGS`] and words the errors. If somebody forgets a word, a secret may stand where a name
-//! belongs. So errors repeat a name only if it resembles a known one or consists of a few short
-//! words, and they give the number of a line, never its text.
+//! [`SETTINGS`] and writes the error messages. If a user omits a word, a secret may be parsed as a
+//! name. So errors quote a name only if it resembles a known name or consists of a few short words,
+//! and they give the number of a line, never its text.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ pub struct ConfigError(String);
 impl fmt::Display for ConfigError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.chars().try_for_each(|letter| {
-            // Would end the line or control the terminal.
+            // These characters would end the line or control the terminal.
             if letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}') {
                 write!(out, "{}", letter.escape_default())
             } else {
@@ -119,7 +119,7 @@ fn refuse_secret(name: &str, value: &str) -> Result<(), String> {
         |variable| format!("engine: {PUBLIC}; set the password with {variable} or in the file");
     Err(match name {
         "engine_password" | "engine_sentinel_password" => password(variable_of(name)),
-        // A login, valid or not, stands before the `@`.
+        // Any text before an `@` is a login, even if it is malformed.
         "engine" if value.contains('@') => password(variable_of("engine_password")),
         "tls_key" if tls::is_text(value) => {
             format!("tls_key: {PUBLIC}; give the path of the key's file, or set TIDECACHE_TLS_KEY")
@@ -130,7 +130,7 @@ fn refuse_secret(name: &str, value: &str) -> Result<(), String> {
 
 const PUBLIC: &str = "everybody on the machine can read the command line";
 
-/// Describes an unknown flag, the argument number `at`.
+/// Describes an unknown flag. `at` is its position among the arguments.
 fn unknown_flag(given: &str, at: usize) -> String {
     if nearest(given, ["token", "tokens", "password", "requirepass", "secret"]).is_some() {
         return format!("{PUBLIC}; set tokens with TIDECACHE_TOKENS or --tokens-file");
@@ -233,7 +233,7 @@ fn unknown_setting(given: &str) -> String {
     }
 }
 
-/// Returns the name that differs in at most a third of its letters.
+/// Returns the closest name, if it differs in at most a third of its letters.
 fn nearest(given: &str, names: impl IntoIterator<Item = &'static str>) -> Option<&'static str> {
     let given = given.replace('-', "_").to_ascii_lowercase();
     let all = names.into_iter().map(|name| (levenshtein(&given, name), name));

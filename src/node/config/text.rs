@@ -106,7 +106,7 @@ pub(crate) fn duration(text: &str, max: u64) -> Result<u64, String> {
     })
 }
 
-/// Returns the value of a name, which may have capitals.
+/// Returns the value of the choice named by `text`, ignoring case.
 pub(crate) fn choice<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, String> {
     let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
     found.map(|(_, value)| *value).ok_or_else(|| {
@@ -156,8 +156,8 @@ pub(crate) fn is_plain(text: &str) -> bool {
     !text.is_empty() && words().all(is_word) && words().filter(|it| !it.is_empty()).count() < 4
 }
 
-/// Quotes a value for an error, or returns `this` if it may be a secret. Quoted are plain words,
-/// and addresses and numbers without a login or a part that looks like a token or UUID.
+/// Quotes a value for an error, or returns `this` if it may be a secret. It quotes plain words, and
+/// addresses and numbers that contain no login and nothing like a token or UUID.
 fn shown(text: &str) -> String {
     let is_usual = text.contains('.')
         || text.starts_with(|letter: char| "-*:[".contains(letter))

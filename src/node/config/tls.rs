@@ -1,8 +1,8 @@
 //! TLS for all listeners: the certificates and the key.
 //!
-//! PEM that has been through mail, variables or CI may have lost or escaped its line breaks, stand
-//! in quotes, or be encoded as base64 again. The reader of rustls needs the line breaks, and its
-//! errors quote the text, which may be the key. So the sections are split here.
+//! PEM text from mail, variables or CI may have lost or escaped line breaks, surrounding quotes, or
+//! a second base64 encoding. The rustls parser needs the line breaks, and its errors quote the
+//! text, which may be the key. So this module splits the sections itself.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -33,7 +33,7 @@ struct PemSection<'a> {
 }
 
 impl Pem {
-    /// Returns text that looks like PEM as such, and anything else as a path.
+    /// Treats the value as PEM text if it looks like PEM, and otherwise as a path.
     pub(crate) fn of(text: &str) -> Self {
         if is_text(text) { Self::Text(text.into()) } else { Self::File(text.trim_end().into()) }
     }
@@ -114,7 +114,7 @@ fn decode_outer_base64(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Whether a character may separate or surround base64 letters, and is none itself.
+/// Whether a character is a separator or a quote that base64 decoding should skip.
 fn is_between(letter: char) -> bool {
     letter.is_whitespace() || matches!(letter, '\\' | '"' | '\'' | '\u{feff}')
 }
@@ -169,7 +169,7 @@ pub(crate) fn acceptor(cert: &Pem, key: &Pem) -> Result<TlsAcceptor, String> {
     let signer = signer.map_err(|_| "tls_key: this is not an RSA, ECDSA or Ed25519 key")?;
     let mut own = CertifiedKey::new(certs, signer);
     if own.keys_match() == Err(MISMATCH) {
-        // The issuers may stand before the server's own certificate.
+        // The chain may be in reverse order, with the issuers first.
         own.cert.reverse();
     }
     match own.keys_match() {

@@ -9,8 +9,8 @@ use super::{files, text};
 use crate::cluster::session::{Scope, Token};
 use crate::time::date::days_since_1970;
 
-/// Returns a token with all rights, and warns of what looks like a mistake. A secret in quotes,
-/// which some tools strip, is accepted with and without them.
+/// Returns a token with all rights, and warns about likely mistakes. A quoted secret is accepted
+/// with and without its quotes, since some tools strip them.
 pub(crate) fn unscoped(
     place: &str,
     secret: &str,
@@ -53,7 +53,7 @@ pub(crate) fn list(path: &Path, warnings: &mut Vec<String>) -> Result<Vec<Token>
     Ok(tokens)
 }
 
-/// Whether a secret begins as in `TOKEN=secret`. Base64 may only end with `=`.
+/// Whether a secret looks like `TOKEN=secret`. In base64, `=` appears only at the end.
 fn is_named(secret: &str) -> bool {
     secret.split_once('=').is_some_and(|(name, rest)| {
         let is_name = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
@@ -109,7 +109,7 @@ fn checked(secret: &str) -> Result<Vec<u8>, String> {
 
 const TOKEN_NAMES: [&str; 5] = ["secret", "file", "prefix", "access", "expires"];
 
-/// The token shares the header with others.
+/// The longest token. It must fit into the HTTP header limit together with the other headers.
 const SECRET_BYTES_MAX: usize = 1024;
 
 /// Converts a date and time with its offset; `None` without one, and for times before 1970.

@@ -33,7 +33,7 @@ struct LockTable {
     by_key: HashMap<Vec<u8>, LockState>,
     /// The last call that wrote all keys.
     last_of_all: Option<Release>,
-    /// The number of keys at which released ones are removed.
+    /// The table size at which released keys are next removed.
     len_max: usize,
 }
 
@@ -128,7 +128,7 @@ impl Drop for KeyLock {
     }
 }
 
-/// The smallest number of keys at which released ones are removed.
+/// The minimum table size at which released keys are removed.
 const KEYS: usize = 64;
 
 #[cfg(test)]

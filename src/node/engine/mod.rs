@@ -6,7 +6,7 @@
 //! The format of entries is that of the npm package, so that servers with `tidecache/redis` or
 //! `tidecache/nats` and clients of this gateway share one cache (docs/node.md).
 //!
-//! A gateway keeps no copies of entries, and no writes that wait.
+//! A gateway neither caches entries nor buffers writes.
 
 mod locks;
 mod replies;
@@ -173,7 +173,7 @@ impl Engine {
             }
             Command::Info { .. } => out.verbatim(*b"txt", self.info().as_bytes()),
             Command::DbSize => out.error(NO_COUNT),
-            // The session answers all but the first.
+            // Only `Request` gets here; the session answers the other commands itself.
             Command::Request(_)
             | Command::Nodes(_)
             | Command::Ping { .. }
@@ -245,7 +245,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Runs a command such as `INCR`. One that only reads works on a read-only engine, too.
+    /// Runs a command such as `INCR`. Commands that only read also work on a read-only engine.
     async fn run_update(&self, update: &Update<'_>) -> EngineResult<UpdateReply> {
         if update.writes() {
             let header = self.versions.borrow_mut().header(0);
@@ -307,7 +307,7 @@ impl Engine {
     }
 
     async fn get_many(&self, keys: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
-        // Values lose their header, which is longer than the framing that they gain.
+        // No overhead is counted: the removed header is longer than the added RESP framing.
         let all = self.find_all(keys, 0, VALUES_BYTES_MAX).await?;
         let all = all.ok_or_else(|| EngineError::unsupported(LONG_VALUES))?;
         out.array(keys.len());
@@ -426,8 +426,8 @@ impl Engine {
     }
 }
 
-/// Returns the keys that a command reads or writes, and an estimate of the memory that it takes
-/// beside its own bytes; `None` if the session answers the command, as it does for logins.
+/// Returns the keys that a command accesses, and an estimate of its memory use in addition to the
+/// command's own bytes. Returns `None` for commands that the session answers, such as logins.
 pub(crate) fn usage<'a>(command: &'a Command<'_>) -> Option<(KeyAccess<'a>, usize)> {
     let access = command.access();
     let keys = match access.target {
@@ -454,7 +454,7 @@ fn write_keys(keys: &[Vec<u8>], out: &mut Encoder<'_>) {
     }
 }
 
-/// Returns for how many keys `of` is true, checking some at a time.
+/// Counts the keys for which `of` is true, checking them in parallel batches.
 async fn count<'a, F>(keys: Words<'a>, of: impl Fn(&'a [u8]) -> F) -> EngineResult<i64>
 where
     F: Future<Output = EngineResult<bool>>,

@@ -227,7 +227,7 @@ fn reply_error(reason: &[u8]) -> HttpResponse {
     reply
 }
 
-/// Returns the seconds of `Cache-Control: max-age`; 400 if they are no number above 0.
+/// Returns the seconds of `Cache-Control: max-age`; 400 unless they are a positive integer.
 fn max_age(headers: &HeaderMap) -> Result<Option<NonZeroU64>, HttpResponse> {
     let Some(text) = headers.get(CACHE_CONTROL) else { return Ok(None) };
     let invalid = || {
@@ -301,7 +301,7 @@ impl EngineEntry {
                     text.trim().strip_prefix('"')?.strip_suffix('"').filter(|it| it.len() == 32)
                 });
                 let version = digits.and_then(|digits| u128::from_str_radix(digits, 16).ok());
-                // A tag that is no version matches nothing.
+                // A tag that is not a valid version matches nothing.
                 let version =
                     version.ok_or_else(|| error_response(StatusCode::PRECONDITION_FAILED))?;
                 Ok(WriteCondition::IfVersion(version.to_be_bytes()))

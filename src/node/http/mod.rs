@@ -84,7 +84,7 @@ impl RequestContext {
         } else {
             error_response(StatusCode::FORBIDDEN)
         };
-        // Also without an origin, or a cache would give that response to pages.
+        // Set even without an origin, or a cache could serve this response to cross-origin pages.
         set_header(&mut reply, VARY, "origin");
         if let Some(origin) = origin.filter(|_| is_allowed) {
             reply.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);

@@ -54,8 +54,8 @@ impl RequestContext {
         if trust.is_admitted() { Ok(trust) } else { Err(error_response(StatusCode::UNAUTHORIZED)) }
     }
 
-    /// Returns the rights of a request for a WebSocket. Its token or ticket may also stand among
-    /// the subprotocols, as base64url. One that cannot be decoded counts as a wrong token.
+    /// Returns the rights of a WebSocket request. Its token or ticket may also be sent as a
+    /// subprotocol, in base64url. If that cannot be decoded, it counts as a wrong token.
     pub(crate) fn socket_trust(&self) -> Result<Trust, HttpResponse> {
         self.check_logins()?;
         let offered = self.subprotocols().find_map(|text| text.strip_prefix("bearer."));

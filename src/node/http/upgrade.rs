@@ -43,8 +43,8 @@ pub(crate) fn answer(mut context: RequestContext) -> HandlerResult {
     Ok(reply)
 }
 
-/// Refuses a WebSocket at a listener that has none. Browsers hide the status of a refusal, so the
-/// client gets the reason as its only message.
+/// Refuses a WebSocket on a listener that does not offer them. Browsers hide the status of a
+/// refusal, so the upgrade succeeds and the client gets the reason as its only message.
 pub(crate) fn refuse(mut context: RequestContext) -> HandlerResult {
     let (reply, upgrade) = handshake(&mut context)?;
     spawn_local(async move {

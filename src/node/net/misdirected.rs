@@ -1,13 +1,13 @@
 //! Answers HTTP clients that were given an address for another protocol.
 //!
-//! They get the reason in a form that they show: `tidecache/cluster` as the first reply over a
-//! WebSocket or `/v1/frames`, others as text. Nothing of their request is executed, since a page
-//! may have made a browser send it. The answers are fixed bytes, so they need no HTTP or WebSocket
-//! library on this connection.
+//! Each client gets the reason in a form that it displays: `tidecache/cluster` as the first reply
+//! over a WebSocket or `/v1/frames`, other clients as text. The request is never executed, since a
+//! web page may have made a browser send it. The answers are fixed bytes, so this connection needs
+//! no HTTP or WebSocket library.
 
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-/// What the port for Redis clients answers to HTTP.
+/// The error for an HTTP request to the port for Redis clients.
 const NOT_HTTP: &str = "-ERR Protocol error: this is not an HTTP port but that of Redis clients, \
     the setting listen; use the address of the setting ws or http\r\n";
 

@@ -115,7 +115,7 @@ impl ClientSession {
         }
         if self.status == SessionStatus::More {
             let left = input.len();
-            // Bytes of the caller are copied, others stay where they are.
+            // The caller's bytes must be copied; input that is already buffered stays in place.
             let (input, start) = if held.is_empty() {
                 (bytes[bytes.len() - left..].to_vec(), 0)
             } else {
@@ -239,14 +239,14 @@ impl ClientSession {
         }
     }
 
-    /// Runs a command and returns its reply, unless that has to be waited for.
+    /// Runs a command and returns its reply, if the reply is available without waiting.
     pub(crate) fn run_now(&mut self, protocol: Protocol, words: &[&[u8]]) -> Vec<u8> {
         let mut bytes = Vec::new();
         Encoder::new(&mut bytes, protocol).command(words);
         self.execute(&bytes)
     }
 
-    /// Runs commands and returns their replies, unless those have to be waited for.
+    /// Runs commands and returns the replies that are available without waiting.
     pub(crate) fn execute(&mut self, commands: &[u8]) -> Vec<u8> {
         let mut out = Vec::new();
         self.receive(commands, &mut out);

@@ -6,8 +6,8 @@
 //! sent half a command, uses memory of its own.
 //!
 //! Some clients send a whole pipeline before they read a reply. So while output waits, input is
-//! still read, into a backlog, and executed when the output is sent. All connections share one
-//! limit for that. Replies are not stored instead, since a short command can have a long one.
+//! read into a *backlog* and executed once the output is sent. All backlogs share one size limit.
+//! Buffering the replies instead could take far more memory: a short command can have a long reply.
 //!
 //! Redis clients keep idle connections, so a client that has logged in may be silent forever;
 //! keep-alive finds dead peers. There are timeouts for the login, for the rest of a command, and
@@ -66,14 +66,14 @@ struct TcpConnection<S> {
     sent: usize,
     /// Input that was read while output waited, each part with its share of the limit.
     backlog: VecDeque<(Vec<u8>, OwnedSemaphorePermit)>,
-    /// When waiting output was last sent in part, or the backlog has grown.
+    /// When waiting output was last written, or the backlog last grew.
     progressed_at: Instant,
     opened: Instant,
     /// Whether the client has closed its side.
     is_closed: bool,
     /// Whether the client speaks HTTP; `None` before its first bytes.
     is_http: Option<bool>,
-    /// Since when half a command waits for its rest.
+    /// When the wait for the rest of a partial command began.
     partial_since: Option<Instant>,
     timer: Option<Pin<Box<Sleep>>>,
 }
@@ -269,7 +269,7 @@ fn progress(written: usize) -> io::Result<usize> {
 
 /// The size of the input buffer.
 const INPUT_BYTES: usize = 64 << 10;
-/// What a part of the backlog counts beside its bytes.
+/// The overhead that is counted for each part of the backlog, in bytes.
 const PART_BYTES: usize = 128;
 const UNREAD: &str = "the client sent commands and read no replies; shorten its pipelines";
 /// A larger output buffer is released after use.

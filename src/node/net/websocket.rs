@@ -118,7 +118,7 @@ impl Heartbeat {
         Self { received_at, pinged_at: received_at }
     }
 
-    /// Returns when to ping the peer, or to give it up.
+    /// Returns when to ping the peer or to disconnect it.
     fn until(&self) -> Instant {
         (self.pinged_at + PING_INTERVAL).min(self.received_at + IDLE_TIMEOUT)
     }

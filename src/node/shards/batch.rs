@@ -16,7 +16,7 @@ use crate::cluster::wire::{Access, Command, Encoder, Frame, Merge, Protocol, Tar
 /// The commands that were taken out of one batch.
 struct CommandSplitter<'a> {
     shards: &'a Shards,
-    /// The session at the first of these commands, and at the current one.
+    /// The session's state at the first of these commands and at the current command.
     first: RemoteSession,
     now: RemoteSession,
     /// The replies to expect from shards, in the order of the commands.
@@ -27,7 +27,7 @@ struct CommandSplitter<'a> {
     own: Replies,
 }
 
-/// A reply that shards will give.
+/// A reply that is expected from one or more shards.
 struct PendingReply {
     /// Its position in the session's own replies.
     at: usize,
@@ -106,11 +106,11 @@ enum ReplySource {
 enum MergeRule {
     /// The sum.
     Count,
-    /// `OK`, if all are.
+    /// `OK` if all replies are `OK`.
     Done,
     /// `OK`, or the newest version that a shard has reported.
     Clear,
-    /// Values in the order of their keys; the shard of each key.
+    /// The values in the order of their keys. The vector holds the shard of each key.
     Values(Vec<u8>),
     /// All elements.
     Keys,
@@ -137,7 +137,7 @@ impl MergeRule {
 }
 
 impl CommandSplitter<'_> {
-    /// Forwards a whole command to shard `to`, unless that is the own one.
+    /// Forwards a whole command to shard `to`, unless that is this thread's shard.
     fn forward(&mut self, to: usize, frame: Frame<'_>, out: &[u8]) -> Intercepted {
         if to == self.shards.place.at {
             return Intercepted::No;

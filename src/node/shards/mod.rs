@@ -13,9 +13,9 @@
 //!    reply is sent when all shards have executed it: after `TC.CLEAR` is acknowledged, every shard
 //!    has applied it, and `DBSIZE` counts the connection's earlier writes.
 //! 3. A command with keys of several shards is not atomic.
-//! 4. Changes reach a thread in order with replies of the same shard, so that nobody reads a new
-//!    value and then hears of an older change. Each shard announces a clear for its own keys, since
-//!    a single announcement could arrive before another shard has cleared.
+//! 4. A shard's changes and replies reach a thread in order, so no client reads a new value and
+//!    then receives an older change. Each shard announces a clear for its own keys, since a single
+//!    announcement could arrive before another shard has cleared.
 //!
 //! Channels are unbounded. A connection has at most one request under way to each thread and is not
 //! read meanwhile. Changes may come faster than a thread processes them: beyond a limit they are

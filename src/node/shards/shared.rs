@@ -67,7 +67,7 @@ impl SharedState {
             agreement: Arc::new(Mutex::new(Agreement::of(&mut nodes))),
             config,
             random,
-            // No earlier process can have replied within this millisecond.
+            // Backdated, so that writes succeed at once; no earlier process can have just replied.
             started_ms: wall_ms() - 1,
             tickets: Mutex::default(),
             failed_logins: Mutex::default(),
@@ -163,8 +163,8 @@ impl SharedState {
         left
     }
 
-    /// Counts a wrong token of an address; the same one once in ten seconds. Returns whether it
-    /// counts.
+    /// Records a wrong token from an address, and returns whether it was counted. The same token is
+    /// counted at most once in ten seconds.
     pub(crate) fn add_failed_login(&self, from: IpAddr, token: &[u8]) -> bool {
         let mut failed_logins = lock(&self.failed_logins);
         let is_new = failed_logins.add(wall_ms(), from, hash(self.hash_key(), token));

@@ -41,7 +41,7 @@ pub(crate) struct Worker {
     notifiers: RefCell<HashMap<u64, Rc<Notifier>>>,
     /// Set when the server stops.
     draining: SetOnce<()>,
-    /// Notified while the replica has records of a clear.
+    /// Notified while the replica still has cleared records to free.
     cleared: Notify,
 }
 
@@ -161,7 +161,7 @@ impl Worker {
         done
     }
 
-    /// Frees the records of clears forever, in steps between which clients are served.
+    /// Runs forever and frees cleared records in small steps, so that clients are served meanwhile.
     pub(crate) async fn sweep(self: Rc<Self>) {
         loop {
             self.cleared.notified().await;
@@ -277,7 +277,7 @@ impl Worker {
     }
 }
 
-/// A step of the sweep, which takes up to about a millisecond, and the pause after it.
+/// The places per sweep step, which takes about a millisecond at most, and the pause after it.
 const SWEEP_PLACES: usize = 4096;
 const SWEEP_PAUSE: Duration = Duration::from_millis(1);
 
@@ -295,7 +295,7 @@ pub(crate) struct Shards {
     next: Cell<usize>,
 }
 
-/// Which threads have subscribers to changes, and what waits for them.
+/// Which threads have subscribers, and the state of each thread's queue of changes.
 struct Subscriptions {
     /// One bit for each thread with a subscriber.
     subscribed: AtomicU64,
@@ -332,8 +332,8 @@ pub(crate) struct ShardRequest {
     pub(crate) commands: Vec<u8>,
 }
 
-/// Their replies in order, and the commands that were not executed because the replies filled the
-/// frame.
+/// A shard's replies in order, and the commands that it did not execute because the replies filled
+/// the frame.
 pub(crate) struct ShardResponse {
     pub(crate) shard: usize,
     pub(crate) remote: RemoteSession,

@@ -50,8 +50,8 @@ const HALF_BELOW: u32 = 256 << 10;
 /// The table is compacted when fewer than one in this many slots are in use.
 const SPARSE: u32 = 8;
 const BATCH: usize = 1024;
-/// The records that the next scan reads per queued slot. It must read all records twice while half
-/// of the slots in `found` are queued, and that half can be as little as an eighth of the records.
+/// The records that the next scan reads per queued slot. The scan must read all records twice while
+/// the second half of `found` is queued, and that half may be only an eighth of the records.
 const RECORDS_PER_SLOT: usize = 16;
 
 impl Oldest {
@@ -89,7 +89,7 @@ impl Oldest {
         Candidates { slots: &self.queue, cut: self.cut }
     }
 
-    /// Removes all but the first `left` of the queue. O(1).
+    /// Truncates the queue to its first `left` slots. O(1).
     pub(super) fn leave(&mut self, left: u32) {
         self.queue.truncate(left as usize);
     }

@@ -1,4 +1,4 @@
-//! Loads: the lease to load a key, and the guard that keeps a loaded value from undoing a write.
+//! Loads. A lease is the right to load a key; a guard stops a loaded value from undoing a write.
 
 use std::collections::HashMap;
 use std::pin::pin;
@@ -42,7 +42,7 @@ impl EngineBackend {
                 let found = join(self.read(key, limit), guard).await.0?;
                 return Ok(found.map_or_else(|| Lookup::Lease(Box::new(load)), Lookup::Found));
             }
-            // The pauses grow with the time that has been waited.
+            // The polling interval grows with the time already waited.
             let jitter = 0.5 + (random() % 1024) as f64 / 1024.0;
             let pause = (start.elapsed() / 8).clamp(POLL_MIN, POLL_MAX).mul_f64(jitter);
             self.unless_closed(pin!(sleep_until(Instant::now() + pause))).await?;
@@ -166,7 +166,7 @@ impl Drop for Load {
             let (key, token) = (std::mem::take(&mut self.key), std::mem::take(&mut self.token));
             let returning = self.backend.loads.returns.subscribe();
             tokio::spawn(async move {
-                // In this order, or the next load would share a guard that is about to go.
+                // Unguards first, or the next load could share a guard about to be removed.
                 if let Some(ticket) = ticket {
                     let _ = timeout(LEASE, store.unguard(key.as_bytes(), &ticket)).await;
                 }
@@ -196,10 +196,10 @@ async fn renew(backend: Arc<EngineBackend>, key: String, token: String, is_void:
     }
 }
 
-/// How long a client that has died keeps a lease, as on nodes.
+/// How long the lease of a crashed client lasts, as on nodes.
 const LEASE_MS: u64 = 2000;
 const LEASE: Duration = Duration::from_millis(LEASE_MS);
-/// The longest time that a lease is renewed, and that another client is waited for.
+/// The longest time to renew a lease, and to wait for another client's load.
 const LOAD_MAX: Duration = Duration::from_secs(60);
 const POLL_MIN: Duration = Duration::from_millis(25);
 const POLL_MAX: Duration = Duration::from_millis(250);

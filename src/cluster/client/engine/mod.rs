@@ -113,7 +113,7 @@ impl Backend for Arc<EngineBackend> {
                 self.check_open()?;
                 match near.get(key) {
                     Some(copy) => Ok(Some(copy)),
-                    // The future is large and would be part of every hit.
+                    // Boxed, since this large future would otherwise enlarge that of every hit.
                     None => Box::pin(self.read_and_keep(near, key, timeout)).await,
                 }
             }),
@@ -271,7 +271,7 @@ impl EngineBackend {
         Ok((bytes, ttl_ms))
     }
 
-    /// Returns a TTL in milliseconds; `None` for one that is too long to count, which is forever.
+    /// Returns a TTL in milliseconds; `None`, meaning no expiration, from 2^53 ms on.
     fn checked_ttl(&self, ttl: Duration) -> Result<Option<u64>, ClientError> {
         let (ttl_ms, ttl_ms_min) = (ttl.as_millis(), self.limits.ttl_ms_min);
         if ttl_ms < ttl_ms_min.into() {
@@ -379,8 +379,8 @@ impl Monitor {
         let _ = self.0.unless_closed(pin!(join(self.check(&store), watching))).await;
     }
 
-    /// Checks often while something fails, and rarely otherwise. A check also replaces a connection
-    /// that hangs, creates a lost bucket again, and measures the clock of NATS.
+    /// Checks the servers, more often after a failure. A check also replaces a connection that
+    /// hangs, recreates a lost bucket, and measures the NATS server's clock.
     async fn check(&self, store: &EntryStore) {
         let (backend, mut is_suspect) = (&self.0, true);
         loop {
@@ -438,7 +438,7 @@ fn no_answer(limit: Duration) -> EngineError {
     EngineError::failure(format!("no answer within {ms} ms; a write may have taken effect"))
 }
 
-/// A call that takes longer causes a check.
+/// A call that takes longer than this triggers a health check.
 const SLOW: Duration = Duration::from_millis(500);
 /// The pause between attempts of `connect`.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(100);

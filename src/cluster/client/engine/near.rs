@@ -3,10 +3,10 @@
 //! The report of a change may overtake a read:
 //! 1. the engine answers a read with version 1;
 //! 2. another client writes version 2, and the report arrives over another connection;
-//! 3. the answer arrives, and would stay as a copy.
+//! 3. the answer arrives, and version 1 would be kept as a stale copy.
 //!
-//! So changes are counted, by the hash of the key, and a read leaves a copy only if its count is
-//! still the same. Keys that share a count cost each other a copy now and then.
+//! So changes are counted per key hash, and a read keeps a copy only if its counter is unchanged.
+//! Keys may share a counter; the only cost is that a valid copy is sometimes not kept.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) struct NearCopies {
 struct NearState {
     copies: Cache<String, Arc<Encoded>>,
     hasher: RandomState,
-    /// How often keys have changed, by their hashes, and how often all have.
+    /// Change counters: one per hash bucket of keys, and one for changes to all keys.
     key_changes: Box<[u64]>,
     all_changes: u64,
     hits: u64,
@@ -75,12 +75,12 @@ impl NearCopies {
 
     /// Notes the start of a read; `None` while changes may be missed.
     pub(super) fn begin_read(&self, key: &str) -> Option<WatchedRead> {
-        // In this order: a feed that becomes incomplete later counts as a change.
+        // Reads the counter first: if the feed becomes incomplete later, the counter changes.
         let changes = self.state.lock().changes_of(key);
         self.changes.is_complete().then(|| WatchedRead { changes, start: Instant::now() })
     }
 
-    /// Keeps what a read has found, unless it has changed. `ttl` counts from the read's start.
+    /// Keeps a read's value unless the key has changed. `ttl` counts from the read's start.
     pub(super) fn keep(&self, read: &WatchedRead, key: &str, value: &Encoded, ttl: Duration) {
         let (key, copy) = (key.to_owned(), Arc::new(value.clone()));
         let mut state = self.state.lock();
@@ -121,9 +121,9 @@ impl Drop for DropCopy<'_> {
     }
 }
 
-/// The number of counts of changes.
+/// The number of change counters.
 const COUNTS: usize = 1024;
-/// Bounds the harm of a report that was lost unnoticed.
+/// The longest TTL of a copy. It limits staleness if a change report is lost unnoticed.
 const COPY_TTL_MAX: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

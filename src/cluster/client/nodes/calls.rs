@@ -51,7 +51,7 @@ impl Calls {
         self.by_id.get_mut(&id).filter(|call| call.result.is_none())
     }
 
-    /// Takes the outcome of a call, or has `waker` woken when there is one.
+    /// Takes the outcome of a call, or registers `waker` if there is no outcome yet.
     pub(super) fn poll(&mut self, id: u64, waker: &Waker) -> Poll<Result<Outcome, ClientError>> {
         if let Some(call) = self.waiting(id) {
             store_waker(&mut call.waker, waker);
@@ -80,7 +80,7 @@ impl Calls {
     }
 }
 
-/// Keeps a waker, without a clone if it is there already.
+/// Stores a waker, and avoids the clone if the same waker is already stored.
 pub(super) fn store_waker(place: &mut Option<Waker>, waker: &Waker) {
     match place {
         Some(known) => known.clone_from(waker),
@@ -90,8 +90,8 @@ pub(super) fn store_waker(place: &mut Option<Waker>, waker: &Waker) {
 
 /// The keys that this client loads.
 ///
-/// Nodes give a lease to a client, not to a call. So it is returned when the last load of its key
-/// has ended.
+/// Nodes grant a lease to a client, not to a call. So the client releases the lease when the last
+/// load of its key has ended.
 #[derive(Default)]
 pub(super) struct Leases {
     by_key: HashMap<Vec<u8>, HeldLease>,
@@ -139,10 +139,10 @@ impl Leases {
     }
 }
 
-/// A lease lasts two seconds.
+/// The renewal interval of a lease, which lasts two seconds.
 const RENEW_EVERY: Duration = Duration::from_millis(500);
 
-/// A loader that hangs keeps the other clients waiting for a minute.
+/// Limits renewals, so that a hung loader blocks other clients for about a minute at most.
 const RENEWALS_MAX: u32 = 120;
 
 /// The calls of `connect` that wait for enough nodes.
@@ -218,22 +218,22 @@ pub(super) type LookupKey = (Vec<u8>, Duration);
 
 /// The requests of [`Action::Load`](crate::cluster::Action::Load) in progress.
 ///
-/// While another client loads the key, the request reads it again and again; a request for each
-/// call would multiply that. But its outcome may be too old for a call that came later:
+/// While another client loads the key, a request polls it, so calls share a request to limit the
+/// traffic. But the outcome may be stale for a call that began after the request:
 /// 1. the request's read is answered with version 1;
 /// 2. another client writes version 2, which is acknowledged;
 /// 3. a call begins, while the answer is still on its way.
 ///
-/// So the calls that came later share the next request, unless this one fails.
+/// So later calls share the next request. If the current request fails, they get its error.
 #[derive(Default)]
 pub(super) struct Lookups {
-    /// By the id of the request: the calls that came before it.
+    /// The calls that began before each request, by request id.
     early: HashMap<u64, (LookupKey, Vec<u64>)>,
     late: HashMap<LookupKey, Vec<u64>>,
 }
 
 impl Lookups {
-    /// Lets a call wait for the next request, if there is one in progress.
+    /// Queues a call for the next request; returns `false` if no request is in progress.
     pub(super) fn join(&mut self, key: &LookupKey, call: u64) -> bool {
         self.late.get_mut(key).map(|late| late.push(call)).is_some()
     }
@@ -244,7 +244,7 @@ impl Lookups {
         self.early.insert(id, (key, calls));
     }
 
-    /// Ends a request, if `id` is one. Returns the calls that came before it, and after.
+    /// Ends the request `id`, if it is a lookup. Returns its key, and its early and late calls.
     pub(super) fn end(&mut self, id: u64) -> Option<(LookupKey, Vec<u64>, Vec<u64>)> {
         let (key, early) = self.early.remove(&id)?;
         let late = self.late.remove(&key)?;

@@ -173,8 +173,8 @@ impl Nodes {
         self.call(move |state, waker| state.begin_request(action, timeout, waker))
     }
 
-    /// Starts the tasks if necessary, calls `begin`, and waits for the outcome of the call whose id
-    /// that returns. [`Outcome::Failed`] is returned as an error.
+    /// Starts the tasks if necessary, and waits for the outcome of the call that `begin` registers.
+    /// [`Outcome::Failed`] is returned as an error.
     async fn call(
         self: &Arc<Self>,
         begin: impl FnOnce(&mut State, &Waker) -> Result<u64, ClientError>,
@@ -213,7 +213,7 @@ impl Nodes {
     }
 }
 
-/// A call yields after so many near hits, so that the tasks can receive invalidations.
+/// A call yields once per this many near hits, so that the tasks can receive invalidations.
 const NEAR_HITS_PER_YIELD: u64 = 64;
 
 /// Lets other tasks run. Tokio's `yield_now` is not available in browsers.
@@ -229,7 +229,7 @@ async fn yield_now() {
     .await;
 }
 
-/// How often one call starts the tasks, each time after the runtime that ran them has ended.
+/// The maximum number of times that one call restarts the tasks after their runtime has ended.
 const STARTS_MAX: u32 = 8;
 
 /// Cancels a call whose future is dropped.
@@ -273,7 +273,7 @@ fn value_of(hit: Hit) -> Encoded {
     Encoded { bytes: hit.value, flags: hit.flags }
 }
 
-/// Checked nodes with quorums that overlap.
+/// A validated set of nodes, with overlapping read and write quorums.
 struct Membership {
     peers: Vec<Peer>,
     config: Config,

@@ -56,7 +56,7 @@ enum Phase {
     /// There are no tasks: no call was made, or their runtime has ended.
     Idle,
     Running,
-    /// The last messages are sent, until this time at most.
+    /// The client is sending its last messages, until this deadline at the latest.
     Closing(Instant),
     Closed,
 }
@@ -159,7 +159,7 @@ impl State {
         self.lookups.begin(id, lookup, calls);
     }
 
-    /// Forgets a call that was dropped. Its request goes on, since the coordinator cancels none.
+    /// Forgets a dropped call. Its request continues, since requests cannot be cancelled.
     pub(super) fn cancel(&mut self, id: u64) {
         if let Some(Ok(Outcome::Load(lease))) = self.calls.remove(id) {
             self.release(&lease.key);
@@ -198,7 +198,7 @@ impl State {
         stats.near_hits = self.near_hits;
     }
 
-    /// Changes to the nodes of a higher epoch, or to other addresses of the same nodes.
+    /// Switches to the nodes of a higher epoch, or to new addresses of the same nodes.
     pub(super) fn reconfigure(&mut self, next: Membership) -> Result<(), ClientError> {
         if self.is_closed() {
             return Err(ClientError::Closed);
@@ -252,7 +252,7 @@ impl State {
         is_idle
     }
 
-    /// Does what is due, and returns what the main task has to do; `None` if it is to end.
+    /// Runs due timers, and returns the next steps of the main task; `None` if it should end.
     pub(super) fn plan(&mut self, waker: &Waker) -> Option<Plan> {
         self.coordinator.handle(self.now, Input::Wake);
         for key in self.leases.take_due(self.now.instant) {
@@ -276,8 +276,8 @@ impl State {
         (!self.is_done()).then_some(Plan { starts, running, wake_at: self.armed })
     }
 
-    /// Records the end of the main task. Unless the client is closed, its runtime has ended, and
-    /// the calls that wait start another.
+    /// Records the end of the main task. If the client is not closed, the task's runtime has ended,
+    /// and the waiting calls start a new main task.
     pub(super) fn stop(&mut self) {
         for node in 0..self.peers.len() {
             if mem::take(&mut self.peers[node].task) != 0 {
@@ -326,7 +326,7 @@ impl State {
         match output {
             Output::Send { node, id, why, message } => {
                 let sent = SentMessage { id, is_hello: why == Purpose::Hello, ends: 0 };
-                // A client that other nodes refuse must not lock out the others here.
+                // A client that other nodes refuse must not lock other clients out of this node.
                 let keep_ms = if self.coordinator.is_apart() { 0 } else { KEEP_MS };
                 let known = KnownNodes { ids: &self.known.0, spread: self.known.1, keep_ms };
                 if self.peers[node as usize].link.add(sent, &message, &known).is_err() {
@@ -346,7 +346,7 @@ impl State {
         if matches!(outcome, Outcome::Failed(_)) {
             calls.append(&mut late);
         }
-        // If all were dropped, `finish` returns the lease.
+        // If all calls were dropped, `finish` releases the lease.
         calls.retain(|&call| self.calls.waiting(call).is_some());
         let last = calls.pop().unwrap_or(NO_CALL);
         for call in calls {
@@ -389,7 +389,7 @@ impl State {
         self.coordinator.handle(self.now, Input::Request(ClientRequest { id, timeout, action }));
     }
 
-    /// Ends the pauses of the connections to `nodes`, one bit each.
+    /// Ends the reconnect backoff of the nodes in the bit mask `nodes`.
     fn dial(&mut self, nodes: u32) {
         for (_, peer) in (0..).zip(&mut self.peers).filter(|(node, _)| nodes & 1 << node != 0) {
             peer.is_wanted = true;
@@ -409,7 +409,7 @@ impl State {
         matches!(self.phase, Phase::Closing(_) | Phase::Closed)
     }
 
-    /// Whether the client is closing, and waits for no message any more.
+    /// Whether the client is closing, and its last messages are answered or have timed out.
     fn is_done(&self) -> bool {
         let Phase::Closing(until) = self.phase else { return false };
         let [_, messages, _] = self.coordinator.load();
@@ -446,7 +446,7 @@ impl State {
 
     /// Records that a connection is open.
     pub(super) fn link_up(&mut self, task: LinkTask, is_ordered: bool) {
-        // Answers to single frames cannot have pushes.
+        // An unordered link (one response per frame) cannot carry pushes.
         let greeting = Request::Hello { epoch: self.config.epoch, pushes: false };
         let Some(endpoint) = self.peer_of(task).map(|peer| peer.endpoint.clone()) else { return };
         let is_alias = |peer: &Peer| u32::from(peer.endpoint == endpoint);
@@ -495,7 +495,7 @@ impl State {
         if let Some(conflict) = self.coordinator.conflict(node) {
             peer.reason = Some(String::from_utf8_lossy(&conflict).into());
         }
-        // A port that is closed is lost for good; it is greeted again instead.
+        // A closed port cannot be reopened, so it stays open and is greeted again.
         if report.is_over() && (peer.reconnects() || !is_apart) {
             peer.session = Session::Rejected;
         }
@@ -545,7 +545,7 @@ impl State {
         (was_accepted, is_known)
     }
 
-    /// Returns a warning if the node of a task does not count although it answers.
+    /// Returns a warning if the task's node answers but is excluded from quorums by a conflict.
     pub(super) fn warning(&mut self, task: LinkTask) -> Option<String> {
         self.coordinator.conflict(task.node)?;
         let Peer { id, reason, .. } = self.peer_of(task)?;
@@ -571,7 +571,7 @@ impl State {
     }
 }
 
-/// Returns the error of a request, which had this TTL if it was a write.
+/// Converts the error of a request. `ttl` is the request's TTL if it was a write.
 fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
     let QuorumError { is_write, required, received, causes } = match error {
         Error::Quorum(error) => error,
@@ -599,8 +599,8 @@ fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
 pub(super) struct Peer {
     pub(super) id: String,
     endpoint: Endpoint,
-    /// Names the task that keeps the connection; 0 until one is started. Events of others are
-    /// ignored: they have not noticed yet that they were stopped.
+    /// The number of the task that maintains the connection; 0 until it is started. Events from
+    /// other tasks are ignored: those were stopped and have not noticed yet.
     task: u64,
     link: NodeLink,
     pub(super) waker: Option<Waker>,
@@ -616,7 +616,7 @@ pub(super) struct Peer {
     session: Session,
 }
 
-/// How far the present connection has come.
+/// The handshake state of the current connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Session {
     /// The node has not answered the greeting, or there is no connection.
@@ -696,7 +696,7 @@ impl Peer {
     }
 }
 
-/// A node with more bytes unsent than this is asked for nothing more.
+/// A node with more unsent bytes than this is congested and gets no new requests.
 const FULL_BYTES: usize = 5 << 19;
 
 const OTHER_PROTOCOL: &str = "it is not a node, or speaks another version of the protocol; check \

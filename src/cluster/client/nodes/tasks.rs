@@ -1,9 +1,9 @@
-//! The tasks of a client: the main one has the timer and starts one for each connection.
+//! A client's tasks. The main task owns the timer and starts a task for each connection.
 //!
-//! A lost connection is opened again after a pause with full jitter [1]: a random part of 50 ms,
+//! A lost connection is reopened after a backoff with full jitter [1]: a random part of 50 ms,
 //! doubled with each attempt up to 5 s, or 1 s for a node that was up before. A call that needs the
-//! node ends the pause. A silent connection gets a task that checks it, and is replaced with its
-//! own task.
+//! node ends the backoff. If a connection is silent, a check task opens a second one; if the node
+//! answers there, the silent connection and its task are replaced.
 //!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
@@ -29,7 +29,7 @@ use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Rec
 use crate::cluster::coordinator::link::{FAILED, LATE};
 use crate::time::Instant;
 
-/// Starts the main task, after [`State::take_start`]. Without `may_run` it only undoes that.
+/// Starts the main task after [`State::take_start`], or undoes that call if `may_run` is false.
 pub(super) fn start(nodes: &Arc<Nodes>, may_run: bool) -> Result<(), ClientError> {
     let task = MainTask { nodes: Arc::clone(nodes), links: Vec::new() };
     if may_run { platform::spawn(task.run()) } else { Err(ClientError::NoRuntime) }
@@ -38,7 +38,7 @@ pub(super) fn start(nodes: &Arc<Nodes>, may_run: bool) -> Result<(), ClientError
 /// The main task. Dropping it stops the state, also when its runtime ends.
 struct MainTask {
     nodes: Arc<Nodes>,
-    /// The tasks of the connections and of their checks: their numbers, and when they are stopped.
+    /// The connection tasks and check tasks, each with its number and its deadline.
     links: Vec<(u64, Instant, AbortHandle)>,
 }
 
@@ -95,7 +95,7 @@ struct Link {
 }
 
 impl Link {
-    /// Connects, and again whenever the connection is lost.
+    /// Connects, and reconnects whenever the connection is lost.
     async fn keep(self, endpoint: Endpoint) {
         let (mut attempt, mut has_warned) = (0, false);
         loop {
@@ -179,7 +179,7 @@ impl Link {
 struct OpenLink<'a> {
     link: &'a Link,
     connection: Box<dyn Connection>,
-    /// If each frame has its own answer: their numbers, and when they are given up.
+    /// On an unordered link: the number and the deadline of each unanswered frame.
     unanswered: VecDeque<(u32, Instant)>,
     sent: u32,
     readiness: Readiness,
@@ -276,10 +276,10 @@ const DOUBLINGS_MAX: u32 = 7;
 /// The shortest time between two attempts, however many calls need the node.
 const DIAL_EVERY: Duration = Duration::from_millis(100);
 
-/// How long a check by HTTP may take: it must not hold a browser's connections from the next.
+/// The timeout of an HTTP check. It frees the browser's connections before the next check.
 const CHECK_FETCH: Duration = Duration::from_millis(1_900);
 
-/// How long connecting may take, with the function that returns the token.
+/// The timeout for connecting, including the call of the token function.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 const PANICKED: &str = "connecting has panicked; check the function of token_with, and that the \
     runtime was built with enable_all()";

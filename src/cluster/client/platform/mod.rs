@@ -49,7 +49,7 @@ pub(super) trait Connection: MaybeSend {
     /// Returns the next data. After a failure it is not called again.
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>>;
 
-    /// Gives up the frame of this number, for which no call waits any more: no answer follows.
+    /// Abandons a frame that no call waits for any more. Its answer will not be delivered.
     fn abandon(&mut self, _frame: u32) {}
 }
 

@@ -1,4 +1,4 @@
-//! Reads a graph as a value of Rust.
+//! Deserializes a Rust value from a graph.
 //!
 //! The implementations of serde's traits are compiled again for every type, so each calls only the
 //! methods of a visitor that can succeed. The work is done by [`Reader`], which is not generic and
@@ -35,8 +35,8 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
     forward!(deserialize_str: deserialize_char deserialize_string);
     forward!(deserialize_bytes: deserialize_byte_buf);
 
-    /// Binary data is a sequence here: `serde_json::Value` takes no bytes, nor does a `Vec<u8>` in
-    /// a tagged enum.
+    /// Binary data is visited as a sequence, because neither `serde_json::Value` nor a `Vec<u8>` in
+    /// a tagged enum accepts bytes.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Read<V::Value> {
         match self.part {
             _ if self.is_nothing() => visitor.visit_unit(),
@@ -47,7 +47,7 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
             Part::Array(_) | Part::Sparse(..) | Part::Set(_) | Part::Binary(..) => {
                 self.deserialize_seq(visitor)
             }
-            // Any other kind is text, or the error names it.
+            // Any other kind is read as text, or fails with an error that names the kind.
             _ => self.deserialize_str(visitor),
         }
     }
@@ -277,13 +277,13 @@ pub(super) struct Source<'a> {
 pub(super) struct Reader<'a> {
     source: &'a Source<'a>,
     part: Part,
-    /// The collections around it.
+    /// The number of enclosing collections.
     depth: u8,
-    /// The `Option`s and newtypes around it, since the last collection.
+    /// The number of enclosing `Option`s and newtypes inside the innermost collection.
     wraps: u8,
     /// Whether it is the name of a property, which may stand for a number or a boolean.
     is_name: bool,
-    /// Whether it is an element of 64 bits of a typed array, whose bytes the part is.
+    /// Whether the value is a 64-bit element of a typed array; `part` then holds its bytes.
     is_element: bool,
 }
 
@@ -405,7 +405,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns a number for a type that takes any.
+    /// Returns a number for a visitor that accepts any numeric type.
     fn number(&self, wanted: &dyn Expected) -> Read<Number> {
         if let Part::Float(float) = self.part {
             return Ok(Number::F64(float));
@@ -445,7 +445,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the fields of the `SystemTime` that a `Date` is.
+    /// Converts a `Date` to the fields of a `SystemTime`: seconds and nanoseconds.
     fn time(&self, wanted: &dyn Expected) -> Read<[u64; 2]> {
         let (seconds, nanos) = date::parse(self.text(wanted)?).ok_or_else(ValueError::damaged)?;
         let reason = "it is a Date before 1970, which serde's SystemTime cannot be";
@@ -466,8 +466,8 @@ impl<'a> Reader<'a> {
         Ok(Items { inside, next: 0, len, present: 0 })
     }
 
-    /// Returns the entries of an object or a `Map`. A message may show those of its keys that are
-    /// among the `names`.
+    /// Returns the entries of an object or a `Map`. Error messages may quote only the keys that are
+    /// in `names`.
     fn entries(&self, names: Names, wanted: &dyn Expected) -> Read<Entries<'a>> {
         let (Part::Object(span) | Part::Bare(span) | Part::Map(span)) = self.part else {
             return Err(self.mismatch(wanted));
@@ -542,7 +542,7 @@ impl<'a> Items<'a> {
         Some(Reader { part, ..inside })
     }
 
-    /// Returns an error of the last item as the collection reports it.
+    /// Adds the index of the last item to the path of an error.
     fn locate(&self, error: ValueError) -> ValueError {
         error.at(Step::Index(self.next as usize - 1))
     }
@@ -587,7 +587,7 @@ impl<'a> Entries<'a> {
         }
     }
 
-    /// Returns an error of the last entry as the collection reports it.
+    /// Adds the name or position of the last entry to the path of an error.
     fn locate(&self, error: ValueError) -> ValueError {
         let index = self.next.saturating_sub(1);
         let key = self.pairs.get(index).and_then(|&[key, _]| self.inside.source.graph.string(key));
@@ -615,7 +615,7 @@ fn element(class: Binary, bytes: &[u8]) -> i128 {
     }
 }
 
-/// Returns the float of IEEE 754 that has so many bytes.
+/// Converts the bits of an IEEE 754 float that is `bytes` wide (2, 4 or 8).
 fn from_bits(bits: u64, bytes: u32) -> f64 {
     match bytes {
         8 => f64::from_bits(bits),

@@ -22,7 +22,7 @@ pub struct ValueError(Box<Details>);
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Details {
     is_write: bool,
-    /// From the place of the error outwards.
+    /// The path to the error, innermost step first.
     path: Vec<Step>,
     reason: String,
     remedy: &'static str,
@@ -51,7 +51,7 @@ impl ValueError {
         error
     }
 
-    /// The stored bytes are not what any client writes.
+    /// Returns the error for stored bytes that are not valid in the codec.
     #[cold]
     pub(super) fn damaged() -> Self {
         Self::reading("its bytes are not valid in the client's codec", DELETE)
@@ -63,7 +63,7 @@ impl ValueError {
         Self::reading(&format!("it is {found}, and the type wants {wanted}"), READ_OTHER_TYPE)
     }
 
-    /// Returns the error as the value one step further out reports it.
+    /// Adds the step from the enclosing value to the error's path.
     #[cold]
     pub(super) fn at(mut self, step: Step) -> Self {
         self.0.path.push(step);
@@ -76,7 +76,7 @@ impl ValueError {
         Self::reading(&format!("{reason}{}", names.join(",")), READ_OTHER_TYPE)
     }
 
-    /// The text of a `Deserialize` may quote the value. Only serde's own is known not to.
+    /// Hides a `Deserialize` message, which may quote the value, unless it is known to be safe.
     #[cold]
     fn refused(message: &dyn Display) -> Self {
         let message = message.to_string();

@@ -40,7 +40,7 @@ pub(super) fn parse(text: &str) -> Result<(Graph<'static>, Id), ValueError> {
     }
 }
 
-/// Turns the graph of the JSON into that of the value, in place and entry by entry.
+/// Converts the parsed JSON graph to the graph of the value, in place and entry by entry.
 struct Linker {
     graph: Graph<'static>,
     entries: Span,
@@ -171,7 +171,7 @@ impl Linker {
         self.link(span, 2)
     }
 
-    /// Points the last link of every `stride` to the entry whose index it is.
+    /// Resolves every `stride`th link, which holds an entry index, to that entry.
     fn link(&mut self, span: Span, stride: usize) -> Option<Span> {
         for at in span.range().skip(stride - 1).step_by(stride) {
             self.graph.links[at] = self.target(self.graph.links[at])?;
@@ -324,7 +324,7 @@ impl Writer<'_> {
         index.into()
     }
 
-    /// Returns a recent entry that equals a primitive, or notes that the next entry will be it.
+    /// Returns a recent entry equal to a primitive, or records the primitive as the next entry.
     fn equal_entry(&mut self, part: Part) -> Option<u32> {
         let last = self.recent.len().checked_sub(1)?;
         let (kind, number, text) = self.primitive(part)?;

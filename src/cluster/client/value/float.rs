@@ -1,5 +1,5 @@
-//! Floats to text and back, exactly. In pages JavaScript does it: Rust's own code and tables would
-//! add about 20 kB after gzip.
+//! Converts floats to text and back, exactly. Browser builds call JavaScript for this, since Rust's
+//! own code and tables would add about 20 kB after gzip.
 
 pub(super) use platform::{parse, shortest, write};
 
@@ -17,7 +17,7 @@ mod platform {
         _ = write!(out, "{float:?}");
     }
 
-    /// Returns the `f64` with the fewest digits that is this `f32` again when it is rounded.
+    /// Returns the `f64` with the fewest digits that rounds back to this `f32`.
     pub(in super::super) fn shortest(float: f32) -> f64 {
         let short = parse(&format!("{float:?}"));
         short.filter(|&short| (short as f32).to_bits() == float.to_bits()).unwrap_or(float.into())

@@ -1,6 +1,6 @@
-//! A value of JavaScript to a graph. `serde-wasm-bindgen` reads the bytes; it would take a `Date`
-//! or an instance of a class for a plain object, so objects are told apart here, by their tags,
-//! which are the same in every realm. A value that would be stored as another is an error.
+//! Converts a JavaScript value to a graph. `serde-wasm-bindgen` only reads bytes, since it treats a
+//! `Date` or a class instance as a plain object. Objects are classified by their `toString` tags,
+//! which are the same in every realm. A value that would not survive a round trip is an error.
 
 use js_sys::{Array, Function, JSON, JsString, Map, Object, Reflect, Uint8Array};
 use wasm_bindgen::{JsCast, JsValue};
@@ -35,7 +35,7 @@ pub(in super::super) fn encode_js(codec: Codec, value: &JsValue) -> Read<Encoded
 struct Walker {
     graph: Graph<'static>,
     is_json: bool,
-    /// The id of each value that has been met, except numbers: a `Map` takes -0 for 0.
+    /// The id of each visited value, except numbers: a `Map` treats -0 and 0 as one key.
     ids: Map,
     /// The values that have an id and no part yet.
     unread: Vec<(Id, JsValue)>,
@@ -195,7 +195,7 @@ fn bytes(class: Binary, value: &JsValue) -> Read<Vec<u8>> {
             &get(value, "byteLength")?,
         ),
     };
-    // By `Reflect`, because the constructor throws for a buffer that is detached.
+    // Uses `Reflect` to catch the exception that the constructor throws for a detached buffer.
     let constructor: Function = Uint8Array::new_with_length(0).constructor();
     let view = Reflect::construct(&constructor, &arguments).map_err(thrown)?;
     let JsBytes(bytes) =

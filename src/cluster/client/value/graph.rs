@@ -1,12 +1,12 @@
-//! A value of JavaScript in a few flat vectors: every conversion writes or reads one.
-//! Parts name one another by number, so they can be shared, and dropping them does not recurse.
+//! A JavaScript value as a graph of *parts* in flat vectors. Every conversion goes through it.
+//! Parts refer to each other by index, so they can be shared, and dropping them does not recurse.
 
 use core::ops::Range;
 use std::borrow::Cow;
 
 use super::error::{DELETE, ValueError};
 
-/// The most arrays, objects, `Map`s and `Set`s inside one another; `serde_json` has the same limit.
+/// The maximum nesting of arrays, objects, `Map`s and `Set`s; `serde_json` has the same limit.
 pub(super) const DEPTH_MAX: u8 = 128;
 /// `Number.MAX_SAFE_INTEGER`.
 pub(super) const SAFE_MAX: u64 = (1 << 53) - 1;
@@ -53,10 +53,10 @@ pub(super) enum Part {
     /// A primitive in an object, as `new Number(1)` is.
     Boxed(Id),
     Array(Span),
-    /// The length, and links to indexes and items in turn; the indexes ascend.
+    /// The array's length, and links that alternate between index and item, by ascending index.
     Sparse(u32, Span),
     Set(Span),
-    /// Links to keys and values in turn, as for both kinds of object.
+    /// Links that alternate between key and value, as in `Object` and `Bare`.
     Map(Span),
     Object(Span),
     /// An object without a prototype.
@@ -197,7 +197,7 @@ pub(super) enum Element {
     Float,
 }
 
-/// The name of each class, its flags as a whole value, and the bytes and the kind of an element.
+/// For each class: its name, its flags as a top-level value, and its element size and kind.
 const BINARIES: [(&str, Option<u8>, u8, Element); 14] = [
     ("Uint8Array", Some(0), 1, Element::Unsigned),
     ("ArrayBuffer", Some(27), 1, Element::Unsigned),
@@ -246,8 +246,8 @@ impl Binary {
     }
 }
 
-/// The bytes that reading a value may still create. Shared references and sparse arrays let a few
-/// stored bytes stand for any amount of data.
+/// The number of bytes that decoding may still create. Without a limit, shared references and
+/// sparse arrays could expand a few stored bytes to any size.
 pub(super) struct Budget(core::cell::Cell<usize>);
 
 impl Budget {

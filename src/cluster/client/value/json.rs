@@ -169,7 +169,7 @@ impl Parser<'_> {
         float::parse(text).map(Part::Float)
     }
 
-    /// Reads at least one digit, and returns their number, or `u64::MAX` if it is larger.
+    /// Reads at least one digit, and returns the value, saturating at `u64::MAX`.
     fn digits(&mut self) -> Option<u64> {
         let (start, mut number) = (self.at, 0_u64);
         while let Some(digit @ b'0'..=b'9') = self.text.as_bytes().get(self.at) {
@@ -211,7 +211,7 @@ const fn needs_escape(byte: u8) -> bool {
     matches!(byte, b'"' | b'\\' | ..b' ')
 }
 
-/// Appends the JSON of a part that is inside `depth` others.
+/// Appends the JSON of a part at nesting level `depth`.
 pub(super) fn write(
     out: &mut String,
     graph: &Graph<'_>,

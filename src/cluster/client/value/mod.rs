@@ -1,5 +1,5 @@
-//! Values by serde, in the codec of JavaScript clients, so that both read each other's.
-//! `docs/rust-cluster.md` says which type of Rust is which value of JavaScript.
+//! Encodes values with serde in the codec of JavaScript clients, so both can share entries.
+//! `docs/rust-cluster.md` maps Rust types to JavaScript values.
 //!
 //! Every conversion goes through a graph of JavaScript's values (`graph`): `ser` builds one from a
 //! value of Rust, `de` reads one, and this file turns it into bytes and back, as plain
@@ -38,7 +38,7 @@ use ser::Builder;
 pub(super) use to_js::decode_js;
 pub use wrappers::{JsBytes, JsDate, JsMap, JsSet};
 
-/// Returns what nodes store for a value.
+/// Encodes a value for storage.
 pub(super) fn encode<T: Serialize + ?Sized>(
     codec: Codec,
     value: &T,
@@ -49,7 +49,7 @@ pub(super) fn encode<T: Serialize + ?Sized>(
     write(codec, builder.graph, root)
 }
 
-/// Returns the value of what nodes store.
+/// Decodes a stored value.
 pub(super) fn decode<T: DeserializeOwned>(
     codec: Codec,
     encoded: &Encoded,
@@ -59,8 +59,8 @@ pub(super) fn decode<T: DeserializeOwned>(
     T::deserialize(Reader::new(&Source { graph, budget, is_json: codec == Codec::Json }, root))
 }
 
-/// Whether a value is valid in the codec and does not fit `T`. Any other that cannot be read may be
-/// of a newer version or of a client with another codec.
+/// Whether a value is valid in the codec but does not decode as `T`. Other unreadable values are
+/// not outdated: they may come from a newer version or from a client with another codec.
 pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) -> bool {
     decode::<T>(codec, encoded).is_err() && read(codec, encoded).is_ok()
 }
@@ -72,7 +72,7 @@ const STRUCTURED: u32 = 2;
 /// A codec other than the default wrote the bytes.
 const OWN_CODEC: u32 = 255;
 
-/// The most bytes of a value, far beyond what a node takes; spans count in 32 bits.
+/// The maximum size of a value, far above a node's limit. It keeps spans within 32 bits.
 const SIZE_MAX: usize = 1 << 30;
 
 /// How a client turns values into bytes. All clients of a key need the same one.
@@ -98,7 +98,7 @@ pub(super) struct Encoded {
     pub flags: u32,
 }
 
-/// Returns what is stored for a graph.
+/// Encodes a graph for storage.
 fn write(codec: Codec, graph: Graph<'_>, root: Id) -> Result<Encoded, ValueError> {
     if graph.text.len().max(graph.binary.len()).max(graph.links.len()) > SIZE_MAX {
         return Err(ValueError::writing("it is larger than 1 GiB", "split it"));
@@ -108,7 +108,7 @@ fn write(codec: Codec, graph: Graph<'_>, root: Id) -> Result<Encoded, ValueError
         json::write(&mut text, &graph, root, 0)?;
         return Ok(Encoded { bytes: text.into(), flags: OWN_CODEC });
     }
-    // A value that is a string or binary data is all that its graph holds.
+    // If the root is a string or binary data, the graph's buffer holds exactly that value.
     Ok(match graph.part(root) {
         Part::String(_) => Encoded { bytes: graph.text.into_owned().into(), flags: TEXT },
         part => match if let Part::Binary(class, _) = part { class.flags() } else { None } {
@@ -118,7 +118,7 @@ fn write(codec: Codec, graph: Graph<'_>, root: Id) -> Result<Encoded, ValueError
     })
 }
 
-/// Returns the graph of what is stored, and its root.
+/// Decodes a stored value to a graph and its root.
 fn read(codec: Codec, encoded: &Encoded) -> Result<(Graph<'_>, Id), ValueError> {
     let Encoded { bytes, flags } = encoded;
     if bytes.len() > SIZE_MAX {

@@ -13,7 +13,7 @@ type Added = Result<Id, ValueError>;
 /// Adds values to a graph.
 pub(super) struct Builder {
     pub graph: Graph<'static>,
-    /// Whether only what JSON has is added, in the shapes that `serde_json` gives it.
+    /// Whether to add only JSON values, in the same shapes as `serde_json`.
     is_json: bool,
     /// The items of the collections that have not ended.
     open: Vec<Id>,
@@ -42,8 +42,8 @@ impl Builder {
         if self.wraps > DEPTH_MAX { Err(too_deep()) } else { Ok(()) }
     }
 
-    /// `null` means `None`, so `Some` of it is an object, of a kind that Rust writes for nothing
-    /// else.
+    /// Encodes `Some`. Since `null` means `None`, `Some(null)` becomes an object without a
+    /// prototype, which Rust writes for no other value.
     fn some(&mut self, inside: Id) -> Added {
         if self.is_json || !matches!(self.graph.part(inside), Part::Null | Part::Bare(_)) {
             return Ok(inside);
@@ -56,7 +56,7 @@ impl Builder {
         Ok(self.graph.add(Part::Bare(span)))
     }
 
-    /// Changes the class of what is inside one of the wrappers.
+    /// Converts the content of a `JsDate`, `JsSet` or `JsMap` to its JavaScript class.
     fn newtype(&mut self, name: &str, inside: Id) -> Added {
         if self.is_json || ![DATE, SET, MAP].contains(&name) {
             return Ok(inside);
@@ -86,7 +86,7 @@ impl Builder {
         Some(Span::new(start, self.graph.links.len()))
     }
 
-    /// Begins a collection, which is inside an object if it is that of a variant.
+    /// Begins a collection. The collection of an enum variant is wrapped in an object.
     fn begin(&mut self, variant: Option<&'static str>) -> Result<Collection<'_>, ValueError> {
         self.depth += 1 + u8::from(variant.is_some());
         if self.depth > DEPTH_MAX {
@@ -98,7 +98,7 @@ impl Builder {
         Ok(Collection { first: self.open.len(), builder: self, variant })
     }
 
-    /// Refuses what JavaScript would read from JSON as another value.
+    /// Refuses a number that would not survive a round trip through JSON and JavaScript.
     pub(super) fn checked(&self, id: Id) -> Added {
         match self.graph.part(id) {
             Part::BigInt(_) if self.is_json => Err(not_json("an integer beyond 2^53 exactly")),
@@ -257,7 +257,7 @@ impl<'a> ser::Serializer for &'a mut Builder {
 /// An array, an object or a `Map` that has not ended.
 pub(super) struct Collection<'a> {
     builder: &'a mut Builder,
-    /// Where its items begin in the builder's.
+    /// The index of its first item in the builder's `open`.
     first: usize,
     variant: Option<Name>,
 }
@@ -290,7 +290,7 @@ impl Collection<'_> {
         self.push(value, Step::Name(name))
     }
 
-    /// Ends it as an object if an object can have its keys, and otherwise as a `Map`.
+    /// Ends the collection as an object if all keys are valid property names, else as a `Map`.
     fn end_object(self) -> Id {
         let Builder { graph, open, is_json, .. } = &*self.builder;
         let is_name = |&key: &Id| graph.string(key).is_some_and(|name| name != PROTO);

@@ -15,7 +15,7 @@ use super::{Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, ValueError, decode, e
 #[track_caller]
 fn returns_in<T: Serialize + DeserializeOwned + Debug>(codec: Codec, value: &T) {
     let back: T = decode(codec, &encode(codec, value).expect("it is valid")).expect("it is valid");
-    // The text tells -0 from 0, and takes NaN for NaN.
+    // Compares as text, which distinguishes -0 from 0 and treats NaN as equal to NaN.
     assert_eq!(format!("{back:?}"), format!("{value:?}"));
 }
 
@@ -234,7 +234,7 @@ fn an_error_says_where_and_what_and_quotes_nothing_that_is_stored() {
     }
 }
 
-/// Returns entries that each refer to the next, as `entry` writes them, and a last one.
+/// Returns a chain of entries, each written by `entry` and referring to the next, and a final one.
 fn chain(length: usize, entry: impl Fn(usize) -> String, last: &str) -> String {
     format!("[{},{last}]", (1..=length).map(entry).collect::<Vec<_>>().join(","))
 }

@@ -1,6 +1,6 @@
-//! A graph to a value of JavaScript. `serde-wasm-bindgen` creates the primitives and the bytes.
-//! Serde has no `Date`, `Set`, `undefined` beside `null` or shared reference, so objects are
-//! created here: empty at first and filled later, which needs no recursion and keeps cycles.
+//! Converts a graph to a JavaScript value. `serde-wasm-bindgen` creates primitives and bytes. Serde
+//! has no `Date`, `Set`, distinct `undefined` or shared references, so this module creates the
+//! objects. They start empty and are filled later, which avoids recursion and keeps cycles.
 
 use js_sys::{Array, BigInt, Date, Function, JSON, Map, Object, Reflect, Set};
 use serde::Serializer as _;
@@ -142,7 +142,7 @@ impl Creator<'_> {
             Part::Sparse(_, span) | Part::Object(span) | Part::Bare(span) => {
                 for &[name, value] in graph.links(span).as_chunks().0 {
                     let (key, value) = (self.value(name)?, self.value(value)?);
-                    // Only JSON has it. With this target it becomes a property like any other.
+                    // Only JSON can have `__proto__`. A bare target makes it an ordinary property.
                     let is_proto = graph.string(name) == Some(PROTO);
                     let target = if is_proto { &bare() } else { collection };
                     _ = Reflect::set_with_receiver(target, &key, &value, collection);

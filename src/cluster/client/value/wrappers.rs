@@ -1,4 +1,4 @@
-//! Types that are written as the classes of JavaScript for which serde has no type.
+//! Wrapper types for the JavaScript classes that serde cannot represent.
 
 use core::fmt;
 use core::time::Duration;
@@ -18,8 +18,8 @@ pub(super) const MAP: &str = "$tidecache::Map";
 /// A time that JavaScript reads as a `Date`. In other formats it is a string of RFC 3339, and it
 /// reads such a string too.
 ///
-/// JavaScript sees whole milliseconds, Rust the nanoseconds that it wrote. On
-/// wasm32-unknown-unknown a `SystemTime` cannot be before 1970.
+/// JavaScript reads whole milliseconds; Rust reads back the nanoseconds. On wasm32-unknown-unknown
+/// a `SystemTime` cannot be before 1970.
 ///
 /// ```
 /// use std::time::{Duration, UNIX_EPOCH};

@@ -122,7 +122,7 @@ impl OpenBucket {
     /// Returns the newest message of a subject, which may be a marker.
     pub(crate) async fn last_message(&self, subject: &str) -> EngineResult<Option<BucketMessage>> {
         if self.direct.are_needed(&self.jetstream.client.server_info()) {
-            // The future is large and would be part of every read.
+            // Boxed, since this large future would otherwise enlarge that of every read.
             match Box::pin(self.direct.last_message(&self.jetstream, subject)).await? {
                 DirectRead::Done(message) => return Ok(message),
                 DirectRead::Refused(answer) => self.check(&answer, "to read")?,
@@ -228,7 +228,7 @@ async fn load_info(
     Ok((found, server_ms.map(|server_ms| ServerClock { server_ms, at, round_trip })))
 }
 
-/// Returns the error of a reply to a request `what`, such as "to read".
+/// Returns the error of a reply. `what` names the request in the message, such as "to read".
 pub(crate) fn check_answer(answer: &Value, what: &str) -> EngineResult<()> {
     let Some(code) = code_of(answer) else { return Ok(()) };
     let why = answer["error"]["description"].as_str().unwrap_or_default();
@@ -246,15 +246,15 @@ const NO_MESSAGE: u64 = 10037;
 const NO_STREAM: u64 = 10059;
 const NAME_IN_USE: u64 = 10058;
 const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
-/// More than the headers of a message and what the server stores with it.
+/// An upper bound on the bytes of a message's headers and server metadata.
 const OVERHEAD_BYTES: u64 = 256;
 /// Making room frees a sixteenth of the bucket, so that the next writes fit too.
 const FREED_PART: u64 = 16;
 /// After this time a measurement is replaced even by a less exact one.
 const CLOCK_MAX_AGE: Duration = Duration::from_secs(60);
 
-/// Checks the largest message of a server, and its version if it has `JetStream`. A server without
-/// it only forwards requests.
+/// Checks the server's `max_payload`, and its version if it has `JetStream`. A server without
+/// `JetStream` only forwards requests, so its version does not matter.
 fn check_server(info: &ServerInfo) -> EngineResult<()> {
     if info.jetstream {
         check_version(&info.version)?;
@@ -411,12 +411,12 @@ impl Subjects {
 /// The empty key, since tokens cannot be empty.
 const EMPTY: &str = "=";
 
-/// Lists the subjects of a bucket while others are added and removed. Each subject that exists all
-/// the time is listed once.
+/// Lists the subjects of a bucket during concurrent changes. Each subject that exists throughout
+/// the listing is listed once.
 ///
-/// The server sorts all subjects for each request and returns up to 100,000 from an offset, so the
-/// pages shift against each other. Here they overlap, and the position is the last subject, not a
-/// number: a page counts only if it begins at or before that, and only what follows it is new.
+/// For each request the server sorts all subjects and returns up to 100,000 from an offset, so
+/// pages can shift. Therefore the requested pages overlap. A page is accepted only if it begins at
+/// or before the last listed subject, and only the subjects after that are added.
 #[derive(Default)]
 struct Listing {
     /// The offset of the next request.

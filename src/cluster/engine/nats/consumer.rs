@@ -1,8 +1,8 @@
 //! Watches the changes of a bucket with a `JetStream` consumer that receives only headers.
 //!
 //! A plain subscription could report a change before the stream has stored it, and a reader would
-//! cache the old value. Numbers of deliveries and heartbeats show lost messages; then any entry may
-//! have changed, and a new consumer starts.
+//! cache the old value. The sequence numbers in deliveries and heartbeats reveal lost messages;
+//! then any entry may have changed, and a new consumer starts.
 
 use std::pin::pin;
 use std::time::Duration;

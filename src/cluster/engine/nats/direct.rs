@@ -1,9 +1,9 @@
 //! Reads from a bucket that may lie behind the link of a leaf node.
 //!
-//! `STREAM.MSG.GET` answers in base64. A server closes a leaf link, for all its clients, when a
-//! message on it exceeds `max_payload`, which the reply with a value of 770 KiB does. A direct read
-//! brings the value as it is, but from any replica or mirror. So the leader is asked for its last
-//! sequence first, and a direct read counts only if its server has come that far.
+//! `STREAM.MSG.GET` answers in base64, so a value of 770 KiB exceeds `max_payload`, and the server
+//! then closes the leaf link for all its clients. A direct read returns raw bytes, but any replica
+//! or mirror may answer it. So the leader is asked for its last sequence first, and a direct read
+//! is accepted only if the answering server has reached that sequence.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -22,11 +22,11 @@ use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 /// The direct reads of one bucket.
 pub(crate) struct DirectReads {
     stream: String,
-    /// Where the stream is, as `STREAM.INFO` has it.
+    /// The stream's placement, from `STREAM.INFO`.
     cluster: Value,
     /// The one attempt to set `allow_direct`.
     allowing: OnceCell<()>,
-    /// When that attempt ends. If its caller gives up earlier, the next one continues it.
+    /// The deadline of that attempt. If its caller gives up, the next caller continues it.
     allowing_ends: Shared<Option<Instant>>,
 }
 
@@ -101,7 +101,7 @@ impl DirectReads {
         }
     }
 
-    /// Whether a message is of this bucket. A mirror may have those of an earlier one of its name.
+    /// Whether a message is from this bucket, not an older one of the same name in a mirror.
     fn is_of_bucket(&self, message: &Message, created: &Value) -> bool {
         let stored_ms = header(message, "Nats-Time-Stamp").and_then(time_ms);
         let created_ms = created.as_str().and_then(time_ms);
@@ -124,7 +124,7 @@ fn up_to(end: &Message) -> Option<u64> {
     header(end, "Nats-UpTo-Sequence")?.parse().ok()
 }
 
-/// With this `max_payload` the largest value passes in base64.
+/// The `max_payload` that is enough for the largest value in base64.
 const BASE64_PAYLOAD_BYTES: usize = VALUE_BYTES_MAX * 3 / 2;
 /// The time to wait for the change of the bucket. A denial by another server is not reported.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,8 +1,8 @@
-//! Writes that depend on what a key holds.
+//! Read-modify-write operations on a key.
 //!
-//! NATS has only "publish if this is still the last message". Calls that each read and publish
-//! would make each other fail, so one task for each key reads once, applies all edits that wait,
-//! in their order, and publishes the result. It starts again if another process was first.
+//! NATS offers only "publish if this is still the last message", so concurrent edits would make
+//! each other fail. Instead, one task per key reads once, applies all queued edits in order, and
+//! publishes the result. It retries if another process wrote first.
 
 use std::collections::HashMap;
 use std::pin::pin;
@@ -94,7 +94,7 @@ async fn run(all: EditQueues, subject: String, mut edits: mpsc::UnboundedReceive
         };
         let start = Instant::now();
         match attempt(&bucket, &subject, &mut batch, call).await {
-            // Without a random pause, two processes could stay in step, and one always lose.
+            // The random pause stops one of two competing processes from losing every time.
             Ok(false) => {
                 let part = f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX);
                 sleep_until(Instant::now() + start.elapsed().mul_f64(part)).await;
@@ -115,7 +115,7 @@ async fn attempt(
     batch: &mut Vec<Edit>,
     call: Option<(Instant, Duration)>,
 ) -> EngineResult<bool> {
-    // Each request gets half of the time, or a full window would leave none for the second.
+    // Each request gets half the timeout, so that queueing leaves time for the second.
     let first = call.map(|(began, limit)| (began, limit / 2));
     let second = first.and_then(|(began, half)| Some((began.checked_add(half)?, half)));
     let message = while_awaited(batch, for_call(first, bucket.last_message(subject))).await?;

@@ -31,7 +31,7 @@ impl Nats {
                 Change::Remove => None,
             };
             if let Some((stored, end_ms)) = &entry {
-                // What is left of a lifetime may be shorter than a new one.
+                // Only a new TTL is checked, since a remaining TTL may be below the minimum.
                 let new_end_ms = end_ms.filter(|_| Some(*end_ms) != former.map(|former| former.1));
                 check_limits(stored.len(), new_end_ms.map(|end_ms| end_ms - draft.now_ms))?;
             }
@@ -76,7 +76,7 @@ impl Nats {
     }
 }
 
-/// Returns the value of an action, and the action with another.
+/// Returns the value of an action, and a copy of the action with the value `new`.
 fn with_value<'a, 'b>(action: UpdateAction<'a>, new: &'b [u8]) -> (&'a [u8], UpdateAction<'b>) {
     use UpdateAction::{Add, Append, Expire, GetDel, GetEx, Length, Persist, Set, Type};
     match action {

@@ -4,8 +4,8 @@
 //! refuses shorter ones. So `Nats-TTL` is rounded up, and `Tidecache-TTL` holds the exact lifetime.
 //! The server frees memory; readers check the deadline. `natsEngine` does the same.
 //!
-//! A lifetime counts from the arrival of its message, so each write that keeps it would add its own
-//! delay, and a busy counter would never end. Such a write also names the `Tidecache-Deadline`.
+//! A TTL counts from the arrival of its message, so each write that keeps the TTL would extend it
+//! slightly, and a busy counter would never expire. Such writes also set `Tidecache-Deadline`.
 
 use async_nats::{HeaderMap, Message};
 use serde_json::Value;

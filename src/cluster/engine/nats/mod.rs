@@ -80,7 +80,7 @@ impl Nats {
         check_limits(stored.len(), ttl_ms)?;
         let (payload, headers) = (Bytes::copy_from_slice(stored), ttl_headers(ttl_ms));
         let (bucket, subject) = (self.bucket().await?, self.subjects.of_key(key));
-        // A write that did not join the edits under way would make them start again.
+        // A plain write joins the edits in progress, since otherwise it would make them retry.
         let is_edited = self.edits.lock().contains_key(&subject);
         let (may_create, version) = match condition {
             WriteCondition::Always if !is_edited => {
@@ -234,14 +234,14 @@ impl Nats {
         payload: Bytes,
         headers: HeaderMap,
     ) -> EngineResult<bool> {
-        // The server takes 0 for "no message".
+        // Refuses 0, which the server interprets as "no message".
         let Ok(sequence @ 1..) = String::from_utf8_lossy(ticket).parse() else { return Ok(false) };
         let (bucket, subject) = (self.bucket().await?, self.subjects.of_key(key));
         Ok(bucket.publish(&subject, payload, headers, Some(sequence)).await?.is_some())
     }
 }
 
-/// Refuses a stored value of this length, or a new lifetime, if NATS does not take it.
+/// Fails if the value's length or its new TTL is outside the limits of NATS.
 fn check_limits(bytes: usize, ttl_ms: Option<u64>) -> EngineResult<()> {
     if bytes > STORED_BYTES_MAX {
         return Err(EngineError::unsupported(LONG));

@@ -4,8 +4,8 @@
 //! reply. Reads are repeated until the caller gives up, and writes only if no server can have
 //! received them.
 //!
-//! A late reply may also be on its way over a slow line, which a repetition would fill further. So
-//! a request counts as lost only when a probe, a small request that was sent later, has been
+//! A reply may also just be delayed on a slow connection, and a retry would add to the load. So a
+//! request counts as lost only after a *probe*, a small request that was sent later, has been
 //! answered.
 //!
 //! Replies are matched here, because the library never frees the state of an unanswered request.
@@ -41,7 +41,7 @@ pub(crate) struct JetStream {
     last_number: AtomicU64,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
-    /// Those of [`UPDATE`] and [`DIRECT_GET`] for which the server has denied the permission.
+    /// The requests, [`UPDATE`] or [`DIRECT_GET`], for which the server has denied permission.
     denials: watch::Receiver<Vec<&'static str>>,
     probe: JetStreamRequest,
     /// The number of the last probe, which late requests share, and when it was sent.
@@ -179,8 +179,8 @@ impl JetStream {
         let _ = self.denials.clone().wait_for(|all| all.contains(&name)).await;
     }
 
-    /// Whether there is a connection. The library would send requests after reconnecting, when
-    /// their callers have given up.
+    /// Whether the client is connected. Otherwise the library would buffer requests and send them
+    /// after their callers have given up.
     fn is_up(&self) -> bool {
         self.client.connection_state() == State::Connected
     }
@@ -352,7 +352,7 @@ fn url_of((host, port): &(String, u16)) -> String {
     format!("nats://{host}:{port}")
 }
 
-/// The library replaces a connection from which no whole message has come in three of these.
+/// The library reconnects after three of these intervals without a complete message.
 const PING_INTERVAL: Duration = Duration::from_millis(1300);
 /// The time without a reply before a probe is sent, and between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -362,7 +362,7 @@ const LATE_PROBE_DELAY: Duration = Duration::from_secs(10);
 const PROBE_MARK: char = 'p';
 /// The shortest delay before a request is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// The delay before reconnecting grows by the first and is limited by the second.
+/// The step by which the reconnect delay grows, and its maximum.
 const RECONNECT: Duration = Duration::from_millis(50);
 const RECONNECT_MAX: Duration = Duration::from_secs(1);
 /// The error code of a stream without a leader.

@@ -1,4 +1,4 @@
-//! `SCAN` returns every key that exists all the time, whatever changes meanwhile.
+//! `SCAN` returns every key that exists throughout the scan, despite concurrent changes.
 
 use alloc::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Servers: the tasks and timers of the tokio runtime that makes the first call, and sockets.
+//! The native platform layer: sockets, and tasks and timers on the first call's tokio runtime.
 
 pub(in crate::cluster::client) mod tls;
 
@@ -36,7 +36,7 @@ use crate::time::Instant;
 
 pub(in crate::cluster::client) use tls::Connector;
 
-/// Servers have no ports.
+/// A message port. This type is empty, since ports exist only in browsers.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::cluster::client) enum Port {}
 
@@ -51,7 +51,7 @@ pub(in crate::cluster::client) fn spawn(
     Ok(())
 }
 
-/// Reads the system's clocks. Not tokio's: nodes go on while a test has paused that.
+/// Reads the system's clocks, not tokio's: a test may pause tokio's clock while nodes keep running.
 pub(in crate::cluster::client) fn now() -> Now {
     static ORIGIN: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -131,8 +131,8 @@ impl Connector {
     }
 }
 
-/// Connects to the first address of a host that answers. One that is silent does not keep the
-/// others waiting for long (RFC 8305).
+/// Connects to the first address of a host that answers. Attempts overlap, so a silent address
+/// delays the others only briefly (RFC 8305).
 async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     let mut addresses = lookup_host((host, port)).await?;
     let mut attempts = FuturesUnordered::new();

@@ -90,7 +90,7 @@ fn connector(mut trusted: Vec<CertificateDer<'static>>) -> Option<TlsConnector> 
     Some(TlsConnector::from(Arc::new(config)))
 }
 
-/// The verifier of rustls, and one more case: the node's certificate is itself a trusted one.
+/// The rustls verifier, extended to accept a node certificate that is itself a trusted root.
 ///
 /// `openssl req -x509` marks a self-signed certificate as that of an authority, and rustls refuses
 /// those for servers. Node, curl and browsers accept it once it is trusted.
@@ -110,8 +110,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         match self.chains.verify_server_cert(own, issuers, name, ocsp, now) {
-            // The dates have been checked before this error, the name has not. rustls has no
-            // variant for it.
+            // rustls checks the dates before it returns this error, but not the name. The error has
+            // no variant of its own, so its text is matched.
             Err(Error::InvalidCertificate(CertificateError::Other(error)))
                 if format!("{error:?}").contains("CaUsedAsEndEntity") =>
             {
