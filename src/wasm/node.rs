@@ -102,7 +102,7 @@ impl NodeCore {
     #[wasm_bindgen(constructor)]
     pub fn new(settings: &NodeSettings, wall_ms: f64) -> Result<Self, JsError> {
         let config =
-            host_config(settings).ok_or_else(|| JsError::new("settings: not of their types"))?;
+            host_config(settings).ok_or_else(|| JsError::new("a setting has the wrong type"))?;
         let host = Host::new(config, wall_ms as u64);
         Ok(Self { host, connections: Sequence::default() })
     }

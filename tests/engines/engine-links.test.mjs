@@ -171,7 +171,7 @@ test('a burst is sent at once; calls that find no room wait in their order', asy
   const burst = Array.from({ length: 1000 }, (_, at) => cache.set(`burst${at}`, at));
   await until('its last call is sent', () => line.sent.includes('burst999'));
   burst.push(...Array.from({ length: 1000 }, (_, at) => cache.set('k', at)));
-  await assert.rejects(cache.set('late', 1, BRIEF), /no room .* it was not sent/);
+  await assert.rejects(cache.set('late', 1, BRIEF), /too busy .* it was not sent/);
   line.hold(false);
   await Promise.all(burst);
   assert.equal(await cache.get('k'), 999);

@@ -23,7 +23,7 @@ test('errors for invalid settings name them and show no secret', () => {
     [[], /no listener: set listen/],
     [['--listen', '127.0.0.1:0', '--policy', 'best'], /policy: `best` is not one of lru, /],
     [['--no-such', 'x'], /unknown flag --no-such/],
-    [['--listen', '127.0.0.1:0', '--tls-cert', 'x'], /tls_cert and tls_key belong together/],
+    [['--listen', '127.0.0.1:0', '--tls-cert', 'x'], /set both tls_cert and tls_key/],
     [['--config', '/does/not/exist'], /exist/],
   ];
   for (const [flags, expected] of wrong) {

@@ -96,7 +96,7 @@ test('errors about the configuration file name the line', () => {
     ["epoch = 1\nmax_ttl = '1 week'", /line 2: max_ttl: /],
     ["epoch = 1\npolicy = 'best'", /line 2: policy: `best` is not one of/],
     ["[[tokens]]\nsecret = 'a'\n[[tokens]]\nsecret = 'a b'", /line 3: a token is 1 to 1024/],
-    ["[[tokens]]\nsecret = 'a'\nmax_ttl = '1h'", /line 1: .*settings stand above the first/],
+    ["[[tokens]]\nsecret = 'a'\nmax_ttl = '1h'", /line 1: .*put settings above the first/],
   ]) {
     const { status, stderr } = check(['--config', file('wrong.toml', text)]);
     assert.equal(status, 2);

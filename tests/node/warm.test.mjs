@@ -157,7 +157,7 @@ test('the start and --check refuse what is no state file of theirs, and leave it
   for (const flags of [[], ['--check']]) {
     for (const [content, why] of [
       [newer, /state_file: .*state: has format 2, and this server reads format 1/],
-      [Buffer.from('my notes\n'), /is no state file/],
+      [Buffer.from('my notes\n'), /not a tidecache-node state file/],
     ]) {
       fs.writeFileSync(file, content);
       assert.match(refusal(file, ...flags), why);
@@ -209,7 +209,10 @@ test('files of others with the names of the lock and the partial file are left',
   for (const ending of ['lock', 'tmp']) {
     fs.writeFileSync(`${file}.${ending}`, 'my notes\n');
     for (const flags of [['--check'], []]) {
-      assert.match(refusal(file, ...flags), new RegExp(`the .${ending} beside it is no file of`));
+      assert.match(
+        refusal(file, ...flags),
+        new RegExp(`the .${ending} beside it was not written by`),
+      );
     }
     assert.equal(fs.readFileSync(`${file}.${ending}`, 'utf8'), 'my notes\n');
     fs.rmSync(`${file}.${ending}`);

@@ -156,8 +156,8 @@ impl fmt::Display for ClientError {
             ),
             Self::Busy { limit } => write!(
                 out,
-                "this client has too much waiting: {limit} calls, or 64 MiB of values; await some \
-                 before you begin others"
+                "too many calls are waiting: {limit} calls, or 64 MiB of values; await some \
+                 before starting more"
             ),
             Self::Value { key, error } => write!(out, "the value of \"{key}\" {error}"),
             Self::NoRuntime => out.write_str(
@@ -198,17 +198,17 @@ impl fmt::Display for NodeFailure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (what, remedy) = match self.cause {
             Cause::Timeout => ("did not answer in time", ""),
-            Cause::Pending => ("was not waited for, as the others had failed already", ""),
-            Cause::Down => ("cannot be reached", "; see that it runs at this address"),
-            Cause::Busy => ("has too much to do", "; send less at once, or try again later"),
+            Cause::Pending => ("had not answered when too many others had failed", ""),
+            Cause::Down => ("cannot be reached", "; check that it runs at this address"),
+            Cause::Busy => ("is overloaded", "; send less at once, or try again later"),
             Cause::Epoch => ("is in another epoch", "; call reconfigure with its epoch"),
             Cause::Auth => ("refuses the token", "; see the options tokens and origins there"),
             Cause::Refused => ("refused", "; it may have just started, or have a lower limit"),
             Cause::Clock => ("has a clock that is too far off", "; set the clocks by NTP"),
-            Cause::Conflict => ("has just started, or knows something newer", "; try again"),
+            Cause::Conflict => ("has just started, or has a newer version", "; try again"),
             Cause::Nodes => (
-                "has clients that know other nodes",
-                "; give every client the same ids, or other nodes another epoch",
+                "has clients with a different node list",
+                "; give every client the same ids, or raise the epoch",
             ),
         };
         write!(out, "{} {what}", self.node)?;

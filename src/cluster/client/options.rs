@@ -125,7 +125,7 @@ impl Token {
 }
 
 /// The function's own error is not shown: it may quote a secret.
-const NO_TOKEN: &str = "the function of token_with failed, or returned no printable ASCII";
+const NO_TOKEN: &str = "the token_with function failed, or returned no printable ASCII";
 
 /// Returns a token without the white space around it, such as the line end of a file; `None` if it
 /// is not valid in a header.

@@ -133,7 +133,7 @@ const SIZE_MIN: u32 = 2;
 
 /// Why a command was refused.
 pub(crate) const OVERLOADED: &str =
-    "more calls are under way than it answers in time, so this one was not sent; make fewer";
+    "it is overloaded, so this call was not sent; make fewer calls at once";
 
 #[cfg(test)]
 mod tests {

@@ -230,7 +230,7 @@ impl RawSettings {
         match (self.texts.get("tls_cert"), self.texts.get("tls_key")) {
             (Some((cert, _)), Some((key, _))) => Ok(Some((Pem::of(cert), Pem::of(key)))),
             (None, None) => Ok(None),
-            _ => Err("tls_cert and tls_key belong together".into()),
+            _ => Err("set both tls_cert and tls_key".into()),
         }
     }
 }

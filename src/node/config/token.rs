@@ -70,7 +70,7 @@ pub(crate) fn scoped(table: &DeTable<'_>) -> Result<Token, String> {
     if table.keys().any(|name| !TOKEN_NAMES.contains(&&**name.get_ref())) {
         let names = TOKEN_NAMES.join(", ");
         return Err(format!(
-            "a token may only have {names}; settings stand above the first [[tokens]]"
+            "a token may only have {names}; put settings above the first [[tokens]]"
         ));
     }
     let secret = match (text("secret")?, text("file")?) {

@@ -257,7 +257,7 @@ impl EngineEntry {
                 deleted(&self.session.run(Protocol::Resp3, &[b"DEL", &self.key]).await)
             }
             Method::DELETE => {
-                let why = "engines have no deletes with If-Match or If-None-Match";
+                let why = "engines cannot delete with If-Match or If-None-Match";
                 Err(refusal(StatusCode::BAD_REQUEST, why))
             }
             _ => Err(method_not_allowed(METHODS)),
@@ -308,7 +308,7 @@ impl EngineEntry {
             }
             _ => Err(refusal(
                 StatusCode::BAD_REQUEST,
-                "engines know If-Match with one tag or *, or If-None-Match: *",
+                "engines accept only If-Match with one tag or *, or If-None-Match: *",
             )),
         }
     }

@@ -66,9 +66,9 @@ fn check_beside(path: &Path, ending: &str, is_own: impl Fn(&[u8]) -> bool) -> io
         Ok(found.is_file() && is_own(&head))
     });
     let why = match is_usable {
-        Ok(false) => "is no file of tidecache-node; name another path, or remove it".into(),
+        Ok(false) => "was not written by tidecache-node; use another path, or remove it".into(),
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            format!("cannot be opened: {error}; give it to this user")
+            format!("cannot be opened: {error}; check its permissions")
         }
         _ => return Ok(()),
     };
@@ -199,9 +199,9 @@ impl StateFile {
         let Header { epoch, saved_ms, versions, .. } = *header;
         let latest_ms = saved_ms.max(versions.floor.ms()).max(versions.newest.ms());
         let (level, what) = if epoch != self.epoch {
-            (Level::Info, format!("is of epoch {epoch}"))
+            (Level::Info, format!("belongs to epoch {epoch}"))
         } else if header.id != self.id && !header.id.is_empty() && !self.id.is_empty() {
-            (Level::Warn, "is of a node with another id".into())
+            (Level::Warn, "belongs to a node with another id".into())
         } else if latest_ms > now_ms + config.max_drift_ms {
             // The node would refuse writes until its clock has caught up.
             (Level::Warn, "is from the future; the clock was set back".into())
@@ -250,7 +250,7 @@ fn open(path: &Path) -> io::Result<Option<Reader<BufReader<File>>>> {
              or remove the file"
         )),
         Err(error) if !format::is_damage(&error) => Err(error),
-        _ => refuse("is no state file of tidecache-node; name another path, or remove the file"),
+        _ => refuse("is not a tidecache-node state file; use another path, or remove it"),
     }
 }
 

@@ -11,13 +11,13 @@
 
 import {
   BodyCopy,
-  consult,
-  decline,
+  lookUp,
+  skipStoring,
   invalidate,
   isReplaceable,
   isWrite,
-  MARK,
-  offer,
+  BACKGROUND_HEADER,
+  storeResponse,
   ownRequests,
   type HandlerRun,
   type ResponseCacheLike,
@@ -144,7 +144,7 @@ export async function responseCache(
   const whole = app as unknown as App;
   const [first, last] = [hookOf(copyReply), hookOf(offerReply)];
   const preHandler = (request: FastifyRequestLike, reply: FastifyReplyLike): Promise<unknown> =>
-    lookUp(app, cache, request, reply);
+    serveIfCached(app, cache, request, reply);
   // Fastify has no public way to add a hook before those of earlier plugins.
   const key = Object.getOwnPropertySymbols(app).find((one) => one.description === 'fastify.hooks');
   if (key === undefined) {
@@ -187,7 +187,7 @@ function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
     return payload;
   };
   app.addHook('onRequest', async (request, reply?: FastifyReplyLike) => {
-    const own = ownRequests.get(request.headers[MARK]);
+    const own = ownRequests.get(request.headers[BACKGROUND_HEADER]);
     if (own !== undefined) {
       // `inject` has no option for it.
       Object.assign(request.raw.socket, { encrypted: own.url.startsWith('https:') });
@@ -201,7 +201,7 @@ function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
 }
 
 /** Answers a request from the cache, or prepares it for its handler. */
-async function lookUp(
+async function serveIfCached(
   app: FastifyLike,
   cache: ResponseCacheLike,
   request: FastifyRequestLike,
@@ -229,7 +229,7 @@ async function lookUp(
   });
   // `handlerTimeout` may answer while the request waits for another.
   const isGone = (): boolean => socket.destroyed || Reflect.get(reply, 'sent') === true;
-  const found = await consult(cache, asked, { send, isGone });
+  const found = await lookUp(cache, asked, { send, isGone });
   const before = headersOf(reply.getHeaders());
   if ('respond' in found) {
     begin(request, reply, { run: found, before, disconnect });
@@ -258,7 +258,7 @@ function begin(
   }
   misses.set(request, miss);
   const giveUp = (status?: number): void => {
-    decline(run, status);
+    skipStoring(run, status);
     copy.end(false);
   };
   afterCall(reply, 'hijack', giveUp);
@@ -267,7 +267,7 @@ function begin(
     const raw = reply.raw as Partial<Pick<FastifyReplyLike, 'getHeaders'>>;
     const written = headersOf({ ...reply.getHeaders(), ...raw.getHeaders?.() });
     const isSame = (name: string): boolean => written.get(name) === miss.offered?.get(name);
-    decline(run);
+    skipStoring(run);
     copy.end(isSame('set-cookie') && isSame('cache-control'));
   });
   reply.raw.once('close', () => {
@@ -342,7 +342,7 @@ function offerReply(
     }
     return payload;
   };
-  return ignoringSend(reply, offer(miss.run, miss.made, sent).then(report));
+  return ignoringSend(reply, storeResponse(miss.run, miss.made, sent).then(report));
 }
 
 /** Resolves with the payload to send in place of a 304 or an error: a stored one, or the same. */

@@ -7,14 +7,14 @@
 import { warnOnce } from '../base/warning.js';
 import {
   BodyCopy,
-  consult,
-  decline,
+  lookUp,
+  skipStoring,
   discard,
   invalidate,
   isReplaceable,
   isWrite,
-  MARK,
-  offer,
+  BACKGROUND_HEADER,
+  storeResponse,
   type Execution,
   type HandlerRun,
   type ResponseCacheLike,
@@ -118,7 +118,7 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
       discard((await app.fetch(own, context.env as never, execution as never)).body);
     // Drops the client's signal: a disconnect must not abort shared requests or revalidation.
     const request = new Request(raw, { signal: new AbortController().signal });
-    const found = await consult(cache, request, { send, execution });
+    const found = await lookUp(cache, request, { send, execution });
     const before = new Headers(context.body?.(null).headers);
     if (!('respond' in found)) {
       serve(context, found, fromCache(found, before));
@@ -134,7 +134,7 @@ function watch(app: HonoApp): CallOf {
   const calls = new WeakMap<Request, Call>();
   const open = new Set<Call>();
   const fetch = app.fetch.bind(app);
-  const nameOf = ({ url, headers }: Request): string => `${url} ${headers.get(MARK)}`;
+  const nameOf = ({ url, headers }: Request): string => `${url} ${headers.get(BACKGROUND_HEADER)}`;
   const end = async (call: Call, answering: Promise<Response>): Promise<Response> => {
     const response = await answering.catch(() => undefined);
     call.isOver = true;
@@ -184,7 +184,7 @@ async function runHandler(
     }
     await next();
   } catch (error) {
-    decline(run, 500);
+    skipStoring(run, 500);
     throw error;
   } finally {
     if (isChanged) {
@@ -202,7 +202,7 @@ async function conclude(
 ): Promise<void> {
   // `isOver` is set if middleware responded without waiting for the handler, as on a timeout.
   if (context.finalized === false || call?.isOver === true || !canCopy(context.res)) {
-    decline(run, 500);
+    skipStoring(run, 500);
     return;
   }
   const { res, req } = context;
@@ -226,13 +226,13 @@ async function conclude(
   } else {
     warnOnce(
       'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
-        'response. Give it the outermost app, read `app.fetch` afterwards, and keep `req.raw`',
+        'response. Give it the outermost app before you use `app.fetch`; do not replace `req.raw`',
     );
     const control = res.headers.get('cache-control') ?? '';
     if (run.repeat && /max-?age/i.test(control) && !/private|no-store/i.test(control)) {
       run.repeat();
     } else {
-      decline(run);
+      skipStoring(run);
     }
   }
 }
@@ -254,7 +254,7 @@ function prepare(context: Context, run: HandlerRun, before: Headers): NonNullabl
   return async (sent) => {
     const { outgoing } = Object(context.env) as NodeBindings;
     if (sent !== context.res || !canCopy(sent) || (run.answer && outgoing?.headersSent)) {
-      decline(run);
+      skipStoring(run);
       copy.end(false);
       return undefined;
     }
@@ -264,7 +264,7 @@ function prepare(context: Context, run: HandlerRun, before: Headers): NonNullabl
     sent.headers.forEach((value, name) => {
       headers.append(name, value);
     });
-    const cacheStatus = await offer(run, made, { status: sent.status, headers });
+    const cacheStatus = await storeResponse(run, made, { status: sent.status, headers });
     let body: ReadableStream<Uint8Array> | null = sent.body;
     if (body === null) {
       copy.end(false);

@@ -1,10 +1,10 @@
 /**
  * An app as the origin of a response cache. The adapters of Fastify and Hono share these steps:
  *
- * 1. {@link consult} gives a stored response, or a {@link HandlerRun}: the handler has to run,
+ * 1. {@link lookUp} gives a stored response, or a {@link HandlerRun}: the handler has to run,
  *    within the client's own request.
  * 2. The client gets the response of the handler and its middleware. The cache gets a copy of the
- *    handler's response by {@link offer}, when these layers have finished.
+ *    handler's response by {@link storeResponse}, when these layers have finished.
  * 3. Only a 304 or a server error goes to the cache at once, which may replace it by a stored one.
  *
  * To revalidate a stale response after its client was answered, the cache sends a background
@@ -37,7 +37,7 @@ export interface HandlerRun {
   readonly repeat?: () => void;
 }
 
-/** The functions of a framework that {@link consult} needs. */
+/** The functions of a framework that {@link lookUp} needs. */
 interface Framework {
   /** Sends a request of the cache itself to the app. Settles when the app has answered. */
   send(request: Request): PromiseLike<unknown>;
@@ -47,9 +47,9 @@ interface Framework {
 }
 
 /** The field that identifies a request of the cache itself. */
-export const MARK = 'tidecache-inject';
+export const BACKGROUND_HEADER = 'tidecache-inject';
 
-/** Background requests that have not reached their handler yet, by their `MARK` value. */
+/** Background requests that have not reached their handler yet, by `BACKGROUND_HEADER` value. */
 export const ownRequests = new Map<unknown, HandlerRun & { readonly url: string }>();
 
 // Read once, so that an app's fake timers do not stop its requests.
@@ -62,12 +62,12 @@ const nextTask = (): Promise<undefined> => new Promise((resolve) => defer(resolv
 const nothing = (): undefined => undefined;
 
 /** Resolves with the cache's response, or with a run if the handler has to make one. */
-export function consult(
+export function lookUp(
   cache: ResponseCacheLike,
   request: Request,
   host: Framework,
 ): Promise<Response | HandlerRun> {
-  const mark = request.headers.get(MARK);
+  const mark = request.headers.get(BACKGROUND_HEADER);
   const own = ownRequests.get(mark);
   if (own !== undefined) {
     ownRequests.delete(mark);
@@ -91,7 +91,7 @@ export function consult(
           void sendOwn(asked, host).then(
             (response) => pass(run, response),
             () => {
-              decline(run, 500);
+              skipStoring(run, 500);
             },
           );
         const run = { conditions, respond, answer, repeat };
@@ -114,11 +114,11 @@ function sendOwn(asked: Request, host: Framework): Promise<Response> {
     for (const [name] of conditions) {
       asked.headers.delete(name);
     }
-    asked.headers.set(MARK, mark);
+    asked.headers.set(BACKGROUND_HEADER, mark);
     const end = (): void => {
       ownRequests.delete(mark);
       // No effect if the handler has answered. A hook's response must not reach other clients.
-      fail(new Error('a hook or middleware has answered in place of the handler'));
+      fail(new Error('a hook or middleware responded instead of the handler'));
     };
     host.send(asked).then(end, end);
   });
@@ -136,7 +136,7 @@ export function isReplaceable({ answer }: HandlerRun, status: number): boolean {
 }
 
 /** Tells the cache that there is no response to store, so that no request waits for one. */
-export function decline({ respond }: HandlerRun, status = 200): void {
+export function skipStoring({ respond }: HandlerRun, status = 200): void {
   respond(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
 }
 
@@ -144,7 +144,7 @@ export function decline({ respond }: HandlerRun, status = 200): void {
  * Passes the handler's response to the cache; `sent` is the head that the client gets. Resolves
  * with the value of `Cache-Status`, if there is one.
  */
-export function offer(
+export function storeResponse(
   run: HandlerRun,
   made: HandlerResponse,
   sent: Head,

@@ -202,7 +202,7 @@ function checkedBody(
     // A word may begin in the chunk before.
     text = text.slice(-16) + more;
     if (shown.test(text)) {
-      throw new Error('the response shows a cookie');
+      throw new Error('the response leaks a cookie');
     }
   };
   const checking = new TransformStream<Uint8Array, Uint8Array>({

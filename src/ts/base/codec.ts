@@ -183,7 +183,7 @@ export function decodeStructured({ bytes, flags }: Encoded, reading = READING): 
     case ARRAY_BUFFER:
       return new Uint8Array(bytes).buffer;
     case OWN_CODEC:
-      throw new TypeError('a client with a codec of its own wrote it');
+      throw new TypeError('a client with a custom codec wrote it');
     default: {
       const Kind = ARRAYS.get(flags);
       if (Kind === undefined) {

@@ -112,7 +112,7 @@ export function once(make: () => Extension): Attachable {
   return {
     attach(): Extension {
       if (isTaken) {
-        throw wrongType('this persist or channel belongs to a cache already; make another one');
+        throw wrongType('another cache uses this persist or channel; create one per cache');
       }
       isTaken = true;
       return make();

@@ -16,7 +16,12 @@ let last = 0;
  * Whether `map`, `forEach` or a similar function has added the arguments `at` and `list` to `value`
  * when it called the function `called`.
  */
-export function isAdded(value: unknown, at: unknown, list: unknown, called: unknown): boolean {
+export function isMapCallback(
+  value: unknown,
+  at: unknown,
+  list: unknown,
+  called: unknown,
+): boolean {
   if (typeof list === 'object' && list !== null) {
     const kind = (list as { [Symbol.toStringTag]?: string })[Symbol.toStringTag];
     return kind === 'Map'
@@ -39,7 +44,7 @@ export function isAdded(value: unknown, at: unknown, list: unknown, called: unkn
  * Whether a function may use more arguments than its `length` says: through default values, rest
  * parameters or `arguments`, or if its source cannot be read.
  */
-export function seesMore(fn: unknown): boolean {
+export function mayUseExtraArguments(fn: unknown): boolean {
   const text = String(fn);
   const parameters = text.slice(0, text.search(/=>|\)\s*\{/));
   return (
@@ -47,14 +52,14 @@ export function seesMore(fn: unknown): boolean {
   );
 }
 
-/** Returns the second argument of a call, or `undefined` if it {@link isAdded}. */
-export function unlessAdded<T>(
+/** Returns the second argument of a call, or `undefined` if {@link isMapCallback} is true. */
+export function unlessMapIndex<T>(
   value: unknown,
   given: T,
   list: unknown,
   called: unknown,
 ): T | undefined {
-  return isAdded(value, given, list, called) ? undefined : given;
+  return isMapCallback(value, given, list, called) ? undefined : given;
 }
 
 /** Returns the stack of the caller of `called`; `'undefined'` where the engine is not V8. */

@@ -1,4 +1,4 @@
-/** What every entry of the cluster exports. */
+/** The exports that all cluster entry points share. */
 
 export {
   CacheError,

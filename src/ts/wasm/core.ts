@@ -11,7 +11,7 @@ declare const PACKAGE_VERSION: string;
  * own source.
  */
 export function startCore(load?: () => Promise<ModuleSource>): Promise<void> {
-  return core.compileLater(load);
+  return core.compileAsync(load);
 }
 
 /** The only instance, which all caches share. */

@@ -17,8 +17,8 @@ export interface WasmModule {
   linearMemory: WebAssembly.Memory | undefined;
   /** Returns the module inlined in the entry point. Throws if the caller has to provide it. */
   moduleSource(this: void): ModuleSource;
-  /** The compilation in progress of {@link compileLater}. */
-  underWay: Promise<void> | undefined;
+  /** The compilation in progress of {@link compileAsync}. */
+  compiling: Promise<void> | undefined;
   /**
    * Compiles and instantiates the module synchronously, unless that was done.
    * @throws {CacheError} `ERR_CACHE_WASM`, with the engine's error as cause.
@@ -29,7 +29,7 @@ export interface WasmModule {
    * from the entry's source. Concurrent calls share one compilation.
    * @throws {CacheError} `ERR_CACHE_WASM`, with the engine's error as cause.
    */
-  compileLater(this: void, load?: () => Promise<ModuleSource>): Promise<void>;
+  compileAsync(this: void, load?: () => Promise<ModuleSource>): Promise<void>;
 }
 
 /**
@@ -76,7 +76,7 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
       const message = `tidecache/${name}.wasm is needed; await init(source) first`;
       throw new CacheError('ERR_CACHE_WASM', message);
     },
-    underWay: undefined,
+    compiling: undefined,
     compileSync() {
       if (!self.linearMemory) {
         try {
@@ -86,20 +86,20 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
         }
       }
     },
-    async compileLater(load) {
+    async compileAsync(load) {
       // A call with `load` does not wait for a pending compilation, which may fail or never end.
-      while (!load && self.underWay && !self.linearMemory) {
+      while (!load && self.compiling && !self.linearMemory) {
         try {
-          await self.underWay;
+          await self.compiling;
         } catch {
           // Its own caller gets the error, and this call tries again.
         }
       }
       if (!self.linearMemory) {
         const own = compile(load).finally(() => {
-          self.underWay = self.underWay === own ? undefined : self.underWay;
+          self.compiling = self.compiling === own ? undefined : self.compiling;
         });
-        await (self.underWay = own);
+        await (self.compiling = own);
       }
     },
   };

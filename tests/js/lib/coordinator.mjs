@@ -4,7 +4,7 @@ import { loadSource } from './source.mjs';
 const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'LOAD', 'FILL'];
 const names = ['Coordinator', 'NodeEvents', 'clientModule', 'encodeLease', ...kinds];
 const source = await loadSource('cluster/client/quorum.ts', names);
-await source.clientModule().compileLater();
+await source.clientModule().compileAsync();
 
 /** A coordinator with a method for each kind of request. */
 export class TestClient extends source.Coordinator {

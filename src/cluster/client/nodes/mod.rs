@@ -330,7 +330,7 @@ impl Membership {
             return Ok(());
         }
         Err(ClientError::invalid(format!(
-            "the present epoch is {}; start other nodes with a higher one, and give that",
+            "the current epoch is {}; to change nodes, start them with a higher epoch and give it",
             present.epoch
         )))
     }

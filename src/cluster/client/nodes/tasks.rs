@@ -281,7 +281,7 @@ const CHECK_FETCH: Duration = Duration::from_millis(1_900);
 
 /// The timeout for connecting, including the call of the token function.
 const HANDSHAKE: Duration = Duration::from_secs(5);
-const PANICKED: &str = "connecting has panicked; check the function of token_with, and that the \
+const PANICKED: &str = "connecting has panicked; check the token_with function, and that the \
     runtime was built with enable_all()";
 const NO_HANDSHAKE: &str =
-    "no connection within 5 s; check the address, firewalls, and the function of token_with";
+    "no connection within 5 s; check the address, firewalls, and the token_with function";

@@ -597,7 +597,7 @@ impl<'a> Entries<'a> {
 }
 
 fn too_deep() -> ValueError {
-    let remedy = "store a flatter value, or read it as a type that leaves out what leads back";
+    let remedy = "store a flatter value, or read it as a type without the cyclic field";
     ValueError::reading("it holds itself, or is nested more than 128 deep", remedy)
 }
 

@@ -132,7 +132,7 @@ impl serde::de::Error for ValueError {
     }
 
     fn unknown_variant(_: &str, variants: &'static [&'static str]) -> Self {
-        Self::of_names("it is none of the variants", variants)
+        Self::of_names("it matches none of the variants", variants)
     }
 
     fn unknown_field(_: &str, fields: &'static [&'static str]) -> Self {

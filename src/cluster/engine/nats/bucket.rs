@@ -316,7 +316,7 @@ fn check_config(config: &Value, subjects: &Subjects, settings: &NatsBucket) -> E
         lacks("allow_rollup_hdrs", true.into(), "entries could not be removed"),
         lacks("max_msgs_per_subject", 1.into(), "old values would reappear"),
         (config["retention"] == "interest").then(|| "retention interest loses entries".into()),
-        has("discard_new_per_subject", "lets no value change"),
+        has("discard_new_per_subject", "prevents updates"),
         has("no_ack", "leaves writes unanswered"),
         (!includes_all(&config["subjects"])).then(|| "its subjects differ".into()),
         differs("replicas", settings.replicas.map(Value::from), &config["num_replicas"]),

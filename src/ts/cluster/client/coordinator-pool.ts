@@ -114,9 +114,9 @@ export class CoordinatorPool {
     if (!isIdle || one === this.#current || idle.includes(one)) {
       return;
     }
-    one.rest();
+    one.stopTimer();
     for (const link of one.links) {
-      link.rest();
+      link.stopTimer();
     }
     if (idle !== this.#idle) {
       this.#retire(one);

@@ -141,7 +141,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /** Stops the timer until the next request. */
-  rest(): void {
+  stopTimer(): void {
     this.#setTimer(Infinity);
   }
 
@@ -277,7 +277,7 @@ export class Coordinator implements SessionListener, FrameSource {
 
   lost(node: number): void {
     this.#sender.reset(node);
-    this.#turn(DOWN, node, Number(this.links[node]?.isKept === true));
+    this.#turn(DOWN, node, Number(this.links[node]?.reconnects === true));
   }
 
   isSilent(node: number): boolean {
@@ -399,7 +399,7 @@ export class Coordinator implements SessionListener, FrameSource {
     const { isOver = false, isProven = false, nodesDiffer = false } = output ?? {};
     session.isProven ||= isProven;
     // A closed port cannot be reopened, so it stays open and the handshake is repeated.
-    if (isOver && !(nodesDiffer && this.links[session.node]?.isKept === false)) {
+    if (isOver && !(nodesDiffer && this.links[session.node]?.reconnects === false)) {
       session.end();
     }
     for (const link of nodesDiffer ? this.links : []) {

@@ -2,7 +2,7 @@
 
 import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { readKeys, readPairs } from '../../base/inputs.js';
-import { isAdded, unlessAdded } from '../../base/mapped-calls.js';
+import { isMapCallback, unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkNames, needFunction } from '../../base/options.js';
 import type { Duration, Entry, Key, Operations, Version } from '../../base/types.js';
 import type { IfUnknown } from '../../local/cache/load-types.js';
@@ -138,7 +138,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /** Resolves with the value, or `defaultValue` on a miss; `options` are for this read alone. */
   get<D>(key: Key, defaultValue: D, options?: ReadOptions): Promise<V | D>;
   async get<D>(key: Key, defaultValue?: D, options?: ReadOptions): Promise<V | D | undefined> {
-    const isMapped = isAdded(key, defaultValue, options, DistributedCache.prototype.get);
+    const isMapped = isMapCallback(key, defaultValue, options, DistributedCache.prototype.get);
     const reading = readReading(this.#config, isMapped ? undefined : options);
     const value = await this.#operations.get(key, reading);
     return value === undefined && !isMapped ? defaultValue : value;
@@ -151,7 +151,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    */
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<V> | undefined>;
   async getEntry(key: Key, options?: ReadOptions, list?: unknown): Promise<Entry<V> | undefined> {
-    const given = unlessAdded(key, options, list, DistributedCache.prototype.getEntry);
+    const given = unlessMapIndex(key, options, list, DistributedCache.prototype.getEntry);
     const hit = await this.#operations.find(key, readReading(this.#config, given));
     return hit === undefined
       ? undefined
@@ -182,7 +182,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /** Whether a live entry is held. Not counted; the value is still transferred. */
   has(key: Key, options?: ReadOptions): Promise<boolean>;
   async has(key: Key, options?: ReadOptions, list?: unknown): Promise<boolean> {
-    const given = unlessAdded(key, options, list, DistributedCache.prototype.has);
+    const given = unlessMapIndex(key, options, list, DistributedCache.prototype.has);
     return (await this.#operations.find(key, readReading(this.#config, given))) !== undefined;
   }
 
@@ -192,7 +192,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    */
   delete(key: Key, options?: CallOptions): Promise<boolean>;
   async delete(key: Key, options?: CallOptions, list?: unknown): Promise<boolean> {
-    const given = unlessAdded(key, options, list, DistributedCache.prototype.delete);
+    const given = unlessMapIndex(key, options, list, DistributedCache.prototype.delete);
     return this.#operations.delete(key, readCall(this.#config, given));
   }
 
@@ -209,7 +209,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * Resolves with whether there is an entry. Nodes never shorten a TTL.
    */
   async touch(key: Key, ttl?: Duration | Date, options?: CallOptions): Promise<boolean> {
-    const isMapped = isAdded(key, ttl, options, DistributedCache.prototype.touch);
+    const isMapped = isMapCallback(key, ttl, options, DistributedCache.prototype.touch);
     const call = readCall(this.#config, isMapped ? undefined : options);
     return this.#operations.touch(key, ttlOf(this.#config, isMapped ? undefined : ttl), call);
   }

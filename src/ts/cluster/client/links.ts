@@ -85,7 +85,7 @@ export class NodeLink {
   }
 
   /** Whether it reconnects: a port that is lost stays lost. */
-  get isKept(): boolean {
+  get reconnects(): boolean {
     return this.#endpoint.kind !== 'port';
   }
 
@@ -167,25 +167,25 @@ export class NodeLink {
   /** Closes the connection, so that the node forgets this client, and reconnects soon. */
   release(): void {
     this.#isKnown = true;
-    if (this.isKept && this.session?.isProven === true) {
+    if (this.reconnects && this.session?.isProven === true) {
       this.session.isProven = false;
       this.session.end();
     }
   }
 
   /** Stops the timer of a pause between two attempts; {@link dial} starts it again. */
-  rest(): void {
+  stopTimer(): void {
     clearTimeout(this.#pause);
   }
 
-  /** Cuts the backoff short; synchronously if possible, since {@link rest} may cancel a timer. */
+  /** Ends the backoff early; synchronously if possible, as {@link stopTimer} may cancel a timer. */
   dial(): void {
     if (this.#pause !== undefined) {
       const ms = this.#begunAt + DIAL_MS - performance.now();
       if (ms > 0) {
         this.#wait(ms);
       } else {
-        this.rest();
+        this.stopTimer();
         this.#begin();
       }
     }
@@ -221,7 +221,7 @@ export class NodeLink {
 
   #retry(wasGood: boolean): void {
     // A port is not reopened: late replies could be mistaken for those of the new session.
-    if (!this.#isStopped && this.isKept) {
+    if (!this.#isStopped && this.reconnects) {
       this.#isKnown ||= wasGood;
       this.#attempt = wasGood ? 0 : this.#attempt + 1;
       const longest = this.#isKnown ? PAUSE_MS_MAX_KNOWN : PAUSE_MS_MAX;

@@ -138,7 +138,7 @@ export function checkSuccession(before: Membership, next: Membership): void {
     JSON.stringify(nodes.map(({ id, weight, zone }) => [id, weight, zone]).sort());
   if (next.epoch === before.epoch && placement(next) !== placement(before)) {
     throw outOfRange(
-      `other nodes need another epoch than ${before.epoch}: start them with a higher one`,
+      `the node list has changed; start the nodes with an epoch above ${before.epoch}`,
     );
   }
 }

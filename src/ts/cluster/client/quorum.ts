@@ -207,7 +207,7 @@ export class Quorum implements Backend {
     coordinator = this.#ready(),
   ): Promise<T> {
     if (coordinator === undefined) {
-      await clientModule().compileLater();
+      await clientModule().compileAsync();
       coordinator = this.#ready()!;
     }
     try {

@@ -49,7 +49,7 @@ interface EngineLease extends Lease {
   held?: Promise<StoreLease | undefined> | undefined;
 }
 
-/** A read that may leave a near copy, unless the key changes meanwhile. */
+/** A read whose result may be stored in the near cache, unless the key changes meanwhile. */
 interface WatchedRead {
   readonly key: Key;
   isOutdated: boolean;
@@ -153,7 +153,7 @@ class EngineBackend implements Backend {
   readonly #minTtlMs: number;
   readonly #store: EngineStore;
   readonly #calls: EngineCalls;
-  /** Renewals and returns of leases, which wait behind no calls and go on after {@link close}. */
+  /** Lease renewals and releases. They bypass the call queue and continue after {@link close}. */
   readonly #upkeep: EngineCalls;
   /** The leases of loaders that run. */
   readonly #leases = new Map<Key, EngineLease>();
@@ -297,7 +297,7 @@ class EngineBackend implements Backend {
     }
     const giveBack = async (right: StoreGuard | StoreLease | undefined): Promise<unknown> =>
       right && this.#upkeep.run(LEASE_MS, (signal) => right.release(signal)).catch(() => undefined);
-    // The guard first, or the next loader would share one that is about to go.
+    // Releases the guard first; otherwise the next loader would share a guard that is ending.
     void giveBack(guard).then(async () => giveBack(await held));
   }
 
@@ -337,7 +337,7 @@ class EngineBackend implements Backend {
     const { key } = lease;
     const guarding = this.#call(timeoutMs, (signal) => this.#store.guard(key, signal));
     const [guard, read] = await Promise.allSettled([guarding, this.#read(key, timeoutMs)]);
-    // Without a guard the callers get what is loaded, and it is not stored.
+    // Without a guard the loaded value is returned to the callers but not stored.
     lease.guard = guard.status === 'fulfilled' ? guard.value : undefined;
     if (read.status === 'fulfilled' && read.value === undefined) {
       this.#leases.set(key, lease);
@@ -350,7 +350,7 @@ class EngineBackend implements Backend {
     return read.value!;
   }
 
-  /** Writes a key, or all. Loads of this client are then not stored, and nobody waits for them. */
+  /** Writes a key, or all keys. Releases this client's leases, so that its loads are not stored. */
   #write<T>(
     key: Key | undefined,
     timeoutMs: number,

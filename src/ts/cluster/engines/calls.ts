@@ -10,8 +10,8 @@
  * it grows on an idle link with high latency, and shrinks on a congested one. The calls of one turn
  * of the event loop count only after that turn, because a burst is over before the window can grow.
  *
- * **Queue.** Other calls wait in order, so writes keep theirs. A call with too little time left is
- * skipped; otherwise under overload every call would start too late.
+ * **Queue.** Other calls wait in a FIFO queue, so writes stay in order. A call with too little time
+ * left is skipped; otherwise under overload every call would start too late.
  */
 
 import { CacheConnectionError } from '../links/errors.js';
@@ -35,15 +35,15 @@ interface Call {
   readonly resolve: (answer: never) => void;
   readonly reject: (error: unknown) => void;
   sentAt: number;
-  /** How many calls were under way once it was sent; 0 before. */
+  /** The number of calls in flight when this call was sent, including it; 0 until then. */
   ahead: number;
 }
 
-/** A cohort is open for this share of its timeout, and its calls end later by that much at most. */
+/** A cohort accepts calls for this fraction of its timeout, which they may overrun by as much. */
 const COHORT_SHARE = 1 / 128;
 const WINDOW_START = 512;
 const WINDOW_MIN = 8;
-/** How many calls of one turn may go beyond the window; none for a while after a timeout. */
+/** How many calls of one turn may exceed the window, and how long a timeout disables that. */
 const BURST_MAX = 32_768;
 const NO_BURST_MS = 10_000;
 /** A queued call needs this multiple of the last latency, up to this share of its timeout. */
@@ -60,12 +60,12 @@ export class EngineCalls {
   #queue: Call[] = [];
   #head = 0;
   #underWay = 0;
-  /** The calls that were sent in this turn. They leave when it ends, which a burst delays. */
+  /** The calls sent in this turn. They reach the network when it ends, which a burst delays. */
   #leaving: Call[] = [];
   #window = WINDOW_START;
   #noBurstUntil = -1;
   #roundTripMs = Infinity;
-  /** The latency of calls from the queue. That of others includes the burst that filled it. */
+  /** The latency of queued calls only. That of other calls includes the wait behind their burst. */
   #queuedMs = 0;
   /** When the last answer came, and when its call was sent. */
   #answeredAt = 0;
@@ -78,7 +78,7 @@ export class EngineCalls {
     this.#onEnd = onEnd;
   }
 
-  /** Settles as `send` does, at the latest soon after `timeoutMs`; errors have one of our codes. */
+  /** Settles as `send` does, or rejects soon after `timeoutMs`. Errors have a tidecache code. */
   run<T>(timeoutMs: number, send: (signal: CallSignal) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const refusal = this.#store.refuse?.(this.#queue.length - this.#head);
@@ -99,7 +99,7 @@ export class EngineCalls {
     });
   }
 
-  /** Rejects all calls; those that were not sent never are. */
+  /** Rejects all calls. Queued calls are never sent. */
   close(reason: unknown): void {
     for (const cohort of this.#cohorts) {
       for (const call of cohort.calls) {
@@ -197,7 +197,7 @@ export class EngineCalls {
     this.#window = (tookMs <= targetMs ? Math.max : Math.min)(this.#window, fitting);
   }
 
-  /** Sends the calls for which there is room, after one has ended. */
+  /** Sends the queued calls that fit into the window, after a call has ended. */
   #admit(): void {
     this.#onEnd();
     while (this.#head < this.#queue.length) {
@@ -229,7 +229,7 @@ export class EngineCalls {
     const cause = new DOMException('the call has timed out', 'TimeoutError');
     const within = `within ${cohort.timeoutMs} ms`;
     const late = this.#failure(`did not answer ${within}; a write may have been applied`, cause);
-    const unsent = this.#failure(`had no room for the call ${within}; it was not sent`, cause);
+    const unsent = this.#failure(`was too busy for the call ${within}; it was not sent`, cause);
     let sentAt = -1;
     for (const call of cohort.calls) {
       this.#end(call);

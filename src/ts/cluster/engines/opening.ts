@@ -6,7 +6,7 @@ import { connectionError } from '../links/errors.js';
 
 /** Calls that wait for a connection, in their order. An aborted call is removed at once. */
 export class HeldWork extends Set<(failure?: Error) => void> {
-  /** Settles as `work` does after {@link release}; rejects without it if `signal` aborts before. */
+  /** Runs `work` at {@link release}. Rejects without running it if `signal` aborts first. */
   hold<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -34,7 +34,7 @@ export class HeldWork extends Set<(failure?: Error) => void> {
   }
 }
 
-/** Opens a connection once; after a failure, again. */
+/** Opens a connection once, and retries at the next use after a failure. */
 export class Opening<T extends object> {
   readonly #open: () => Promise<T>;
   readonly #held = new HeldWork();
@@ -80,7 +80,7 @@ export class Opening<T extends object> {
     return this.#held.hold(signal, () => work(this.opened!));
   }
 
-  /** Refuses all later use. `end` gets the connection, also one that is still being opened. */
+  /** Refuses all later use. Calls `end` with the connection, even if it is still opening. */
   close(end?: (connection: T) => void): void {
     this.#isClosed = true;
     if (this.opened === undefined) {
@@ -94,7 +94,7 @@ export class Opening<T extends object> {
 /** Returns the error for use of a store after `close`. */
 export const engineClosed = (): CacheError => connectionError('the engine is closed');
 
-/** Returns an error of this package as it is, and any other as the cause of a connection error. */
+/** Returns a `CacheError` unchanged, and wraps any other error in a connection error. */
 export function asCacheError(error: unknown, message: string): CacheError {
   return error instanceof CacheError ? error : connectionError(message, error);
 }
@@ -111,5 +111,5 @@ export function pause(ms: number): Promise<void> {
   });
 }
 
-/** A connection counts as silent when a small request has had no answer for so long. */
+/** A connection counts as silent when a small request is unanswered for this long. */
 export const SILENT_MS = 1500;

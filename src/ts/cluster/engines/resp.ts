@@ -41,7 +41,7 @@ export class Push {
   }
 }
 
-/** The deepest nesting of a message, and its most elements. */
+/** The limits on the nesting depth of a message and on its number of elements. */
 const DEPTH_MAX = 8;
 const ELEMENTS_MAX = 8192;
 
@@ -121,7 +121,7 @@ class Reader {
       case '%':
         return this.#map(depth + 1);
       default:
-        throw new Error(`no type of RESP begins with the byte ${kind.charCodeAt(0)}`);
+        throw new Error(`unknown RESP type byte ${kind.charCodeAt(0)}`);
     }
   }
 
@@ -177,7 +177,7 @@ class Reader {
   }
 }
 
-/** Returns a string of either kind as text; for other replies the empty text. */
+/** Returns a simple or bulk string as text, and `''` for other replies. */
 export function textOf(answer: Reply | undefined): string {
   if (answer instanceof Uint8Array) return utf8.decode(answer);
   return typeof answer === 'string' ? answer : '';

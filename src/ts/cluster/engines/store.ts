@@ -38,7 +38,7 @@ export interface StoreLease {
   release(signal: CallSignal): Promise<unknown>;
 }
 
-/** Takes a key that has changed; `undefined` if any key may have. */
+/** Called with a key that has changed; with `undefined` if any key may have changed. */
 export type ChangeListener = (key: string | undefined) => void;
 
 /** The right to store a loaded value. Any write or removal of the key ends it. */
@@ -49,7 +49,7 @@ export interface StoreGuard {
   release(signal: CallSignal): Promise<unknown>;
 }
 
-/** How long a guard lasts whose loader has died, and so the longest load that is stored. */
+/** The TTL of a guard, in case its loader dies. The result of a longer load is not stored. */
 export const GUARD_MS = 3_600_000;
 
 /**
@@ -73,7 +73,7 @@ export interface EngineStore {
   touch(key: string, ttlMs: number, signal: CallSignal): Promise<boolean>;
   /** Removes all entries that this cache had when the call began, and no others. */
   clear(signal: CallSignal): Promise<void>;
-  /** Takes the right to load a key for `ttlMs`; `undefined` while somebody else has it. */
+  /** Acquires the lease of a key for `ttlMs`; `undefined` while another client holds it. */
   lease(key: string, ttlMs: number, signal: CallSignal): Promise<StoreLease | undefined>;
   /** Sets the guard of a key, or shares the existing one. May refuse if the key has an entry. */
   guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined>;
@@ -95,12 +95,12 @@ export const HEADER_BYTES = 20;
 
 const MARK = 0xff;
 
-/** Small values are cut from blocks of this size: an array of its own costs more than a `SET`. */
+/** Small values share blocks of this size: allocating an array costs more than a `SET`. */
 const BLOCK_BYTES = 16_384;
 /** How many random bytes are fetched at once, for the same reason. */
 const RANDOM_BYTES = 2048;
 
-/** Puts headers before values. Versions increase, and their random bits make them unique. */
+/** Prepends headers to values. Versions increase, and their random bits make them unique. */
 export class ValueWrapper {
   #lastMs = 0;
   #count = 0;
@@ -189,7 +189,7 @@ export function versionBytes(version: string): Uint8Array | undefined {
     : undefined;
 }
 
-/** Returns a TTL as servers take it: whole milliseconds, which they add to a clock of 64 bits. */
+/** Formats a TTL as whole milliseconds, capped because servers add it to a 64-bit clock. */
 export function ttlText(ttlMs: number, endless = ''): string {
   return ttlMs === Infinity ? endless : `${Math.min(Math.ceil(ttlMs), Number.MAX_SAFE_INTEGER)}`;
 }

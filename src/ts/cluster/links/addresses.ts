@@ -6,7 +6,7 @@ import { checkNames, readString } from '../../base/options.js';
 import { isA, type WebSocketConstructor } from '../../base/platform.js';
 import type { NodeAddress, NodeOptions, PortLike, Transport } from './types.js';
 
-/** Where a node is reached, and by what. */
+/** The address of a node, and the transport that reaches it. */
 export type Endpoint =
   | { readonly kind: 'websocket'; readonly url: string; readonly WebSocket: WebSocketConstructor }
   | { readonly kind: 'fetch'; readonly url: string }
@@ -117,7 +117,7 @@ export function readEpoch(epoch: number): number {
   return readInteger(epoch, 'epoch', 1, Number.MAX_SAFE_INTEGER);
 }
 
-/** Returns a host as URLs have it: an address of IPv6 in brackets. */
+/** Formats a host for a URL: an IPv6 address gets brackets. */
 export function bracketed(host: string): string {
   return host.includes(':') && !host.startsWith('[') ? `[${host}]` : host;
 }
@@ -125,7 +125,7 @@ export function bracketed(host: string): string {
 function urlOf(address: readonly unknown[]): string {
   const [host, port] = address;
   if (address.length !== 2 || typeof host !== 'string' || typeof port !== 'number') {
-    throw wrongType("an address in brackets is a host and a port, such as ['localhost', 5000]");
+    throw wrongType("an array address must be [host, port], such as ['localhost', 5000]");
   }
   return `ws://${bracketed(host)}:${readInteger(port, 'a port', 1, 65_535)}`;
 }

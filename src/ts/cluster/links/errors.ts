@@ -38,13 +38,13 @@ export interface QuorumFailure {
   readonly required: number;
   /** How many answers there were. */
   readonly received: number;
-  /** Why each node that was asked did not count. */
+  /** Why each node that was asked did not contribute to the quorum. */
   readonly causes: readonly NodeCause[];
 }
 
 /**
- * Too few replicas answered (`ERR_CACHE_QUORUM`), or one of them has clients that know other nodes
- * than this one (`ERR_CACHE_NODES`); the `cause` has an error for each node.
+ * Too few replicas answered (`ERR_CACHE_QUORUM`), or a replica has clients with a different node
+ * list (`ERR_CACHE_NODES`); the `cause` has an error for each node.
  */
 export class CacheQuorumError extends CacheConnectionError {
   /** The operation that failed. */
@@ -55,7 +55,7 @@ export class CacheQuorumError extends CacheConnectionError {
   readonly received: number;
   /** Whether the operation may still have taken effect, or may yet: true for writes. */
   readonly indeterminate: boolean;
-  /** Why each node that was asked did not count. */
+  /** Why each node that was asked did not contribute to the quorum. */
   readonly causes: readonly NodeCause[];
 
   constructor(failure: QuorumFailure, options: CacheErrorOptions = {}) {
@@ -64,7 +64,7 @@ export class CacheQuorumError extends CacheConnectionError {
     const code = other === undefined ? 'ERR_CACHE_QUORUM' : 'ERR_CACHE_NODES';
     super(code, other === undefined ? quorumMessage(failure) : nodesMessage(other), {
       cause: withoutStacks(
-        () => new AggregateError(causes.map(nodeError), 'why nodes did not count'),
+        () => new AggregateError(causes.map(nodeError), 'the errors of the nodes'),
       ),
       ...options,
     });
@@ -98,7 +98,7 @@ const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}
   open: ['ERR_CACHE_CONNECTION', 'cannot be reached; check that it runs at this address'],
 };
 
-/** Stacks are most of what an error costs, and in an overload most calls end with one. */
+/** Creates errors without stack traces, which are costly when most calls fail under overload. */
 function withoutStacks<T>(make: () => T): T {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
   const isSet = limit !== undefined && Reflect.set(Error, 'stackTraceLimit', 0);
@@ -118,7 +118,7 @@ function nodeError(cause: NodeCause): CacheConnectionError {
   return new CacheConnectionError(code, message, { node });
 }
 
-/** Returns what a state means, and what to do. A page is not told why it got no connection. */
+/** Returns the meaning and remedy of a state. Browsers hide why a connection failed. */
 function meaningOf({ state, reason }: NodeCause): string {
   if (reason !== undefined) {
     const what = reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client';
@@ -130,7 +130,7 @@ function meaningOf({ state, reason }: NodeCause): string {
   return STATES[state][1] + also;
 }
 
-/** The beginning of the reason if a node has clients that know other nodes. */
+/** The prefix of the reason if a node has clients with a different node list. */
 export const NODES_DIFFER = 'NODES ';
 
 /** The beginning of the reason if there is no connection because of TLS. */
@@ -176,7 +176,7 @@ function quorumMessage({ operation, required, received, causes }: QuorumFailure)
   return `${needed}, and ${received === 0 ? 'none' : `only ${received}`} answered${told}${tail}`;
 }
 
-/** Why a node did not count. `nodes`: it has clients that know other nodes. */
+/** Why a node did not contribute to a quorum. `nodes`: its clients have a different node list. */
 type FailureCause = Omit<NodeCause, 'state'> & { readonly state: NodeCause['state'] | 'nodes' };
 
 /** The reason with which a request of the coordinator rejects. */
@@ -204,7 +204,7 @@ export function tooLarge(key: string, bytes: number, limit: number): CacheConnec
   );
 }
 
-/** Returns the error for a failure of the coordinator; anything else as it is. */
+/** Converts a failure of the coordinator to an error; returns other values unchanged. */
 export function errorOf(failure: unknown, key?: string): unknown {
   const about = key === undefined ? {} : { key };
   if (!('kind' in Object(failure))) {
@@ -224,7 +224,7 @@ export function errorOf(failure: unknown, key?: string): unknown {
       return new CacheConnectionError(
         'ERR_CACHE_BUSY',
         `too many calls are waiting: ${known.limit} operations, or 64 MiB of values; await ` +
-          'some before you begin others',
+          'some before starting more',
         about,
       );
   }

@@ -2,8 +2,8 @@
  * One connection of a client to a node, over a WebSocket, HTTP, a port or a transport of the
  * application.
  *
- * A transport does not read frames. It connects, reports that the session is up, passes on what
- * arrives, and ends the session when the connection is lost.
+ * A transport does not read frames. It connects, reports that the session is up, forwards received
+ * data, and ends the session when the connection is lost.
  *
  * - **WebSockets** and **ports** deliver replies in order. Messages on a port cannot be assigned to
  *   a session, so a lost port is not used again: the next epoch brings new ports.
@@ -62,21 +62,21 @@ interface FrameWriter {
 /** Receives the events of a client's sessions. */
 export interface SessionListener {
   readonly token: Token;
-  /** A session is up; `kind` says how it replies. */
+  /** A session is up; `kind` specifies how its replies are delivered. */
   up(session: Session, kind: number): void;
   /** Bytes have arrived over an ordered connection. */
   received(session: Session, bytes: Uint8Array): void;
-  /** A frame with a response of its own has an outcome. */
+  /** A frame on a request-response transport has been answered or has failed. */
   answered(session: Session, frame: number, status: number, bytes: Uint8Array): void;
-  /** A push has arrived beside the responses. */
+  /** A push has arrived, separately from the responses. */
   pushed(node: number, bytes: Uint8Array): void;
   /** The node rejects the token. */
   refused(node: number): void;
   /** The connection is lost, or could not be opened. */
   lost(node: number): void;
-  /** Whether the connection has owed a reply for seconds. */
+  /** Whether a reply on the connection has been outstanding for seconds. */
   isSilent(node: number): boolean;
-  /** Returns after how many milliseconds no request waits for a response any more. */
+  /** Returns the milliseconds until the last pending request times out. */
   longestMs(): number;
 }
 
@@ -122,7 +122,7 @@ export class Session {
   /** To be called when the connection is lost, or could not be opened. */
   end(): void {
     if (this.stop()) {
-      // First the link: the listener may have it connect again at once.
+      // Notifies the link first, because the listener may make it reconnect at once.
       this.#onEnd();
       this.host.lost(this.node);
     }
@@ -146,7 +146,7 @@ export class Session {
 
 /** Connects a session; ends it if that fails. */
 export async function openSession(session: Session, endpoint: Endpoint): Promise<void> {
-  // Not at once: the caller may be within a turn of the coordinator.
+  // Deferred, because the caller may be inside a call to the coordinator.
   await Promise.resolve();
   if (session.isOver) {
     return;
@@ -180,8 +180,8 @@ function bytesOf(data: unknown): Uint8Array | undefined {
 }
 
 /**
- * An error in reply to the greeting, or a reply in another version of the protocol; or behind it an
- * error in reply to the ids of the nodes that this client knows.
+ * Matches the replies that refuse a handshake: an error, another protocol version, or a `NODES`
+ * error, which rejects this client's list of node ids.
  */
 const REFUSAL =
   /^-((?:ERR|NOPROTO|UNSUPPORTED).*)|^\*\d+\s+\+hello\s+:(?:(?!1\s)(\d+)|[^-]*-(NODES .*))/;
@@ -218,7 +218,7 @@ async function askToken({ token }: SessionListener): Promise<string | undefined>
     return token;
   }
   const answer = await within<unknown>(HANDSHAKE_MS, token(), () => {
-    throw new Error('the function that gives the token took too long');
+    throw new Error('the token function timed out');
   });
   return typeof answer === 'string' ? answer.trim() : undefined;
 }
@@ -240,7 +240,7 @@ async function openSocket(
   const socket = newSocket(WebSocket, url, token);
   const close = (): void => {
     clearTimeout(timer);
-    // `close` waits for the other side, with all that is unsent.
+    // `close` would wait for the peer and keep all unsent data, so a silent socket is terminated.
     socket[socket.terminate !== undefined && host.isSilent(node) ? 'terminate' : 'close']?.();
   };
   const timer = setTimeout(() => {
@@ -309,7 +309,7 @@ async function openFetch(session: Session, url: string): Promise<void> {
   openRequests(session, ALONE, LATE, async (body, signal) => {
     const response = await postFrame(url, token, body, signal);
     const { status } = response;
-    // The connection is not reused before the body was read, also that of an error.
+    // The connection is reused only after the body is read, even the body of an error.
     const bytes = await readBody(response, status === 200 ? ANSWER_BYTES_MAX : ERROR_BYTES_MAX);
     if (status === 429) {
       session.refusal = lockedOut();
@@ -323,7 +323,7 @@ async function openFetch(session: Session, url: string): Promise<void> {
 /** Opens a session over a transport of the application. */
 function openTransport(session: Session, transport: Transport): void {
   const kind = hasPushes(transport) ? ALONE_WITH_PUSHES : ALONE;
-  // A late response is a failure, not silence: a silent transport could not be replaced.
+  // A late response counts as a failure, not as silence: this transport cannot be replaced.
   openRequests(session, kind, FAILED, async (frame, signal) => {
     const bytes = bytesOf(await transport.request(frame, { signal }));
     return bytes === undefined ? [FAILED] : [ANSWERED, bytes];
@@ -331,8 +331,8 @@ function openTransport(session: Session, transport: Transport): void {
 }
 
 /**
- * Passes the pushes of an application's transport to the client while `isKept` returns true: later
- * the number may be another node's. The listener cannot be removed.
+ * Forwards the pushes of an application's transport while `isKept` returns true. After that, the
+ * node index may belong to another node. The listener cannot be removed.
  */
 export function listenToPushes(
   transport: Transport,
@@ -361,7 +361,7 @@ export function hasPushes(transport: Transport): boolean {
   }
 }
 
-/** Opens a session on which `ask` sends each frame. One that times out has the status `late`. */
+/** Opens a session that sends each frame with `ask`. A timeout gives the status `late`. */
 function openRequests(
   session: Session,
   kind: number,
@@ -406,7 +406,7 @@ function openPort(session: Session, port: PortLike): void {
   const send = (frame: Uint8Array): void => {
     port.postMessage({ tidecache: frame }, [frame.buffer]);
   };
-  // A port does not say what is still unsent.
+  // A port does not report its unsent bytes.
   session.up({ send, buffered: () => 0 }, ORDERED);
   if (session.isOver) {
     return;

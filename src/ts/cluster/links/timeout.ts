@@ -4,15 +4,15 @@ import { DELAY_MAX_MS } from '../../base/waiting.js';
 
 /** A timer that is later than this shows that the event loop was blocked. */
 const BLOCKED_MS = 10;
-/** How often time is given back, so that a timeout ends although the loop is always blocked. */
+/** The limit on extensions, so that a timeout ends even if the loop is always blocked. */
 const EXTENSIONS_MAX = 3;
 
 /**
- * Calls `onLate` after `ms` milliseconds; returns a function that prevents that.
+ * Calls `onLate` after `ms` milliseconds; returns a function that cancels the call.
  *
  * While the event loop is blocked nothing is sent or received, and afterwards timers run before
- * sockets are read. So the timer runs four times, and one that is late extends the timeout, by the
- * rule for stalls of `src/cluster/coordinator/mod.rs`.
+ * sockets are read. So the timer runs four times, and a late run extends the timeout, by the rule
+ * for stalls of `src/cluster/coordinator/mod.rs`.
  */
 export function startTimeout(ms: number, onLate: () => void): () => void {
   let [left, extensions] = [ms, 0];

@@ -118,7 +118,7 @@ export interface CallOptions {
    * Longest duration of the call; at most what the nodes allow. @defaultValue the cache's `timeout`
    */
   timeout?: Duration;
-  /** Ends the waiting, not the work: a write that has been sent may still take effect. */
+  /** Aborts the wait, not the operation: a write that was sent may still take effect. */
   signal?: AbortSignal;
 }
 

@@ -1,4 +1,4 @@
-/** What clients, nodes and gateways share to move frames: constants, bytes, sockets and ports. */
+/** Frame transport helpers for clients, nodes and gateways: constants, bytes, sockets and ports. */
 
 import { base64url } from '../../base/bytes-io.js';
 import type { WebSocketConstructor } from '../../base/platform.js';
@@ -11,7 +11,7 @@ export const BEARER_PROTOCOL = 'bearer.';
 /** The content type of commands and replies. */
 export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 export { FRAME_BYTES_MAX } from '../../wasm/numbers/wire.js';
-/** How long connecting may take, and a function that gives the token. */
+/** The timeout for connecting, and for the function that returns the token. */
 export const HANDSHAKE_MS = 5_000;
 
 /** No bytes. */
@@ -20,7 +20,7 @@ export const NOTHING: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
 /** A token, or a function that gives it. */
 export type Token = undefined | string | (() => Promise<string>);
 
-/** Returns pieces as one array, a single piece as it is. Pages have no `Buffer.concat`. */
+/** Concatenates arrays; a single array is not copied. Browsers have no `Buffer.concat`. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) {
     return parts[0]!;
@@ -51,7 +51,7 @@ export async function joinChunks(
   return joinBytes(chunks);
 }
 
-/** Returns a body; `undefined` if it has more than `bytesMax` bytes, of which no more is read. */
+/** Reads a body. Stops and returns `undefined` once it exceeds `bytesMax` bytes. */
 export async function readBody(
   { body }: Request | Response,
   bytesMax: number,
@@ -82,7 +82,7 @@ export function fromBase64(text: string): Uint8Array {
   return bytes;
 }
 
-/** The same for the alphabet of URLs. */
+/** Decodes Base64url, or throws. */
 export function fromBase64url(text: string): Uint8Array {
   return fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'));
 }
@@ -102,7 +102,7 @@ export function postFrame(
     },
     body: frame as Uint8Array<ArrayBuffer>,
     signal,
-    // A redirect would send the token to another server. Edge workers do not know `error`.
+    // A redirect would send the token to another server. Edge workers do not support `error`.
     redirect: 'manual',
   });
 }
@@ -163,7 +163,7 @@ export interface ListenablePort extends PortLike {
   start?(): void;
 }
 
-/** Events after which no messages come: of ports, and of Node's workers. */
+/** The events of ports and of Node's workers after which no messages arrive. */
 const ENDS = ['close', 'exit', 'messageerror'];
 
 /**

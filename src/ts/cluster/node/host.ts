@@ -58,7 +58,7 @@ export class NodeHost {
     this.checkOpen();
     if (this.core === undefined) {
       wasm ??= Object.assign(wasmModule(initSync), { moduleSource: nodeSource });
-      await wasm.compileLater();
+      await wasm.compileAsync();
     }
     this.checkOpen();
     return this.core ?? this.#start();

@@ -8,7 +8,7 @@
 
 import type { FetchFunction } from '../rules/types.js';
 import { streamOf } from '../storage/buffered-body.js';
-import { isRead, isUsual, isWorker, responseOf } from './responses.js';
+import { isRead, isConstructibleStatus, isWorker, responseOf } from './responses.js';
 
 /** The functions that are known to need a URL. */
 const takeUrls = new WeakSet<FetchFunction>();
@@ -138,7 +138,7 @@ export function isReadable(response: Response): boolean {
 /** Converts a response whose body is a Node stream, or missing, to a standard response. */
 async function standard(response: Response): Promise<Response> {
   const { body, headers, arrayBuffer, status = 0, statusText = '' } = response as Foreign;
-  if (isReadable(response) || !headers?.forEach || !arrayBuffer || !isUsual(status)) {
+  if (isReadable(response) || !headers?.forEach || !arrayBuffer || !isConstructibleStatus(status)) {
     return response;
   }
   const chunks = body?.[Symbol.asyncIterator]?.() as AsyncIterator<Uint8Array, void> | undefined;

@@ -6,7 +6,7 @@ import { outOfRange } from '../../base/errors.js';
 import { within } from '../../base/waiting.js';
 import { closedError } from '../../local/slots/closed-index.js';
 import { headText } from '../rules/fields.js';
-import { compileAsync, httpModule } from '../rules/module.js';
+import { retryCompileAsync, httpModule } from '../rules/module.js';
 import { Rules } from '../rules/rules.js';
 import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
 import { Bucket, type BucketHost } from '../storage/bucket.js';
@@ -119,7 +119,7 @@ export class CacheState implements BucketHost {
     const isOther = (maxBytes ?? own.maxBytes) !== own.maxBytes;
     if (isOther || (maxEntries ?? own.maxEntries) !== own.maxEntries) {
       throw outOfRange(
-        `two strategies give the cache '${cacheName}' other limits; give the same, or two names`,
+        `two strategies set different limits for '${cacheName}'; use equal limits or two names`,
       );
     }
     if (JSON.stringify(own) !== JSON.stringify(before)) {
@@ -161,13 +161,13 @@ export class CacheState implements BucketHost {
     this.checkOpen();
     // The same script may call `init` after this.
     await Promise.resolve();
-    await httpModule.underWay;
+    await httpModule.compiling;
     try {
       const bucket = this.bucket(name);
       await bucket.ready();
       return bucket;
     } catch (error) {
-      if (await compileAsync(error)) {
+      if (await retryCompileAsync(error)) {
         return this.ready(name);
       }
       throw error;
@@ -293,7 +293,7 @@ export class CacheState implements BucketHost {
     // For a form's navigation, browsers reveal that there was a redirect, but not where to.
     const status = response.type === 'opaqueredirect' ? 303 : response.status;
     const forget = async (): Promise<void> => {
-      await httpModule.underWay;
+      await httpModule.compiling;
       const answer = { status, headers: headText(new Headers(response.headers)) };
       const urls = targets.flatMap((target) =>
         rules.invalidates({ method, url: target, headers: '' }, answer),

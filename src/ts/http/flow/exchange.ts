@@ -16,7 +16,7 @@ import { LONG_WAIT_MS, unless, type SplitBody } from './bodies.js';
 import type { CacheState } from './cache-state.js';
 import type { Turn } from './collapsing.js';
 import { answerOf, send, type Answer, type Network } from './network.js';
-import { inPlace, isRead, isUsual, reusable } from './responses.js';
+import { withoutRedirectFlag, isRead, isConstructibleStatus, reusable } from './responses.js';
 
 /** A request that the cache has to answer. */
 export interface Incoming {
@@ -111,7 +111,7 @@ export class Exchange {
       if (instead === undefined) {
         throw error;
       }
-      return inPlace(this.request, instead);
+      return withoutRedirectFlag(this.request, instead);
     } finally {
       if (this.#preload !== undefined) {
         // Browsers warn of a preload that is not used.
@@ -168,7 +168,8 @@ export class Exchange {
       const isYoung = this.config.isSemantic || now - record.receivedAt <= maxAgeMs;
       // Browsers reject an opaque response to a request with CORS.
       return (
-        isYoung && (record.isOpaque ? this.request.mode === 'no-cors' : isUsual(record.status))
+        isYoung &&
+        (record.isOpaque ? this.request.mode === 'no-cors' : isConstructibleStatus(record.status))
       );
     });
     const isWhole = ({ part }: StoredRecord): boolean => part === undefined;

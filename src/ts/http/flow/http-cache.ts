@@ -15,7 +15,7 @@
 import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
-import { compileAsync, httpModule } from '../rules/module.js';
+import { retryCompileAsync, httpModule } from '../rules/module.js';
 import type {
   AppShell,
   FetchFunction,
@@ -35,7 +35,7 @@ import { Exchange, type Incoming } from './exchange.js';
 import { isOwn, type Network } from './network.js';
 import { Pages } from './pages.js';
 import { Precache } from './precache.js';
-import { inPlace, isRead } from './responses.js';
+import { withoutRedirectFlag, isRead } from './responses.js';
 import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 
@@ -124,7 +124,10 @@ export class HttpCache {
       }
       const found = findAnswer(routes, call);
       if (typeof found === 'function') {
-        return inPlace(request, await this.#pass({ ...incoming, network: found }, false));
+        return withoutRedirectFlag(
+          request,
+          await this.#pass({ ...incoming, network: found }, false),
+        );
       }
       const shell = found || isClosing ? undefined : await pages.shell(call);
       const strategy = found ?? fallback;
@@ -156,7 +159,7 @@ export class HttpCache {
    */
   fetch(network: FetchFunction, strategy: Strategy = this.#default): FetchFunction {
     if (typeof network !== 'function') {
-      throw wrongType(`fetch is given ${describe(network)}; give a function such as fetch`);
+      throw wrongType(`fetch got ${describe(network)}; give a function such as fetch`);
     }
     this.#register(strategy);
     // The third argument is for adapters whose runtime has `waitUntil`.
@@ -226,7 +229,7 @@ export class HttpCache {
     checkNames(options, ['url', 'prefix', 'tag']);
     const { url, prefix, tag } = options;
     if (url === undefined && prefix === undefined && tag === undefined) {
-      throw wrongType('purge is given nothing to purge; give { url }, { prefix } or { tag }');
+      throw wrongType('purge needs a filter; give { url }, { prefix } or { tag }');
     }
     const exact = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
@@ -332,8 +335,8 @@ export class HttpCache {
     why: Error,
   ): Promise<Response> {
     const { request } = incoming;
-    const compiling = httpModule.underWay;
-    if (await compileAsync(why)) {
+    const compiling = httpModule.compiling;
+    if (await retryCompileAsync(why)) {
       return this.#answer(incoming, strategy);
     }
     if (compiling === undefined) {
@@ -365,7 +368,7 @@ export class HttpCache {
       const work = this.#state.forgetOutdated(rules, request, response);
       context?.waitUntil?.(work);
       // If the module is still being compiled, the response does not wait for it.
-      await (httpModule.underWay === undefined && work);
+      await (httpModule.compiling === undefined && work);
     }
     return response;
   }

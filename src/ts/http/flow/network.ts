@@ -4,7 +4,7 @@ import { headPairs, headText } from '../rules/fields.js';
 import type { ResponseHead } from '../rules/rules.js';
 import { streamOf } from '../storage/buffered-body.js';
 import { isReadable } from './any-fetch.js';
-import { isUnique } from './responses.js';
+import { mustNotCopy } from './responses.js';
 
 /** Sends a request. */
 export type Network = (request: Request) => Promise<Response>;
@@ -132,7 +132,7 @@ async function withFirstByte(response: Response): Promise<ReadableStream<Uint8Ar
   if (response.body === null) {
     return null;
   }
-  const isPassedOn = isUnique(response);
+  const isPassedOn = mustNotCopy(response);
   const reader = (isPassedOn ? response.clone() : response).body!.getReader();
   const unread = [await reader.read()];
   if (isPassedOn) {

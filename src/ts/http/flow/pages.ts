@@ -2,7 +2,7 @@
 
 import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, type PrecacheList } from '../storage/precache-list.js';
-import { inPlace } from './responses.js';
+import { withoutRedirectFlag } from './responses.js';
 
 /** The precached files of a handler, and which of them answer navigations. */
 export interface PageOptions {
@@ -80,7 +80,7 @@ export class Pages {
    * the browser is redirected too, so that relative links resolve correctly.
    */
   #deliver(request: Request, response: Response): Response {
-    const page = inPlace(request, response);
+    const page = withoutRedirectFlag(request, response);
     const isPage = page !== response && request.mode === 'navigate';
     if (!isPage || folderOf(response.url) === folderOf(request.url)) {
       return page;
@@ -121,6 +121,6 @@ export class Pages {
   ): Promise<Response | undefined> {
     const isPage = url !== undefined && request.mode === 'navigate';
     const page = isPage ? await this.#options.match(url, event) : undefined;
-    return page && inPlace(request, page);
+    return page && withoutRedirectFlag(request, page);
   }
 }

@@ -40,7 +40,7 @@ import { cacheStorage } from '../storage/storage.js';
 import { evictable, PRECACHE, type CacheState } from './cache-state.js';
 import type { Incoming } from './exchange.js';
 import { send, usualType, type Network } from './network.js';
-import { isUnique, responseOf, reusable } from './responses.js';
+import { mustNotCopy, responseOf, reusable } from './responses.js';
 import { CacheFirst } from './strategies.js';
 
 /** Answers a request with a strategy. */
@@ -82,7 +82,7 @@ export class Precache {
    */
   add(entries: readonly unknown[]): Promise<PrecacheResult> {
     if (!Array.isArray(entries)) {
-      throw wrongType(`precache is given ${describe(entries)}; give an array of { url, revision }`);
+      throw wrongType(`precache got ${describe(entries)}; give an array of { url, revision }`);
     }
     const files = [...new Map(entries.map(readEntry).map((file) => [file.url, file])).values()];
     for (const file of files) {
@@ -214,7 +214,7 @@ function readEntry(entry: unknown): ListedFile {
     );
   }
   if (revision === undefined) {
-    warnOnce('a precached file without a revision is never updated; give one, or null for a hash');
+    warnOnce('a precached file without a revision is never updated; give one, or null if hashed');
   }
   return { url: readUrl(url!, "precache's url"), revision, integrity: integrity ?? '', digest };
 }
@@ -386,7 +386,7 @@ class WorkerFiles extends PrecacheStore {
   /** Returns a response with this cache's `Cache-Status` in place of the stored one. */
   #withStatus(request: Request, response: Response, parts: CacheStatusParts): Response {
     const cache = this.#state.config.cacheStatus;
-    if (isUnique(response)) {
+    if (mustNotCopy(response)) {
       return reusable(request, response);
     }
     if (parts.hit && cache === 'tidecache') {

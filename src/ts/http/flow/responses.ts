@@ -18,18 +18,18 @@ export const isRead = ({ method }: { method: string }): boolean =>
   method === 'GET' || method === 'HEAD';
 
 /** Whether a response with this status can be created. */
-export const isUsual = (status: number): boolean => status >= 200 && status < 600;
+export const isConstructibleStatus = (status: number): boolean => status >= 200 && status < 600;
 
 /** Whether the caller has to get the response itself, because a copy would differ. */
-export function isUnique({ status, redirected }: Response): boolean {
-  return !isUsual(status) || (isWorker() && redirected);
+export function mustNotCopy({ status, redirected }: Response): boolean {
+  return !isConstructibleStatus(status) || (isWorker() && redirected);
 }
 
 /**
  * Returns a response that takes the URL of the request. Browsers refuse a redirected response if
  * the request does not follow redirects, as is the case for navigations.
  */
-export function inPlace({ redirect }: Request, response: Response): Response {
+export function withoutRedirectFlag({ redirect }: Request, response: Response): Response {
   const isRefused = isWorker() && redirect !== 'follow' && response.redirected;
   return isRefused ? new Response(response.body, response) : response;
 }
@@ -40,7 +40,7 @@ export function inPlace({ redirect }: Request, response: Response): Response {
  */
 export function reusable({ referrer }: Request, response: Response): Response {
   const isOfWorker = isWorker() && referrer === 'about:client';
-  const isCopied = isOfWorker && response.redirected && isUsual(response.status);
+  const isCopied = isOfWorker && response.redirected && isConstructibleStatus(response.status);
   return isCopied ? responseOf(response.body, response, response) : response;
 }
 

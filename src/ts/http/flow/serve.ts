@@ -13,7 +13,7 @@ import type { StoredRecord } from '../storage/record.js';
 import type { StoredBody } from '../storage/response-store.js';
 import type { Exchange } from './exchange.js';
 import { usualType, type Answer } from './network.js';
-import { isUnique, isWorker, NULL_BODY, responseOf } from './responses.js';
+import { mustNotCopy, isWorker, NULL_BODY, responseOf } from './responses.js';
 
 /** Parameters for `Cache-Status` and for the event of a served response. */
 interface StatusParts extends CacheStatusParts {
@@ -127,7 +127,11 @@ export function passOn(
   const { body } = stored ?? answer;
   const { url, redirected, type, statusText } = response;
   const isUntouched = body === response.body;
-  if (status === 0 || isUnique(response) || (isUntouched && state.config.cacheStatus === false)) {
+  if (
+    status === 0 ||
+    mustNotCopy(response) ||
+    (isUntouched && state.config.cacheStatus === false)
+  ) {
     return response;
   }
   const fields = headersOf(headers, exchange, { fwd, fwdStatus: status, stored: Boolean(stored) });

@@ -8,7 +8,7 @@ import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
 import { ENDLESS, usualType, type Answer } from './network.js';
-import { isUnique, isUsual, NULL_BODY, responseOf } from './responses.js';
+import { mustNotCopy, isConstructibleStatus, NULL_BODY, responseOf } from './responses.js';
 import { passOn } from './serve.js';
 
 /**
@@ -33,7 +33,7 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
     exchange.background(writing.finally(exchange.turn?.leave));
     return passOn(exchange, answer, fwd, answer);
   }
-  const isPassedOn = isUnique(response);
+  const isPassedOn = mustNotCopy(response);
   // Only the browser's own response keeps its URL and type, in the store and for the page.
   const original = isPassedOn && status !== 206 ? response.clone() : undefined;
   const body = new SplitBody(isPassedOn ? response.clone().body! : answer.body, !isPassedOn);
@@ -110,7 +110,7 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
     return;
   }
   const { response, status } = answer;
-  const original = status !== 0 && isUnique(response) ? response.clone() : undefined;
+  const original = status !== 0 && mustNotCopy(response) ? response.clone() : undefined;
   const source = original ? response.body : answer.body;
   const body = source && new SplitBody(source, false);
   void (body && exchange.watch(answer, body));
@@ -141,7 +141,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (response.type === 'opaque') {
     return config.opaque === undefined ? 'opaque: see the option opaque' : '';
   }
-  if (!isUsual(status)) {
+  if (!isConstructibleStatus(status)) {
     return `status ${status}`;
   }
   if (ENDLESS.test(headers)) {

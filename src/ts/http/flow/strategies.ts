@@ -69,7 +69,7 @@ export abstract class Strategy {
     this.cacheName = config.cacheName;
     for (const option of UNUSED[name] ?? []) {
       if (options[option] !== undefined) {
-        warnOnce(`${name} has no use for the option '${option}'; leave it out`);
+        warnOnce(`${name} ignores the option '${option}'; leave it out`);
       }
     }
     plans.set(this, { config, flow: FLOWS[name] });

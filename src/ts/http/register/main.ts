@@ -7,9 +7,9 @@
  *
  * A tab has no controller at the first visit and after a forced reload. It gets no
  * `controllerchange`, and a new version does not wait for it. So it reloads only when a new version
- * is active and some tab has called `apply`, which it hears on a `BroadcastChannel`.
+ * is active and some tab has called `apply`, which is announced on a `BroadcastChannel`.
  *
- * The user may cancel a reload, and no event says so. So a tab reloads by itself once for each
+ * The user may cancel a reload, and no event reports that. So a tab reloads by itself once for each
  * version, and again whenever it calls `apply`.
  */
 
@@ -115,7 +115,7 @@ function reloadOnceFor(version: ServiceWorker | null): void {
   }
 }
 
-/** Reloads when one controller replaces another. The first one comes by `clients.claim()`. */
+/** Reloads when one controller replaces another, but not for the first `clients.claim()`. */
 function reloadWithController(container: ServiceWorkerContainer): void {
   let { controller } = container;
   container.addEventListener('controllerchange', () => {
@@ -142,7 +142,7 @@ function watch(
     }
   };
   const accept = (): void => {
-    // Without an update this tab already is of the version that another one has accepted.
+    // If `update` is unset, this tab already runs the version that another tab has accepted.
     accepted = update;
     reloadIfDue();
   };
@@ -156,11 +156,11 @@ function watch(
   };
   const follow = (worker: ServiceWorker | null): void => {
     const look = (): void => {
-      // The first version is `installed` for a moment, too, with no other one active.
+      // The first version is also briefly `installed`, but then no version is active.
       const isUpdate = worker?.state === 'installed' && (registration.active ?? worker) !== worker;
       if (isUpdate && worker !== update) {
         update = worker;
-        // Apart from this call, so that an exception does not pass for a refused worker.
+        // Deferred, so that an exception in the callback is not reported as a failed registration.
         queueMicrotask(() => onUpdate?.(apply));
       }
       reloadIfDue();

@@ -2,7 +2,7 @@
  * A class with the interface of npm's `http-cache-semantics` that uses this package's rules.
  *
  * docs/conformance.md has the main differences and the sections of the RFCs behind them. A test
- * gives both classes the same headers and knows every difference by name.
+ * gives both classes the same headers and lists every expected difference.
  */
 
 import { headPairs } from './fields.js';
@@ -145,7 +145,7 @@ export class CachePolicy {
     this.#rules = rulesOf(this.#object);
   }
 
-  /** Its type. Vue does not put objects with one of their own behind a Proxy. */
+  /** The type tag. Vue does not wrap objects with a custom tag in a Proxy. */
   get [Symbol.toStringTag](): string {
     return 'CachePolicy';
   }
@@ -252,7 +252,7 @@ export class CachePolicy {
     assertHeaders(request, 'Request');
     const block = this.#rules.headersToStore({ status: 200, headers: blockOf(request.headers) });
     const headers = fieldsOf(block, request.headers) as PolicyHeaders;
-    // The stored response is complete, so a part of it could not be stored.
+    // The stored response is complete, so a partial response could not update it.
     delete headers['if-range'];
     if (!this.#matches(request) || !this.#mayValidate(request)) {
       delete headers['if-none-match'];
@@ -332,7 +332,7 @@ export class CachePolicy {
   /** Returns the plan for a repetition of the original request. */
   #ownPlan(): Plan {
     const { m, reqh } = this.#object;
-    // Its own cache directives applied only to that request.
+    // The cache directives of the original request applied only to that request.
     const headers = { ...reqh, 'cache-control': undefined, pragma: undefined };
     return this.#plan({ method: m, headers });
   }
@@ -377,7 +377,7 @@ function rulesOf({ sh, ch, imm, icc, rescc }: PolicyObject): Rules {
     permissive: true,
     heuristicFraction: ch,
     ignoreCargoCult: icc,
-    // RFC 8246 gives `immutable` responses no lifetime; a long one is what origins mean.
+    // RFC 8246 defines no lifetime for `immutable` responses, but origins intend a long one.
     defaultTtlMs: rescc['immutable'] === undefined ? 0 : imm,
   });
 }

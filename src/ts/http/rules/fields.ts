@@ -42,7 +42,7 @@ export function variesUnseen({ headers }: { headers: string }): boolean {
   return !seesCookies() && BY_COOKIE.test(headers);
 }
 
-/** Whether requests show their cookies. In browsers they do not. */
+/** Whether scripts can read the `Cookie` field of requests. In browsers they cannot. */
 function seesCookies(): boolean {
   isCookieSeen ??=
     typeof Request === 'undefined' ||

@@ -1,7 +1,7 @@
-/** In place of `module.ts` in `tidecache/http/lite`, which has no module. */
+/** Replaces `module.ts` in `tidecache/http/lite`, which has no WebAssembly module. */
 
 /** A module that is always ready. */
-export const httpModule = { compileSync: (): void => undefined, underWay: undefined };
+export const httpModule = { compileSync: (): void => undefined, compiling: undefined };
 
 /** Nothing is compiled, so nothing fails. */
-export const compileAsync = (): Promise<boolean> => Promise.resolve(false);
+export const retryCompileAsync = (): Promise<boolean> => Promise.resolve(false);

@@ -29,8 +29,8 @@ export const httpModule = /* @__PURE__ */ Object.assign(
  */
 export async function init(source?: object | string | Promise<object | string>): Promise<void> {
   const load = source === undefined ? undefined : async () => readSource(await source);
-  // A source that fails is the caller's concern, also if the module is there already.
-  await Promise.all([httpModule.compileLater(load), source]);
+  // Rejects if `source` rejects, even if the module is already compiled.
+  await Promise.all([httpModule.compileAsync(load), source]);
 }
 
 let compiling: Promise<boolean> | undefined;
@@ -38,9 +38,9 @@ let compiling: Promise<boolean> | undefined;
 /**
  * Compiles the module asynchronously after a `failure` of `compileSync` that was about its size:
  * pages of Chrome before 114 compile and instantiate only 4 kB synchronously. Resolves with whether
- * that has helped.
+ * it succeeded.
  */
-export async function compileAsync(failure: unknown): Promise<boolean> {
+export async function retryCompileAsync(failure: unknown): Promise<boolean> {
   const { code, cause } = failure as Partial<CacheError>;
   const isTooLarge =
     code === 'ERR_CACHE_WASM' && (cause as Error | undefined)?.name === 'RangeError';

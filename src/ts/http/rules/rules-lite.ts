@@ -1,7 +1,7 @@
 /**
- * The rules that the named strategies need in a private cache, without WebAssembly. The build takes
- * this file for `rules.ts` in `tidecache/http/lite`, which saves a worker 18 kB. Tests compare it
- * with the module.
+ * The rules that the named strategies need in a private cache, without WebAssembly. The build
+ * replaces `rules.ts` by this file in `tidecache/http/lite`, which saves a worker 18 kB. Tests
+ * compare it with the module.
  */
 
 import {
@@ -19,7 +19,7 @@ import type { RequestHead, ResponseHead, StoredHead } from './rules.js';
 /** Whether this build has the rules for `HttpSemantics` and shared caches. */
 export const HAS_STANDARD = false;
 
-/** The fields of the connection (RFC 9111, 3.1). */
+/** The hop-by-hop fields (RFC 9111, 3.1). */
 const OF_CONNECTION =
   /^((proxy-)?connection|keep-alive|proxy-auth.*|te|transfer-encoding|upgrade)$/;
 
@@ -80,5 +80,5 @@ export class Rules implements Pick<AllRules, Needed | 'invalidates'> {
   }
 }
 
-/** Returns NaN for none, with which every comparison is false. */
+/** Returns NaN for a missing or invalid date, so that every comparison with it is false. */
 const dateOf = (headers: string, name: string): number => Date.parse(fieldOf(headers, name) ?? '');

@@ -56,7 +56,7 @@ export interface StoredHead extends ResponseHead {
 /** Whether a response may be stored. */
 interface Storable {
   readonly storable: boolean;
-  /** Whether the reason is that it belongs to one user and the cache is shared. */
+  /** Whether it was refused because it is specific to one user and the cache is shared. */
   readonly isOfUser: boolean;
   /** The reason, with the section of the RFC. */
   readonly reason: string;
@@ -91,13 +91,13 @@ type HeadVerdict = 'update' | 'invalidate' | 'none';
 /** Whether this build has the rules for `HttpSemantics` and shared caches. */
 export const HAS_STANDARD: boolean = true;
 
-/** The statuses in place of which a stale response may be served (RFC 5861, 4). */
+/** The statuses that a stale response may replace (RFC 5861, 4). */
 export const SERVER_ERRORS: readonly number[] = [500, 502, 503, 504];
 
 /** Stored responses that the core keeps for each {@link Rules}. */
 const KEPT_MAX = 256;
 
-/** The reasons for which a response counts as that of one user. */
+/** The reasons that mark a response as specific to one user. */
 const OF_USER: readonly number[] = [
   codes.PRIVATE,
   codes.AUTHORIZATION,
@@ -139,8 +139,8 @@ export class Rules {
 
   /**
    * Returns what to do with a stored response for this request (RFC 9111, 4). A redirected response
-   * is never fresh, because its head says neither how long the redirect is valid nor its validator.
-   * One that varies by unreadable cookies is not fresh either.
+   * is never fresh, because its head has neither the lifetime nor the validator of the redirect. A
+   * response that varies by unreadable cookies is never fresh either.
    */
   plan({ method, headers }: RequestHead, stored: StoredHead, now: number): Plan {
     const place = this.#keep(stored);

@@ -49,7 +49,7 @@ export interface HttpCacheEvent {
   readonly reason: string;
   /** The error, with type `error`. */
   readonly error?: unknown;
-  /** With `stored`, if it has replaced a response: whether that had other content. */
+  /** For a `stored` event that replaced a response: whether the content differs. */
   readonly changed?: boolean;
 }
 
@@ -89,10 +89,10 @@ export interface Plugin {
 }
 
 /**
- * Limits for opaque responses, whose size is hidden from scripts. Without them they are refused.
+ * Limits for opaque responses, whose size is hidden from scripts. Required to store any.
  */
 export interface OpaqueOptions {
-  /** Most opaque responses that are stored. */
+  /** The maximum number of opaque responses. */
   maxEntries: number;
   /** Size that is counted for each. Browsers count several megabytes for one. */
   bytes: ByteSize;
@@ -109,7 +109,7 @@ export interface StrategyOptions {
   /** Most bytes in this cache, bodies and heads. @defaultValue that of `createCache` */
   maxBytes?: ByteSize;
   /**
-   * Entries that are older are not served by any strategy; they are fetched again if it may.
+   * Older entries are never served; they are fetched again if the strategy uses the network.
    * @defaultValue no limit
    */
   maxAgeSeconds?: number;
@@ -172,7 +172,7 @@ export interface PrecacheEntry {
   revision: string | null;
   /** Hashes as in the attribute `integrity`. A file with other content is not stored. */
   integrity?: string;
-  /** By this a service worker recognizes the file of the build. `tidecache/vite` writes it. */
+  /** A content hash with which the worker verifies the file. `tidecache/vite` writes it. */
   digest?: string;
 }
 
@@ -196,7 +196,7 @@ export interface PurgeOptions {
 
 /**
  * Which responses are evicted. `'frecency'`: those that were used rarely and not for a long time.
- * Bundles for browsers have only `'lru'`, `'lfu'` and `'fifo'` besides.
+ * In browser bundles the only alternatives are `'lru'`, `'lfu'` and `'fifo'`.
  */
 export type HttpEvictionPolicy = 'frecency' | EvictionPolicy;
 

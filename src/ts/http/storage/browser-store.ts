@@ -175,16 +175,16 @@ interface Snapshot {
 }
 
 /** Metadata that is stored separately, so that it can be read without loading the snapshot. */
-interface Notes {
+interface JournalMeta {
   /** A copy of the snapshot's `through`; `undefined` until a compaction writes it. */
   readonly through?: number;
   /** Recent removals. */
   readonly removals: readonly Removal[];
 }
 
-/** Keys of the snapshot and the notes in their object store. */
+/** Keys of the snapshot and the metadata in their object store. */
 const SNAPSHOT = 0;
-const NOTES = 1;
+const JOURNAL_META = 1;
 
 /**
  * The records of one cache name in IndexedDB.
@@ -232,10 +232,10 @@ class Journal {
   }
 
   /** Resolves with the entries that were written since the last call. */
-  async readNew(begun?: IDBTransaction): Promise<readonly JournalEntry[]> {
-    const transaction = begun ?? (await this.#begin('readonly'));
+  async readNew(openTransaction?: IDBTransaction): Promise<readonly JournalEntry[]> {
+    const transaction = openTransaction ?? (await this.#begin('readonly'));
     const seen = this.#seen;
-    const { through = Infinity } = await notesOf(transaction);
+    const { through = Infinity } = await readMeta(transaction);
     const [snapshot, entries, last] = await readAll(transaction, seen, through > seen);
     this.#seen = Math.max(seen, last);
     return [...entriesFor(snapshot?.records ?? []), ...entries];
@@ -244,7 +244,7 @@ class Journal {
   /** Writes the records to which no removal applies. Resolves with them. */
   async put(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]> {
     const transaction = await this.#begin('readwrite');
-    const { removals } = await notesOf(transaction);
+    const { removals } = await readMeta(transaction);
     const written = records.filter((record) => !isRemoved(removals, record, isNew));
     await this.append(entriesFor(written), transaction);
     return written;
@@ -256,17 +256,19 @@ class Journal {
   async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
     const transaction = await this.#begin('readwrite');
     const finished = committed(transaction);
-    const notes = await notesOf(transaction);
-    const removals = withRemoval(notes.removals, removal);
-    transaction.objectStore('snapshot').put({ ...notes, removals } satisfies Notes, NOTES);
+    const meta = await readMeta(transaction);
+    const removals = withRemoval(meta.removals, removal);
+    transaction
+      .objectStore('snapshot')
+      .put({ ...meta, removals } satisfies JournalMeta, JOURNAL_META);
     const written = await this.readNew(transaction);
     await finished;
     return written;
   }
 
   /** Appends entries in one transaction. */
-  async append(entries: readonly JournalEntry[], begun?: IDBTransaction): Promise<void> {
-    const transaction = begun ?? (await this.#begin('readwrite'));
+  async append(entries: readonly JournalEntry[], openTransaction?: IDBTransaction): Promise<void> {
+    const transaction = openTransaction ?? (await this.#begin('readwrite'));
     for (const entry of entries) {
       transaction.objectStore('journal').add(entry);
     }
@@ -283,11 +285,11 @@ class Journal {
     this.#length = 0;
     const transaction = await this.#begin('readwrite');
     const finished = committed(transaction);
-    const notes = await notesOf(transaction);
+    const meta = await readMeta(transaction);
     const [snapshot, entries, last] = await readAll(transaction);
     const records = [...merged(snapshot, entries).values()];
     const store = transaction.objectStore('snapshot');
-    store.put({ ...notes, through: last } satisfies Notes, NOTES);
+    store.put({ ...meta, through: last } satisfies JournalMeta, JOURNAL_META);
     store.put({ through: last, records } satisfies Snapshot, SNAPSHOT);
     transaction.objectStore('journal').clear();
     await finished;
@@ -308,9 +310,9 @@ class Journal {
   }
 }
 
-async function notesOf(transaction: IDBTransaction): Promise<Notes> {
+async function readMeta(transaction: IDBTransaction): Promise<JournalMeta> {
   const store = transaction.objectStore('snapshot');
-  return (await resultOf<Notes | undefined>(store.get(NOTES))) ?? { removals: [] };
+  return (await resultOf<JournalMeta | undefined>(store.get(JOURNAL_META))) ?? { removals: [] };
 }
 
 /**

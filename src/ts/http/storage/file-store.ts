@@ -121,7 +121,7 @@ class FileStore implements ResponseStore {
 
   async writeBody({ id }: StoredRecord, body: BufferedBody | Response): Promise<number> {
     if (body instanceof Response) {
-      throw new TypeError('files keep no opaque responses');
+      throw new TypeError('files cannot hold opaque responses');
     }
     const handle = await this.#files.open(this.#body(id), 'w');
     try {

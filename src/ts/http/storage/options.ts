@@ -133,7 +133,7 @@ export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
     throw wrongType('shared and targets need the rules of HTTP; import tidecache/http');
   }
   if (permissive && !shared) {
-    throw wrongType('permissive is for caches that users share; give shared: true, too');
+    throw wrongType('permissive needs a shared cache; add shared: true');
   }
   for (const callback of ['partition', 'on', 'fetch'] as const) {
     checkFunction(options[callback], callback);

@@ -107,7 +107,7 @@ export class MemoryStore implements ResponseStore {
     const chunks: Uint8Array[] = [];
     if (body instanceof Response) {
       // Scripts cannot read the body of an opaque response.
-      throw new TypeError('memory keeps no opaque responses');
+      throw new TypeError('memory cannot hold opaque responses');
     }
     for await (const chunk of body.chunks()) {
       chunks.push(chunk);

@@ -94,7 +94,7 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
   return plugin;
 }
 
-/** Returns the options of the running build if it is that of an app for browsers. */
+/** Returns the options of the running build if it builds a browser app. */
 function appBuildOf(context: PluginContext, config: ResolvedConfig): BuildOptions | undefined {
   // Several environments may share one configuration.
   const own = context.environment?.config;
@@ -103,7 +103,7 @@ function appBuildOf(context: PluginContext, config: ResolvedConfig): BuildOption
   return config.command !== 'build' || isForServer || build.lib ? undefined : build;
 }
 
-/** Returns a plugin for the worker's build, by which `--watch` of the app sees its modules. */
+/** Returns a plugin that adds the worker's modules to the files that the app's `--watch` sees. */
 function watching(app: PluginContext): object {
   const load = (id: string): void => {
     if (!id.startsWith('\0')) {

@@ -22,7 +22,7 @@ const COMPRESSED = /\.(br|gz|zst)$/;
 const CONVERTED = /\.(br|gz|zst|php|htm|[sx]html)$/;
 /** Hexadecimal digits of a revision. */
 const REVISION_LENGTH = 16;
-/** Digits of the digest of a file that is no page. More would enlarge the worker. */
+/** Digits of the digest of a file other than a page. More would enlarge the worker. */
 const DIGEST_LENGTH = 4;
 /** A tag that a page waits for. */
 const LOADING_TAG = /<script\b[^>]*>|<link\b[^>]*\b(stylesheet|modulepreload)\b[^>]*>/gi;
@@ -49,7 +49,7 @@ export interface Manifest {
   readonly pages: Record<'appShell' | 'offlinePage', string | undefined>;
 }
 
-/** Returns the manifest, and stamps its pages in `outDir`. Warns of files that are missed. */
+/** Returns the manifest, and stamps its pages in `outDir`. Warns about omitted files. */
 export async function makeManifest(build: Build, settings: Settings): Promise<Manifest> {
   const { config, outDir, bundled } = build;
   const files = listFiles(outDir);
@@ -97,8 +97,8 @@ function choosePages(build: Build, names: string[], settings: Settings): Manifes
     }
     return url;
   };
-  // A single page from `public/`, such as 404.html, is not the app. In doubt there is no shell: a
-  // wrong one hides the server's pages from returning visitors, a missing one only fails offline.
+  // A single page from `public/`, such as 404.html, is not the app. If unsure, use no shell: a
+  // wrong shell hides the server's pages from returning visitors; a missing one only fails offline.
   const { offlinePage, appShell = pages.length === 1 && isBuilt && !offlinePage && urls[0] } =
     settings;
   return {
@@ -108,8 +108,8 @@ function choosePages(build: Build, names: string[], settings: Settings): Manifes
 }
 
 /**
- * Returns the files without which a page stays blank: of the `wanted` ones the entries and what a
- * page names as a script or style sheet, and all that these import statically.
+ * Returns the files that a page needs to render: the entry chunks among `wanted`, the scripts and
+ * style sheets that its pages reference, and their static imports.
  */
 function neededAtStart({ bundled, outDir }: Build, wanted: string[]): Set<string> {
   const read = (name: string): string => fs.readFileSync(path.resolve(outDir, name), 'latin1');
@@ -118,7 +118,7 @@ function neededAtStart({ bundled, outDir }: Build, wanted: string[]): Set<string
   const isNamed = (name: string): boolean => text.includes(urlOf(name.split('/').pop()!, ''));
   const entries = wanted.filter((name) => bundled.get(name)?.isEntry);
   const needed = new Set([...entries, ...[...bundled.keys(), ...wanted].filter(isNamed)]);
-  // The loop also visits what it adds.
+  // The loop also visits the names that it adds.
   for (const name of needed) {
     bundled.get(name)?.imports.forEach((imported) => needed.add(imported));
   }
@@ -126,7 +126,7 @@ function neededAtStart({ bundled, outDir }: Build, wanted: string[]): Set<string
 }
 
 /**
- * Returns the revision of a file, and the digest by which the worker knows its content. Hosts
+ * Returns the revision of a file, and the digest with which the worker verifies its content. Hosts
  * rewrite pages, so a page gets its digest written into it.
  */
 async function identify(file: string): Promise<{ revision: string; digest?: string }> {
@@ -168,8 +168,8 @@ export function listFiles(root: string): Map<string, FileStatus> {
 }
 
 /**
- * Whether the name of a file changes with its content. In doubt it does not: a needless revision
- * costs a few bytes, while a missing one keeps an old file for ever.
+ * Whether a file's name has a content hash. Returns false if unsure: a needless revision costs a
+ * few bytes, while a missing revision keeps an old file for ever.
  */
 export function isHashed(file: OutputFile, { assetFileNames }: OutputOptions): boolean {
   if (file.type === 'chunk') {
@@ -187,7 +187,7 @@ export function isHashed(file: OutputFile, { assetFileNames }: OutputOptions): b
   return Boolean(file.names?.length) && new RegExp(`^${pattern}$`).test(file.fileName);
 }
 
-/** Whether a file is of an earlier build: Vite does not always empty `outDir`. */
+/** Whether a file is left from an earlier build: Vite does not always empty `outDir`. */
 function isLeftOver({ config, before, bundled }: Build, name: string, now: FileStatus): boolean {
   return (
     before.get(name)?.ctimeMs === now.ctimeMs &&
@@ -197,8 +197,8 @@ function isLeftOver({ config, before, bundled }: Build, name: string, now: FileS
 }
 
 /**
- * Returns the URL by which pages ask for a file. It is relative to the worker, which holds for each
- * `base` on the same origin. With a `base` on another origin, only the pages stay with the worker.
+ * Returns the URL with which pages request a file. It is relative to the worker, which works for
+ * any same-origin `base`. With a cross-origin `base`, only pages have the worker's origin.
  */
 function urlOf(name: string, base: string): string {
   // Browsers leave `@`, `[` and the like as they are.

@@ -105,7 +105,7 @@ function readShell(shell: ServiceWorkerOptions['appShell']): Pick<Settings, 'app
 function readPatterns(given: FilePattern | readonly FilePattern[], name: string): FilePattern[] {
   return [given].flat().map((pattern) => {
     if (typeof pattern === 'string') {
-      // People write paths as URLs, too.
+      // Accepts paths with a leading `/` or `./`, as in URLs.
       return pattern.replace(/^\.?\//, '');
     }
     if (typeof (Object(pattern) as Partial<RegExp>).test !== 'function') {

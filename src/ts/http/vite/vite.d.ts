@@ -1,6 +1,6 @@
 /**
- * The parts that are used of `vite`, an optional peer. The package builds without it: tsconfig.json
- * names these declarations. None of them is published.
+ * The used parts of `vite`, an optional peer dependency. The package builds without it, because
+ * tsconfig.json points to these declarations. They are not published.
  */
 
 export function build(config: object): Promise<BuildResult | BuildResult[]>;

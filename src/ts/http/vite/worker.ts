@@ -17,7 +17,7 @@ const PLACEHOLDER = 'self.__WB_MANIFEST';
 /** Its name after bundling. Unlike the placeholder, no comment or message has this text. */
 const VARIABLE = '__TIDECACHE_MANIFEST__';
 
-/** Writes the worker of a build, and logs what it does. `plugins` are for a source of the app. */
+/** Writes the worker of a build, and logs it. `plugins` apply to the app's own worker source. */
 export async function writeWorker(
   app: Build,
   settings: Settings,
@@ -92,8 +92,8 @@ function generate(config: ResolvedConfig, script: string): Promise<OutputFile> {
 }
 
 /**
- * Returns the source as one classic script, which every browser runs as a worker. As a library it
- * has its assets inside, and none of Vite's helpers for pages.
+ * Bundles the source as one classic script, which every browser runs as a worker. Library mode
+ * inlines its assets and omits Vite's helpers for pages.
  */
 async function bundle(
   config: ResolvedConfig,

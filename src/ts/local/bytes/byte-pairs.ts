@@ -256,7 +256,7 @@ export function copyOf<V>(value: V): V {
   return Uint8Array.from(value) as V;
 }
 
-/** By name, because `instanceof` fails for arrays of another realm. */
+/** Checks the type tag, because `instanceof` fails for arrays from another realm. */
 function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }
@@ -265,7 +265,7 @@ function notBytes(value: unknown, key?: string): CacheSerializationError {
   const where = key === undefined ? '' : ` for ${describe(key)}`;
   return new CacheSerializationError(
     'ERR_CACHE_SERIALIZATION',
-    `bytes mode keeps strings and Uint8Arrays, and the value${where} is ${describe(value)}`,
+    `bytes mode needs a string or Uint8Array, but the value${where} is ${describe(value)}`,
     key === undefined ? {} : { key },
   );
 }

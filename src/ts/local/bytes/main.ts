@@ -21,7 +21,7 @@ export type { PairStore, Storage } from '../../base/storage.js';
 export function bytes(): Storage {
   return {
     startSync: byteModule.compileSync,
-    start: byteModule.compileLater,
+    start: byteModule.compileAsync,
     open: (): PairStore => new BytePairs(),
     copy: copyOf,
   };

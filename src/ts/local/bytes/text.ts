@@ -14,7 +14,7 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const TWO_BYTES = 0xff;
 /** Strings up to this length are copied faster in a loop than by a call. */
 const SHORT = 40;
-/** Most arguments of one call. */
+/** The maximum number of arguments in one call. */
 const BLOCK = 4096;
 
 /** Writes `text` to `target` at `at`. Returns its length, or -1 if `room` may not be enough. */

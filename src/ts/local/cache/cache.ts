@@ -17,7 +17,7 @@ import {
 } from '../../base/errors.js';
 import { HOST, type ExtensionHost } from '../../base/extension.js';
 import { asOptions, checkPair, readKeys, readPairs } from '../../base/inputs.js';
-import { isAdded, stackOf, unlessAdded } from '../../base/mapped-calls.js';
+import { isMapCallback, stackOf, unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
 import type {
   CacheEvents,
@@ -99,7 +99,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     // For `tidecache/persist`, which does not import this class.
     const host = async function (this: TTLCache): Promise<ExtensionHost> {
       if (this.#scope.namespace.prefix !== '') {
-        throw wrongType('the cache is a namespace; give the cache that it is a part of');
+        throw wrongType('the cache is a namespace; give its root cache');
       }
       return hostOf(await this.#root.ready());
     };
@@ -204,7 +204,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     }
     const value = view.get(key);
     return value === undefined && defaultValue !== undefined
-      ? unlessAdded(key, defaultValue, list, TTLCache.prototype.get)
+      ? unlessMapIndex(key, defaultValue, list, TTLCache.prototype.get)
       : value;
   }
 
@@ -265,7 +265,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    */
   touch(key: Key, ttl?: Duration | Date | { ttl?: Duration }): Promise<boolean>;
   async touch(key: Key, ttl?: SetHow, list?: unknown): Promise<boolean> {
-    const given = asOptions(unlessAdded(key, ttl, list, TTLCache.prototype.touch));
+    const given = asOptions(unlessMapIndex(key, ttl, list, TTLCache.prototype.touch));
     checkNames(given, ['ttl']);
     const span = lifetimeOf(this.#scope.config, given).ttl;
     const store = this.#root.atOnce() ?? (await this.#root.ready());
@@ -287,7 +287,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     given?: D,
     list?: unknown,
   ): Promise<Map<Key, V | D | undefined>> {
-    const defaultValue = unlessAdded(keys, given, list, TTLCache.prototype.getMany);
+    const defaultValue = unlessMapIndex(keys, given, list, TTLCache.prototype.getMany);
     const wanted = readKeys(keys);
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const found = new Map<Key, V | D | undefined>();
@@ -445,7 +445,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     if (!Number.isFinite(by)) {
       throw wrongNumber(by, `by is ${describe(by)}; give a finite number`);
     }
-    isAdded(key, by, undefined, TTLCache.prototype.increment);
+    isMapCallback(key, by, undefined, TTLCache.prototype.increment);
     const lifetime = readLifetime(unconditional(this.#scope.config), options);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     if (this.#scope.hooks.areOverridden()) {
@@ -730,6 +730,6 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const isPlain = this.postGet === plainPostGet;
     const value = isPlain ? view.get(key) : await this.#scope.getWithHook(key, () => view.get(key));
-    return value === undefined ? unlessAdded(key, defaultValue, list, undefined) : value;
+    return value === undefined ? unlessMapIndex(key, defaultValue, list, undefined) : value;
   }
 }

@@ -15,7 +15,7 @@ import {
   wrongType,
 } from '../../base/errors.js';
 import { checkPair, milliseconds } from '../../base/inputs.js';
-import { unlessAdded } from '../../base/mapped-calls.js';
+import { unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkCount, checkNames } from '../../base/options.js';
 import { KeyedQueue } from '../../base/single-flight.js';
 import type { SetHow, Transaction, TransactionOptions } from '../../base/types.js';
@@ -79,7 +79,7 @@ export class StoreTransaction<V> implements Transaction<V> {
 
   get<D = undefined>(key: string, defaultValue?: D): Promise<V | D>;
   get<D>(key: string, defaultValue?: D, list?: unknown): Promise<V | D> {
-    const given = unlessAdded(key, defaultValue, list, StoreTransaction.prototype.get) as D;
+    const given = unlessMapIndex(key, defaultValue, list, StoreTransaction.prototype.get) as D;
     return this.#call(key, async (store) => {
       const value = this.#writes.has(key)
         ? store.table.copy(this.#writes.get(key)?.value as V)

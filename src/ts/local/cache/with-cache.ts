@@ -8,7 +8,7 @@
 
 import { describe, wrongType } from '../../base/errors.js';
 import { asOptions } from '../../base/inputs.js';
-import { isAdded, seesMore } from '../../base/mapped-calls.js';
+import { isMapCallback, mayUseExtraArguments } from '../../base/mapped-calls.js';
 import { checkFunction, needFunction, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
@@ -133,10 +133,10 @@ function withoutAdded<A extends unknown[], R>(
   { key }: WrapOptions<A, R>,
 ): (args: A, called: unknown) => A {
   const count = Math.max(fn.length, key?.length ?? 0, 1);
-  const mayUseMore = seesMore(fn) || (key !== undefined && seesMore(key));
+  const mayUseMore = mayUseExtraArguments(fn) || (key !== undefined && mayUseExtraArguments(key));
   return (args, called) => {
     const isMore = args.length > count && args.length < 4;
-    if (!isMore || !isAdded(args[0], args[1], args[2], called)) {
+    if (!isMore || !isMapCallback(args[0], args[1], args[2], called)) {
       return args;
     }
     if (mayUseMore) {

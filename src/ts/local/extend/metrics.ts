@@ -13,7 +13,7 @@ import type { Counts } from '../store/namespaces.js';
 export interface Measured {
   /** Returns the counters. */
   getStats(): object;
-  /** Calls a listener at each event. Returns a function that ends this. */
+  /** Calls a listener at each event. Returns a function to unsubscribe. */
   on(event: 'hit' | 'miss', listener: (payload: object) => void): () => void;
 }
 
@@ -68,7 +68,7 @@ export function metricsText(...caches: readonly Measured[]): string {
   for (const row of caches.flatMap((cache) => rowsOf(cache, names))) {
     const { cache, namespace, hasGauges } = row;
     const labels = `cache="${escaped(cache)}",namespace="${escaped(namespace)}"`;
-    // A namespace that was passed itself has gauges, too.
+    // A namespace that was passed as an argument has gauges, too.
     if (hasGauges || !rows.has(labels)) {
       rows.set(labels, row);
     }
@@ -132,7 +132,7 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
 
 /**
  * Publishes a cache's events on the channels `tidecache:hit`, `tidecache:miss` and so on. Returns a
- * function that ends this. Until then hits are slower.
+ * function to stop publishing. Until then hits are slower.
  *
  * @param channels `node:diagnostics_channel`; found automatically in Node from 20.16 on.
  */
@@ -188,8 +188,8 @@ function nameOf(names: Names, name: string, of: object): string {
 }
 
 /**
- * Returns the counters of a cache and of each of its namespaces, or only those of a namespace.
- * Those of a closed cache are 0.
+ * Returns the counters of a cache and of each of its namespaces, or only those of a namespace. The
+ * counters of a closed cache are 0.
  */
 function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   const { name, counts, of, prefix } = metricsOf(measured);

@@ -36,7 +36,7 @@ export class Pending<V> {
 const channels = nodeBuiltin('diagnostics_channel') as
   Record<'channel' | 'tracingChannel', (name: string) => { hasSubscribers: boolean }> | undefined;
 const metrics = channels?.channel('lru-cache:metrics');
-/** Created at the first fetch, because that would slow down every import. */
+/** Created at the first fetch, because creating it earlier would slow down every import. */
 let tracing: typeof metrics;
 const UNPUBLISHED = "LRUCache does not publish on lru-cache's diagnostics channels; use status";
 
@@ -113,7 +113,7 @@ export class Entries<K, V> {
     }
   }
 
-  /** Stores a value or fetch, unless it is too large. `ended` is the fetch whose value it is. */
+  /** Stores a value or fetch, unless it is too large. `ended` is the fetch that loaded it. */
   set(key: K, kept: V | Pending<V>, options?: SetOptions<K, V>, ended?: Pending<V>): void {
     const { cache, slots } = this;
     if (metrics?.hasSubscribers) warnOnce(UNPUBLISHED);
@@ -135,7 +135,7 @@ export class Entries<K, V> {
     }
     if (slot !== undefined) {
       this.#weigh(slot, size);
-      // `null` and `false` are no TTL, rather than the default.
+      // `null` and `false` mean no TTL, not the default TTL.
       const ttl = options?.ttl === undefined ? cache.ttl : options.ttl;
       const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
       if (before === undefined || !(options?.noUpdateTTL ?? cache.noUpdateTTL)) {
@@ -148,7 +148,7 @@ export class Entries<K, V> {
     this.callbacks?.run();
   }
 
-  /** Replaces the value of `key` by a fetch. Not a use. */
+  /** Replaces the value of `key` by a fetch, without updating its recency. */
   setPending(key: K, pending: Pending<V>, size: number): void {
     tracing ??= channels?.tracingChannel?.('lru-cache');
     if (tracing?.hasSubscribers) warnOnce(UNPUBLISHED);
@@ -156,7 +156,7 @@ export class Entries<K, V> {
     this.callbacks ??= new Callbacks(this.cache, {});
     const slot = pending.stale === undefined ? undefined : this.slots.find(key);
     if (slot === undefined) {
-      // The TTL starts with the value.
+      // The TTL starts only when the fetched value is stored.
       this.set(key, pending, { size, ttl: 0 });
     } else {
       this.slots.setValueAt(slot, pending);
@@ -200,7 +200,7 @@ export class Entries<K, V> {
     this.callbacks?.run();
   }
 
-  /** Evicts entries until one had a value, and returns that value. */
+  /** Evicts entries until it finds an entry with a value, and returns that value. */
   pop(): V | undefined {
     let value: V | undefined;
     while (value === undefined && this.slots.size !== 0) {
@@ -342,7 +342,7 @@ class Ages {
   readonly #clearTimers: ((() => void) | undefined)[] = [];
   /** The reading of the clock that is in use; 0: none. */
   #reading = 0;
-  /** `setTimeout` at that time. If it was a fake and has been replaced, its timer never fires. */
+  /** The `setTimeout` at that reading. If it was a fake that is gone, its timer never fires. */
   #readingTimers: unknown;
 
   constructor(cache: { ttlResolution: number }, perf: Perf, purge?: (slot: number) => void) {
@@ -438,7 +438,7 @@ class Ages {
   }
 }
 
-/** The platform's own clock, from its first reading on: Node takes a millisecond to load it. */
+/** The real clock, loaded at its first use: Node takes a millisecond to load it. */
 let own: Perf | undefined;
 let current: Perf | undefined;
 /** `ownLatest` is the time of the platform's own clock when a fake one was last read. */
@@ -489,7 +489,7 @@ class Callbacks<K, V> {
   #depth = 0;
 
   constructor(cache: object, options: Pick<LRUOptions<K, V>, Called>) {
-    // lru-cache ignores what is not a function.
+    // lru-cache ignores callbacks that are not functions.
     const read = <F>(given: F): F | undefined => (typeof given === 'function' ? given : undefined);
     this.#cache = cache;
     this.dispose = read(options.dispose);
@@ -535,7 +535,7 @@ interface Call {
   next: Call | undefined;
 }
 
-/** Calls in their order, as a linked list: `shift` of a long array moves all of it. */
+/** A FIFO queue of calls. It is a linked list, because `shift` on a long array is O(n). */
 class Queue {
   #first: Call | undefined;
   #last: Call | undefined;

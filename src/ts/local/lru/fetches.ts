@@ -45,7 +45,7 @@ class Fetch<K, V, FC> extends Pending<V> {
   readonly #key: K;
   /** The options with the cache's defaults. The method may change them. */
   readonly #options: FetchOptions<K, V, FC>;
-  /** Why the callers no longer wait, so that the result is only stored. */
+  /** Why the callers stopped waiting. If set, the result is stored but not returned. */
   #late: 'timeout' | 'abort' | undefined;
 
   constructor(entries: Entries<K, V>, key: K, stale: V | undefined, own: FetchOptions<K, V, FC>) {
@@ -83,7 +83,7 @@ class Fetch<K, V, FC> extends Pending<V> {
       controller.abort(signal?.reason);
     };
     const stopListening = signal && onAbort(signal, abort);
-    // The signal may be used for many more fetches.
+    // Removes the listener afterwards, because the caller may reuse its signal for many fetches.
     if (stopListening) controller.signal.addEventListener('abort', stopListening);
     if (signal?.aborted) abort();
     const own = { signal: controller.signal, options: this.#options, context };
@@ -141,7 +141,7 @@ class Fetch<K, V, FC> extends Pending<V> {
         }
       };
       const given = call();
-      // Now, because the method has started and may have changed its options.
+      // Read only now, because `fetchMethod` has started and may have changed its options.
       if (options.staleFetchTimeout && this.stale !== undefined) {
         timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), 'timeout');
         unref(timer);

@@ -18,7 +18,7 @@ import type { GetOptions, HasOptions, PeekOptions, SetOptions } from './types.js
 import type { LRUEntry, LRUOptions, LRUStatus, Perf } from './types.js';
 import type { Memoizer, MemoizerOptions, MemoOptions } from './types.js';
 
-// With `status`. The plain types have none, so that an interface can extend them and `SetOptions`.
+// These add `status`. The plain types omit it, so an interface can extend them and `SetOptions`.
 type Getting<K, V, FC = unknown> = GetOptions & Pick<SetOptions<K, V, FC>, 'status'>;
 type Having<K, V, FC = unknown> = HasOptions & Pick<SetOptions<K, V, FC>, 'status'>;
 type Peeking<K, V, FC = unknown> = PeekOptions & Pick<SetOptions<K, V, FC>, 'status'>;
@@ -64,8 +64,8 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Creates a cache with these options, or with those of another cache. The first one of a process
-   * compiles the WebAssembly module.
+   * Creates a cache with these options, or with those of another cache. The first cache of a
+   * process compiles the WebAssembly module.
    * @throws {TypeError} An option has the wrong type, or `max`, `maxSize` and `ttl` are all
    * missing.
    */
@@ -134,7 +134,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Returns the value of `key`; `undefined` if there is none or it is stale. A use of the entry.
+   * Returns the value of `key` and updates its recency; `undefined` if it is missing or stale.
    */
   get(key: K, options?: Getting<K, V, FC>): V | undefined {
     const value = this.#entries.get(key, options);
@@ -142,14 +142,14 @@ export class LRUCache<K, V, FC = unknown> {
     return value;
   }
 
-  /** Stores a value, which is a use of the entry. `undefined` removes the entry. */
+  /** Stores a value and updates its recency. `undefined` removes the entry. */
   set(key: K, value: V | undefined, options?: SetOptions<K, V, FC>): this {
     if (options?.status) this.#report('set', key, options, value);
     this.#set(key, value, options);
     return this;
   }
 
-  /** Whether `key` is held and not stale. Not a use. */
+  /** Whether `key` has an entry that is not stale. Does not update its recency. */
   has(key: K, options?: Having<K, V, FC>): boolean {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
@@ -167,7 +167,7 @@ export class LRUCache<K, V, FC = unknown> {
     return isFresh;
   }
 
-  /** Returns the value of `key`. Not a use. */
+  /** Returns the value of `key` without updating its recency. */
   peek(key: K, options?: Peeking<K, V, FC>): V | undefined {
     const entries = this.#entries;
     const slot = entries.slots.find(key);
@@ -253,7 +253,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Returns the first value for which `is` returns true, the most recently used first. A use of it.
+   * Returns the most recently used value for which `is` returns true, and updates its recency.
    */
   find(is: (value: V, key: K, self: this) => boolean, options?: Getting<K, V>): V | undefined {
     const pick = (key: K, value: V): [K] | undefined => (is(value, key, this) ? [key] : undefined);
@@ -276,7 +276,7 @@ export class LRUCache<K, V, FC = unknown> {
     return this.#iterate(true, pairOf<K, V>);
   }
 
-  /** The same, the least recently used first. */
+  /** Iterates over keys and values, the least recently used first. */
   rentries(): Generator<[K, V], void, unknown> {
     return this.#iterate(false, pairOf<K, V>);
   }
@@ -364,8 +364,8 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Yields what `pick` makes of each visible entry, unless that is `undefined`. `withFetches`: also
-   * of the previous value of a key that is being fetched.
+   * Yields the result of `pick` for each visible entry, unless it is `undefined`. `withFetches`
+   * includes the previous values of keys that are being fetched.
    */
   *#iterate<T>(
     isNewestFirst: boolean,
@@ -408,7 +408,7 @@ export declare namespace LRUCache {
   export type MemoizerMemoOptions<K, V, FC = unknown> = MemoizerOptions<K, V, FC>['options'];
 }
 
-/** Returns a pair unless a part is `undefined`: lru-cache lists only the value of that key. */
+/** Returns a pair, or `undefined` if key or value is: lru-cache omits such pairs too. */
 function pairOf<K, V>(key: K, value: V | undefined): [K, V] | undefined {
   return key === undefined || value === undefined ? undefined : [key, value];
 }
@@ -443,7 +443,7 @@ function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   }
 }
 
-/** Throws unless `number` is positive or none. `isLax`: `false` and `null` are none, too. */
+/** Throws unless `number` is a positive integer, 0 or unset. `isLax` allows `false` and `null`. */
 function checkInteger(number: unknown, name: string, isLax = false): void {
   const isNone = number === undefined || number === 0;
   if (!isNone && !isPositive(number) && !(isLax && !number && !Number.isNaN(number))) {

@@ -19,7 +19,7 @@ export class LruSlots extends SlotTable<unknown> {
   declare index: HashIndex;
   /** The last key that was not found, if it was not added since; `undefined`: none. */
   missed: unknown;
-  /** Exists from an iteration on, until its log is full. */
+  /** Created by an iteration, and dropped when its log is full. */
   #order: Order | undefined;
 
   /** `evicted` is called for each victim of the policy, before its key and value are dropped. */
@@ -48,7 +48,7 @@ export class LruSlots extends SlotTable<unknown> {
     return slot;
   }
 
-  /** Replaces the value in `slot`. Not a use. */
+  /** Replaces the value in `slot` without updating its recency. */
   setValueAt(slot: number, value: unknown): void {
     this.pairs[2 * slot + 1] = value;
   }
@@ -104,7 +104,7 @@ export class LruSlots extends SlotTable<unknown> {
         slots.push(slot);
       }
     }
-    // Slot and mark as one number: a sort without a callback is several times as fast.
+    // Packs slot and mark into one number: a sort without a comparator is several times faster.
     const halves = new Uint32Array(2 * slots.length);
     slots.forEach((slot, at) => {
       halves[2 * at] = slot;

@@ -1,6 +1,6 @@
 /** The order of use, for programs that iterate. */
 
-/** The fields of a place: its slot, its neighbours in the list, and where its entry has gone. */
+/** The fields of a place (a log record): its slot, its neighbours, and the entry's next place. */
 const SLOT = 0;
 const OLDER = 1;
 const NEWER = 2;
@@ -12,10 +12,10 @@ const REMOVED = -1;
 /**
  * The slots of a cache in the order of their use, so that an iteration costs only its steps.
  *
- * A hit otherwise writes just a stamp, and the order has to be sorted. This keeps the result up to
- * date: each use appends a place to a log, and the current places form a doubly linked ring through
- * place 0. Old places stay, so an iteration sees the order of its start without a copy. The log has
- * room for about one use of each entry. Then the cache drops it, and the next iteration sorts anew.
+ * A hit normally writes only a stamp, so iteration needs a sort. This class keeps the sorted order
+ * current: each use appends a place to a log, and the current places form a doubly linked ring
+ * through place 0. Old places stay, so an iteration sees the order at its start without a copy. The
+ * log fits about one use per entry. When it is full, the next iteration sorts again.
  */
 export class Order {
   readonly #log: Int32Array;
@@ -83,8 +83,8 @@ export class Order {
     let place = 0;
     return () => {
       do {
-        // Old places keep their links, which pass over moved entries. If one of these may still be
-        // ahead, only the log has the order.
+        // The links skip entries that have moved. If such an entry may still be ahead of this
+        // iteration, scan the log instead of following the links.
         if (log[place + MOVED]! >= end) moves++;
         place = moves === this.#moves ? log[place + link]! : place + step;
         if (place <= 0 || place >= end) {

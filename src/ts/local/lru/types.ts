@@ -18,7 +18,7 @@ export type Inserter<K, V> = (value: V, key: K, reason: InsertReason) => void;
 /** Returns the size of an entry: a whole number, at least 1. */
 export type SizeCalculator<K, V> = (value: V, key: K) => number;
 
-/** What a call has done. It fills in the object that it gets as the option `status`. */
+/** The outcome of a call, which writes it into the object passed as the option `status`. */
 // eslint-disable-next-line @typescript-eslint/no-unused-vars -- lru-cache's parameters
 export interface LRUStatus<K, V, _FC = unknown> {
   op?: 'get' | 'set' | 'memo' | 'fetch' | 'delete' | 'has' | 'peek';
@@ -121,7 +121,7 @@ export interface FetcherFetchOptions<K, V, FC = unknown> extends GetOptions, Set
   allowStaleOnFetchAbort?: boolean;
   /** After so many milliseconds a fetch returns the stale value, if there is one, and continues. */
   staleFetchTimeout?: number;
-  /** Only for the type. */
+  /** Only carries the type parameter `FC`. */
   readonly context?: FC;
 }
 
@@ -144,7 +144,7 @@ export interface LRUOptions<K, V, FC = unknown> extends Omit<
   FetcherFetchOptions<K, V> & HasOptions,
   'context' | 'size' | 'start' | 'status'
 > {
-  /** Most entries. */
+  /** The maximum number of entries. */
   max?: number;
   /** Greatest total size of all entries. */
   maxSize?: number;

@@ -44,6 +44,6 @@ export class ByteSlots<V> extends SlotTable<V> {
   }
 
   protected override forgetPair(): void {
-    // The storage has freed it.
+    // The storage has already freed the pair.
   }
 }

@@ -22,13 +22,13 @@ import { refreshViews, words } from '../../wasm/memory.js';
 const SAMPLE = 6;
 const SAMPLES_MAX = 9;
 
-/** If a miss passes more keys with its hash than this, the samples change. */
+/** If a miss collides with more keys than this, the samples change. */
 const COLLISIONS_MAX = 4;
-/** If a hit passes more keys with its hash than this, whole keys are hashed. */
+/** If a hit collides with more keys than this, whole keys are hashed. */
 const HIT_COLLISIONS_MAX = 16;
 /**
- * A new key with the hash of another adds a penalty to a score, and any other subtracts 1. Above
- * the maximum the samples change. `adaptive` recognises keys by this hash, so it tolerates less.
+ * Each new key whose hash collides adds a penalty to a score; any other key subtracts 1. Above the
+ * maximum the samples change. `adaptive` identifies keys by this hash, so its penalty is higher.
  */
 const PENALTY = 4;
 const PENALTY_ADAPTIVE = 64;
@@ -41,14 +41,14 @@ const TOO_LONG = 16_000;
 
 /** Larger tables hash whole keys: six digits distinguish at most a million keys. */
 const SAMPLED_BUCKETS_MAX = 1 << 18;
-/** So do tables that outgrow this size and their limit: later a rehash would take over 10 ms. */
+/** Tables that outgrow this and their planned size hash whole keys: a later rehash takes 10+ ms. */
 const GROWN_BUCKETS_MAX = 1 << 16;
 /**
  * The longest search; a longer one means that an attacker chose the keys. At five eighths full,
  * with four million entries, about 160 probes are expected by chance (ln n / (a - 1 - ln a)).
  */
 const PROBES_MAX = 1024;
-/** The same while samples are hashed; a longer search means that they are too similar. */
+/** The probe limit while samples are hashed; more probes mean that the samples are too similar. */
 const SAMPLED_PROBES_MAX = 256;
 
 /** The buckets of a new table: 64 bytes, which V8 keeps on its heap, at a tenth of the cost. */
@@ -58,7 +58,7 @@ const PLANNED_MAX = 1 << 20;
 /** Caches of up to this many entries get a table of twice the size, which makes misses faster. */
 const SMALL_CACHE = 1 << 12;
 
-/** The cache of an index. Each of its records has a field for a hash. */
+/** The cache that owns an index. Each of its records has a field for a hash. */
 interface Owner {
   readonly policy: number;
   /** Position of the records in memory, in units of 8 bytes. */
@@ -88,7 +88,7 @@ export class HashIndex implements KeyIndex {
   isSampling = true;
   /** In step 1 the distance of the sample's last character from the end of a key, else 0. */
   back = 1;
-  /** That distance for each sample, or minus its index in a key; empty until the first change. */
+  /** Each sample's distance from the end, or its negated index; empty until the first change. */
   samples: number[] = [];
   score = 0;
   readonly penalty: number;
@@ -292,7 +292,7 @@ export class HashIndex implements KeyIndex {
     }
   }
 
-  /** Notes that the missed `key` has the hash of `count` keys, among them `other`. */
+  /** Records that the missed `key` collides with `count` keys, including `other`. */
   #noteCollisions(key: string, other: string, count: number): void {
     this.collidedHash = this.missedHash;
     if (this.isSampling && (count > COLLISIONS_MAX || this.score > SCORE_MAX)) {
@@ -307,7 +307,7 @@ export class HashIndex implements KeyIndex {
     while (key.charCodeAt(key.length - back) === other.charCodeAt(other.length - back)) {
       back++;
     }
-    // The next two keys may differ in a later digit of the same number, if it ends in the sample.
+    // If a number ends within the sample, include its last digits: other keys may differ there.
     back -= /^\d\d?(?!\d)|/.exec(key.slice(key.length - back + 1))![0].length;
     this.score = 0;
     if (samples.length === 0 && mayReplace) {

@@ -2,7 +2,7 @@
 
 import type { KeyIndex } from '../../base/storage.js';
 
-/** Most entries of a JavaScript `Map`. The next one throws a `RangeError`. */
+/** The maximum size of a JavaScript `Map`. Adding another entry throws a `RangeError`. */
 const MAP_SIZE_MAX = 1 << 24;
 
 /**

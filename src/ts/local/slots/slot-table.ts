@@ -47,8 +47,8 @@ import type { RemovalReason } from '../../base/types.js';
  * Keys and values by slot: `pairs` has the key of slot s at 2s and its value at 2s + 1. The records
  * with the deadlines and the marks of the policy are in WebAssembly memory.
  *
- * Each write is one call into WebAssembly. After it the board, a few words of its memory, says
- * where the records are and which slots were freed. Their keys and values are then dropped here.
+ * Each write is one call into WebAssembly. Then the board, a small shared struct, shows where the
+ * records are and which slots were freed. Their keys and values are then dropped here.
  *
  * The board also lists the next victims of LRU, FIFO and SIEVE. An insert into a full cache reuses
  * the slot of the next one without a call, unless entries have weights, an entry has expired, or
@@ -61,7 +61,7 @@ export class SlotTable<V> {
   readonly core: LocalCore;
   /** Called when an entry leaves its slot or gets a new value, while the old one is still there. */
   onRemoval!: (slot: number, reason: RemovalReason) => void;
-  /** Its number in {@link POLICIES}. */
+  /** The index of the eviction policy in {@link POLICIES}. */
   readonly policy: number;
   /** Whether hits go to the log, instead of being written to the marks. */
   readonly logsHits: boolean;
@@ -78,7 +78,7 @@ export class SlotTable<V> {
   readonly log: number;
   /** The stamp of the next use or write. */
   stamp = 0;
-  /** Random seed of the hashes, so that nobody can choose keys with equal hashes. */
+  /** Random seed of the hashes, so that an attacker cannot choose colliding keys. */
   readonly seed: number;
   /** Whether inserts may reuse the slots of victims without a call. */
   readonly reusesSlots: boolean;
@@ -185,7 +185,7 @@ export class SlotTable<V> {
 
   /**
    * Returns the next victim on the board, with the mark of a new entry; `undefined` if none is
-   * left. O(1) but for candidates that were used meanwhile.
+   * left. O(1), plus one step for each candidate that was used meanwhile.
    */
   #takeCandidate(): number | undefined {
     const { board } = this;
@@ -319,7 +319,7 @@ export class SlotTable<V> {
     this.stamp = this.core.act(RENUMBER, 0, 0);
   }
 
-  /** Returns a float of the board. It does not count evictions since the last call. */
+  /** Reads a float from the board. Evictions since the last WebAssembly call are not included. */
   posted(at: number): number {
     refreshViews();
     return doubles[(this.board >>> 1) + at]!;

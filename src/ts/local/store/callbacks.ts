@@ -11,7 +11,7 @@ import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
 import { KeyWatches } from './key-watches.js';
 import { Namespace, Namespaces } from './namespaces.js';
 
-/** Most calls in a row, so that callbacks which cause more callbacks cannot block the program. */
+/** The limit on consecutive calls, so callbacks that trigger callbacks cannot block the program. */
 const CALLS_MAX = 1000;
 
 const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
@@ -103,8 +103,8 @@ export class Callbacks<V> {
   }
 
   /**
-   * Delivers the queued events, and those that callbacks cause meanwhile after them. After
-   * `callsMax` events a timer delivers the rest.
+   * Delivers the queued events, followed by the events that their callbacks cause. After `callsMax`
+   * events a timer delivers the rest.
    */
   run(callsMax = CALLS_MAX): void {
     if (this.#running) {
@@ -155,7 +155,7 @@ export class Callbacks<V> {
     };
   }
 
-  /** Calls a function of the program, and reports it as `what` if that throws or rejects. */
+  /** Calls a user callback. If it throws or rejects, reports an error with the message `what`. */
   call(callback: () => unknown, what: string, key: string): void {
     this.#call(callback, (cause) => {
       this.report(what, cause, key);

@@ -115,7 +115,7 @@ export class EntryTable<V> implements Swept {
     if (typeof key !== 'string') {
       throw wrongKey(key);
     }
-    // First, because the caller's clock may use the cache.
+    // Reads the clock first, because a custom clock may use the cache.
     const now = this.now();
     const slot = this.slots.index.find(key);
     if (slot === undefined || this.slots.deadlineOf(slot) > now) {
@@ -148,7 +148,7 @@ export class EntryTable<V> implements Swept {
 
   valueOf(slot: number): V {
     const value = this.stored(slot);
-    // A storage has made a copy.
+    // In bytes mode the storage has already made a copy.
     return this.config.storage === undefined ? this.copy(value) : value;
   }
 

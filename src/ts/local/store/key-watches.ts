@@ -1,6 +1,6 @@
 /**
  * Counts the changes of the keys that a transaction or load is watching, and passes all changes to
- * the taps of extensions and subscriptions. Writes check only `count` while there are neither.
+ * the taps of extensions and subscriptions. Without watches or taps, writes check only `count`.
  */
 
 import type { ChangeKind } from '../../base/extension.js';
@@ -8,7 +8,7 @@ import type { ChangeKind } from '../../base/extension.js';
 /** Called with a change, its key, prefix or tag, and whether a load made it. */
 type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => void;
 
-/** The changes of a key since it is watched. */
+/** The changes of a key since the watch began. */
 export interface KeyWatch {
   /** How often the key was written. */
   writes: number;

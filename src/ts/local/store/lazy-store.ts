@@ -92,15 +92,15 @@ export class LazyStore<V> {
       if (this.#isExtended()) {
         return this.store ?? (await (this.#starting ??= this.#extend()));
       }
-      await this.#compileLater();
+      await this.#compileAsync();
     }
     return this.open();
   }
 
-  /** Starts the extensions one after the other. Until then only they can use the store. */
+  /** Starts the extensions one after the other. Until all have started, only they use the store. */
   async #extend(): Promise<Store<V>> {
     try {
-      await this.#compileLater();
+      await this.#compileAsync();
       const store = new Store(this.config, this.callbacks);
       const host = hostOf(store as Store<unknown>);
       for (const extension of this.config.extensions) {
@@ -110,7 +110,7 @@ export class LazyStore<V> {
       store.table.resize();
       if (!this.closed) {
         this.#publish(store);
-        // Only now can subscribers read what was restored.
+        // Subscribers cannot read the restored entries before this point.
         this.callbacks.subscriptions?.note(undefined);
         this.callbacks.run();
       }
@@ -183,7 +183,7 @@ export class LazyStore<V> {
     }
   }
 
-  async #compileLater(): Promise<void> {
+  async #compileAsync(): Promise<void> {
     await startCore();
     await this.config.storage?.start();
   }

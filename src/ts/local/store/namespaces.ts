@@ -23,7 +23,7 @@ export class Namespaces {
     typeof FinalizationRegistry === 'undefined'
       ? undefined
       : new FinalizationRegistry(this.#forget.bind(this));
-  /** The size at which all references are checked, for the other runtimes. */
+  /** The size that triggers a scan for dead references, for runtimes without such reports. */
   #pruneAt = KEPT_MAX;
 
   /** Returns the namespace `name` inside the one with `prefix`; `''` is the cache. */
@@ -101,7 +101,7 @@ export class Namespaces {
     return this.find(prefix) ?? new Namespace(prefix);
   }
 
-  /** Stores a namespace: by a weak reference if it is empty and one of many. */
+  /** Stores a namespace. Above `KEPT_MAX` namespaces, an empty namespace is held weakly. */
   #keep(namespace: Namespace): Namespace {
     const isSpare = namespace.slots.size === 0 && this.#byPrefix.size > KEPT_MAX;
     if (isSpare && namespace.weak === undefined) {

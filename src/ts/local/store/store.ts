@@ -116,7 +116,7 @@ export class Store<V> implements SyncCache<V> {
       return this.finish(this.put(prepared, isLong ? table.now(1) : table.exactNow()));
     }
     const { ttl } = this.lifetime;
-    // After a miss, making the value may have taken long: short TTLs need a new reading.
+    // Computing a value after a miss may be slow, so short TTLs need a new clock reading.
     const isMissed = key === table.missed;
     const needsReading = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
     const now = needsReading ? table.exactNow() : table.now(isMissed ? READINGS / 4 : 1);
@@ -248,7 +248,7 @@ export class Store<V> implements SyncCache<V> {
     return this.finish(slot !== undefined || hadResult);
   }
 
-  /** Adds `by` to a number, which keeps its deadline, or to 0. Returns the value then held. */
+  /** Adds `by` to the value, or to 0 if there is none. Keeps the deadline. Returns the result. */
   increment(key: string, by: number, lifetime: Lifetime): V {
     const { table } = this;
     const slot = table.findFresh(key);
@@ -358,8 +358,8 @@ export class Store<V> implements SyncCache<V> {
   }
 
   /**
-   * Stores prepared values with the same conditions. If they have none and fit into the cache
-   * together, none of them evicts another or is refused.
+   * Stores prepared values that share their conditions. Unconditional values that fit into the
+   * cache together never evict each other and are never refused.
    */
   putAll(prepared: readonly Prepared<V>[], now: number): void {
     const isConditional = prepared[0]?.lifetime.conditional === true;

@@ -1,7 +1,7 @@
 /**
- * `subscribe`. The store notes the keys that an operation may have changed. After the operation
- * each is compared with its last state, so listeners are called once, and only for a change. Each
- * key has a timer that does the same when its TTL ends. This object exists only with subscribers.
+ * Implements `subscribe`. The store records the keys that an operation may have changed. Afterwards
+ * each is compared with its last state, so listeners are called once, and only for a change. A
+ * timer for each key repeats this when its TTL ends. This object exists only with subscribers.
  */
 
 import { setIdleTimer } from '../../base/clock.js';
@@ -87,7 +87,7 @@ export class Subscriptions<V> {
     }
   }
 
-  /** Reads a key without using it, and sets its timer; returns whether it has changed. */
+  /** Reads a key without recording a use, and sets its timer; returns whether it has changed. */
   #refresh(one: Subscription): boolean {
     const { value, until = Infinity, early = 0 } = one;
     const table = this.#root.store?.table;

@@ -18,7 +18,7 @@ export interface Swept {
   untilNextDeadline(): number;
 }
 
-/** After the timer has fired too early so many times in a row, only a write sets it again. */
+/** After the timer fires too early this many times in a row, only a write sets it again. */
 const EARLY_MAX = 10;
 
 /** Clears the timers of caches that were garbage-collected. */
@@ -108,7 +108,7 @@ export class Sweeper {
   }
 
   #wake(): void {
-    // With fake timers, `stop` may have been unable to clear this one.
+    // With fake timers, `stop` may have failed to clear this timer.
     if (this.#stopped) {
       return;
     }
@@ -116,7 +116,7 @@ export class Sweeper {
     this.armBelowMs = 0; // So that a write by a callback sets no second timer.
     try {
       const now = swept?.exactNow() ?? 0;
-      // The caller's clock may stand still for any time.
+      // A custom clock may stand still indefinitely, so its timers never count as early.
       const isEarly = now - this.#firedAt < this.#delayMs / 2 && swept?.clock === undefined;
       this.#early = isEarly ? this.#early + 1 : 0;
       this.#firedAt = now;

@@ -112,7 +112,7 @@ impl Connector {
         let (is_tls, port) = (uri.scheme_str() == Some("wss"), uri.port_u16().unwrap_or_default());
         let stream = connect(&host, port).await;
         let stream =
-            stream.map_err(|error| lost(format!("{error}; see that it runs at this address")))?;
+            stream.map_err(|error| lost(format!("{error}; check that it runs at this address")))?;
         tune(&stream);
         // Browsers leave the default port out of `Host`, and proxies may compare it as text.
         let is_default = port == if is_tls { 443 } else { 80 };
@@ -136,7 +136,7 @@ impl Connector {
 async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     let mut addresses = lookup_host((host, port)).await?;
     let mut attempts = FuturesUnordered::new();
-    let mut failure = io::Error::other("its name has no address");
+    let mut failure = io::Error::other("its name does not resolve");
     loop {
         attempts.extend(addresses.next().map(TcpStream::connect));
         match timeout(NEXT_ADDRESS_AFTER, attempts.next()).await {
@@ -179,7 +179,7 @@ async fn upgrade<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             status => lost(format!("it answers with the status {status}; {NO_NODE}")),
         }),
         // The library's text might quote the request, with the token.
-        Err(_) => Err(lost(format!("it opens no WebSocket; {NO_NODE}"))),
+        Err(_) => Err(lost(format!("the WebSocket handshake failed; {NO_NODE}"))),
     }
 }
 

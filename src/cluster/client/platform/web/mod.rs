@@ -223,7 +223,7 @@ fn not_connected(url: &str) -> LinkFailure {
     let is_plain = url.starts_with("ws:") || url.starts_with("http:");
     let mixed = if is_plain && origin.starts_with("https:") { MIXED_CONTENT } else { "" };
     lost(format!(
-        "see that it runs at this address, and that its option origins lists {origin}{mixed}"
+        "check that it runs at this address and that its option origins lists {origin}{mixed}"
     ))
 }
 

@@ -70,7 +70,7 @@ impl Port {
         let target = PORTS.with_borrow_mut(|ports| {
             let port = ports.iter_mut().find(|port| port.handle.as_ptr() == Arc::as_ptr(&self.0));
             match port {
-                None => Err(lost("its port is of another thread; make the first call there")),
+                None => Err(lost("its port belongs to another thread; make the first call there")),
                 Some(Registered { was_opened: true, .. }) => Err(lost(CLOSED)),
                 Some(port) => {
                     port.was_opened = true;
@@ -122,7 +122,7 @@ impl Connection for Channel {
     fn send(&mut self, frame: Vec<u8>) -> Result<(), LinkFailure> {
         let bytes = Uint8Array::from(frame.as_slice());
         self.post(&bytes, &Array::of1(&bytes.buffer()))
-            .map_err(|_| lost("its port takes no message; give a MessagePort or a Worker"))
+            .map_err(|_| lost("postMessage on its port failed; give a MessagePort or a Worker"))
     }
 
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>> {

@@ -23,7 +23,7 @@ import {
   errorOfStatus,
   HELLO,
   isRead,
-  patienceOf,
+  failoverDelayMs,
   type GatewayAddress,
   type GatewayTransport,
 } from './transport.js';
@@ -50,7 +50,7 @@ export class FetchLink implements GatewayTransport {
   #lastToken: string | undefined;
   #body: Body | undefined;
   /** Whether the current gateway has reported its engine. */
-  #isKnown = false;
+  #hasHandshake = false;
   #state: NodeHealth['state'] = 'suspect';
   #rttMs = 0;
   #answeredAt = 0;
@@ -62,7 +62,7 @@ export class FetchLink implements GatewayTransport {
   }
 
   async open(): Promise<void> {
-    this.#isKnown = false;
+    this.#hasHandshake = false;
     await this.ask(['PING'], AbortSignal.timeout(OPEN_MS));
   }
 
@@ -77,7 +77,7 @@ export class FetchLink implements GatewayTransport {
       return answer;
     }
     try {
-      const early = await within(patienceOf(signal, start, this.#rttMs), answer);
+      const early = await within(failoverDelayMs(signal, start, this.#rttMs), answer);
       if (early !== undefined || this.#answeredAt > start) {
         return await answer;
       }
@@ -133,7 +133,7 @@ export class FetchLink implements GatewayTransport {
       throw engineClosed();
     }
     const start = performance.now();
-    const greeting = this.#isKnown ? [] : [encodeCommand(HELLO)];
+    const greeting = this.#hasHandshake ? [] : [encodeCommand(HELLO)];
     const address = this.#addresses[0]!;
     try {
       // Calls may abort while the token is fetched. `PING` replaces them to keep the reply order.
@@ -144,7 +144,7 @@ export class FetchLink implements GatewayTransport {
       const answers = decodeAll(bytes) as Reply[];
       if (greeting.length > 0) {
         checkEngine(answers.shift());
-        this.#isKnown = true;
+        this.#hasHandshake = true;
       }
       if (answers.length !== commands.length) {
         throw connectionError('the gateway sent a wrong number of replies');
@@ -164,7 +164,7 @@ export class FetchLink implements GatewayTransport {
   #failOver(address: GatewayAddress): void {
     if (this.#addresses.length > 1 && this.#addresses[0] === address) {
       this.#addresses.push(this.#addresses.shift()!);
-      this.#isKnown = false;
+      this.#hasHandshake = false;
     }
   }
 

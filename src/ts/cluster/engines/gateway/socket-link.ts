@@ -33,7 +33,7 @@ import {
   errorOfStatus,
   HELLO,
   isRead,
-  patienceOf,
+  failoverDelayMs,
   type GatewayAddress,
   type GatewayTransport,
 } from './transport.js';
@@ -300,7 +300,7 @@ class Connection {
   rttMs = 0;
   /** Called with each push. */
   onPush: ((parts: readonly Reply[]) => void) | undefined;
-  /** Called each time a command has waited for `patienceOf` without any reply arriving. */
+  /** Called each time a command has waited for `failoverDelayMs` without any reply arriving. */
   onSilence: (isRepeated: boolean) => void = () => undefined;
   /** Called once, with the commands that have no reply. */
   onEnd = (commands: readonly Command[], error: Error): void => {
@@ -433,7 +433,7 @@ class Connection {
         this.onSilence(wasSilent);
       }
     };
-    const patienceMs = patienceOf(first.command.signal, first.sentAt, this.rttMs);
+    const patienceMs = failoverDelayMs(first.command.signal, first.sentAt, this.rttMs);
     this.#clearTimer = setIdleTimer(look, Math.max(0, since + patienceMs - now));
   }
 

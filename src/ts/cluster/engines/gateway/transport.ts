@@ -39,7 +39,11 @@ export function isRead(args: readonly Argument[]): boolean {
 }
 
 /** Returns how long a gateway may be silent before another connection is tried for a call. */
-export function patienceOf(signal: CallSignal | undefined, sentAt: number, rttMs: number): number {
+export function failoverDelayMs(
+  signal: CallSignal | undefined,
+  sentAt: number,
+  rttMs: number,
+): number {
   return Math.max(250, 4 * rttMs, Math.min(2000, ((signal?.endsAt ?? Infinity) - sentAt) / 2));
 }
 
@@ -98,6 +102,6 @@ export function checkEngine(reply: Reply | undefined): void {
 export function busy(): CacheConnectionError {
   return new CacheConnectionError(
     'ERR_CACHE_BUSY',
-    'too many calls are under way to the gateway; wait for some of them',
+    'too many calls to the gateway are pending; await some first',
   );
 }

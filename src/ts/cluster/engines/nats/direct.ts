@@ -10,7 +10,7 @@
 import { abortable } from '../../../base/waiting.js';
 import { streamInfo, type Bucket } from './bucket.js';
 import type { NatsConnection, NatsHeaders } from './client.js';
-import { heldMessage, type HeldMessage } from './format.js';
+import { storedMessage, type StoredMessage } from './format.js';
 import { pauseAtRandom, REPLY_MS, type ApiReply, type NatsLink } from './link.js';
 
 /** A reply to a direct read: a message, or a status that ends the replies. */
@@ -44,7 +44,7 @@ export function needsDirectReads(connection: NatsConnection, { cluster }: Bucket
 export class DirectReads {
   readonly #link: NatsLink;
   /** The one attempt to set `allow_direct`, and whether it has ended. */
-  #allowing: Promise<unknown> | undefined;
+  #enablingDirect: Promise<unknown> | undefined;
   #wasTried = false;
   readonly #endAllowing = new AbortController();
   /** Aborts when the server has denied the permission for direct reads. */
@@ -61,7 +61,7 @@ export class DirectReads {
   async last(
     subject: string,
     signal: AbortSignal,
-  ): Promise<(ApiReply & { held?: HeldMessage }) | undefined> {
+  ): Promise<(ApiReply & { held?: StoredMessage }) | undefined> {
     for (let isFirst = true; !this.#denial.signal.aborted; isFirst = false) {
       if (!isFirst) {
         await pauseAtRandom();
@@ -83,7 +83,7 @@ export class DirectReads {
         if (wasTried) {
           return undefined;
         }
-        await (this.#allowing ??= this.#allow(info.config));
+        await (this.#enablingDirect ??= this.#allow(info.config));
         continue;
       }
       const [message, end] = await this.#read(subject, signal);
@@ -98,14 +98,16 @@ export class DirectReads {
         const maxAgeMs = info.config.max_age / 1e6;
         // A copy: the client's bytes are part of a larger buffer.
         const payload = new Uint8Array(data);
-        return { held: heldMessage(Number(sequence), time, headers.toString(), payload, maxAgeMs) };
+        return {
+          held: storedMessage(Number(sequence), time, headers.toString(), payload, maxAgeMs),
+        };
       }
     }
     return undefined;
   }
 
   /** Handles an asynchronous error from the server. A denied request may get no reply. */
-  takeError(error: unknown): void {
+  onError(error: unknown): void {
     if (String(error).includes('.STREAM.UPDATE.')) {
       this.#endAllowing.abort();
     }
@@ -135,7 +137,7 @@ export class DirectReads {
       return replies;
     });
     return abortable(reading, denied).catch((error: unknown) => {
-      this.takeError((error as Error).cause);
+      this.onError((error as Error).cause);
       if (!denied.aborted) {
         throw error;
       }

@@ -68,7 +68,7 @@ function tokenOf(key: string): string {
 }
 
 /** The newest message of a subject, as the server holds it. */
-export interface HeldMessage {
+export interface StoredMessage {
   readonly sequence: number;
   /** Whether it is an entry rather than a deletion marker. */
   readonly isEntry: boolean;
@@ -115,19 +115,19 @@ export function ttlHeaders(ttlMs: number): HeaderList {
 }
 
 /** Reads an answer; `maxAgeMs` is the bucket's own limit, 0 for none. */
-export function readMessage(answer: MessageAnswer, maxAgeMs: number): HeldMessage {
+export function readMessage(answer: MessageAnswer, maxAgeMs: number): StoredMessage {
   const headers = answer.hdrs === undefined ? '' : atob(answer.hdrs);
-  return heldMessage(answer.seq, answer.time, headers, fromBase64(answer.data ?? ''), maxAgeMs);
+  return storedMessage(answer.seq, answer.time, headers, fromBase64(answer.data ?? ''), maxAgeMs);
 }
 
 /** Returns a message that was stored at `time`, with `headers` as the protocol writes them. */
-export function heldMessage(
+export function storedMessage(
   sequence: number,
   time: string,
   headers: string,
   payload: Uint8Array,
   maxAgeMs: number,
-): HeldMessage {
+): StoredMessage {
   // The bucket's limit applies unless the TTL is `never`.
   const isLimited = maxAgeMs > 0 && fieldOf(headers, TTL_FIELD) !== 'never';
   return {

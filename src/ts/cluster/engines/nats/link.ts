@@ -288,7 +288,7 @@ export class NatsInbox {
   }
 
   /** Handles a connection error, which is how the server reports a denied request. */
-  takeError(error: Error & { readonly subject?: string }): void {
+  onError(error: Error & { readonly subject?: string }): void {
     for (const [reply, { subject, reject }] of this.#pending) {
       if (subject === error.subject && this.#pending.delete(reply)) {
         reject(error);

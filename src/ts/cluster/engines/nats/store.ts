@@ -34,7 +34,7 @@ import {
   removalHeaders,
   ttlHeaders,
   type HeaderList,
-  type HeldMessage,
+  type StoredMessage,
   type MessageAnswer,
   type NatsSubjects,
 } from './format.js';
@@ -231,8 +231,8 @@ async function replace(
   session: NatsSession,
   subject: string,
   signal: AbortSignal,
-  by: (held: HeldMessage, isLive: boolean) => readonly [Uint8Array, HeaderList] | undefined,
-): Promise<HeldMessage | undefined> {
+  by: (held: StoredMessage, isLive: boolean) => readonly [Uint8Array, HeaderList] | undefined,
+): Promise<StoredMessage | undefined> {
   for (;;) {
     const held = await session.last(subject, signal);
     const written = held && by(held, session.remainingMs(held) > 0);
@@ -314,7 +314,7 @@ export class NatsSession {
   }
 
   /** Returns the remaining TTL of a message in milliseconds; at most 0 if it is no live entry. */
-  remainingMs(message: HeldMessage | undefined): number {
+  remainingMs(message: StoredMessage | undefined): number {
     const now = performance.now();
     if (now - this.#measuredAt > CLOCK_MS) {
       void this.#measure();
@@ -323,10 +323,10 @@ export class NatsSession {
   }
 
   /** Returns the newest message of a subject, which may be a marker. */
-  async last(subject: string, signal: AbortSignal): Promise<HeldMessage | undefined> {
+  async last(subject: string, signal: AbortSignal): Promise<StoredMessage | undefined> {
     const isDirect = needsDirectReads(this.link.connection, this.#bucket);
     const direct = isDirect ? await this.#direct.last(subject, signal) : undefined;
-    const answer: ApiReply & { held?: HeldMessage; message?: MessageAnswer } =
+    const answer: ApiReply & { held?: StoredMessage; message?: MessageAnswer } =
       direct ?? (await this.link.api(this.subjects.read, { last_by_subj: subject }, signal));
     if (answer.error === undefined) {
       return answer.message ? readMessage(answer.message, this.#bucket.maxAgeMs) : answer.held;
@@ -389,8 +389,8 @@ export class NatsSession {
         void this.#measure();
         void this.watch.restart();
       } else if ('error' in status) {
-        this.#direct.takeError(status.error);
-        this.link.inbox?.takeError(status.error as Error);
+        this.#direct.onError(status.error);
+        this.link.inbox?.onError(status.error as Error);
       }
     }
     this.link.disconnected();

@@ -38,7 +38,7 @@ import {
   type NodeRedisCluster,
   type NodeRedisSentinel,
 } from './node-redis.js';
-import { FILL, GUARD, KEEP, READ, READ_ONLY, RELEASE, RENEW, REPLACE } from './scripts.js';
+import { FILL, GUARD, PERSIST, READ, READ_ONLY, RELEASE, RENEW, REPLACE } from './scripts.js';
 import { SilenceCheck } from './silence.js';
 import { RedisWatch } from './watch.js';
 
@@ -167,7 +167,7 @@ class RedisStore implements EngineStore {
   touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
     return this.#write(key, ttlMs, signal, (name) =>
       ttlMs === Infinity
-        ? KEEP.run(this.#link, [name], [], signal)
+        ? PERSIST.run(this.#link, [name], [], signal)
         : this.#link.send(name, ['PEXPIRE', name, ttlText(ttlMs)], signal),
     ).then(isOne);
   }
@@ -324,7 +324,7 @@ class RedisStore implements EngineStore {
         const { id } = masters[at]!;
         throw new CacheError(
           'ERR_CACHE_UNSUPPORTED',
-          `the server ${id} has version ${version}; Redis ${VERSION_MIN}.0 or any Valkey is needed`,
+          `the server ${id} has version ${version}; use Valkey, or Redis ${VERSION_MIN}.0 or newer`,
         );
       }
     }

@@ -81,7 +81,7 @@ export const REPLACE = new RedisScript(
 );
 
 /** Removes the TTL of a key: 1, or 0 if the key does not exist. */
-export const KEEP = new RedisScript(
+export const PERSIST = new RedisScript(
   "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end",
   "redis.call('PERSIST', KEYS[1])",
   'return 1',

@@ -15,7 +15,7 @@ export type { CacheChannel };
 /** Options of a channel. */
 export interface ChannelOptions {
   /**
-   * Whether a new cache copies the entries of those that are there already. @defaultValue `false`
+   * Whether a new cache copies the entries of the running caches. @defaultValue `false`
    */
   warm?: boolean;
   /** Longest duration that the first use waits for these entries. @defaultValue `'500ms'` */
@@ -67,7 +67,7 @@ function openBroadcast(name: string): CacheChannel {
       channel.onmessage = ({ data }) => {
         listener(data as Uint8Array);
       };
-      // After the listener was set, because that makes the channel keep a Node process alive.
+      // Must follow the listener: setting it makes the channel keep a Node process alive.
       (channel as BroadcastChannel & { unref?(): void }).unref?.();
       return () => {
         channel.close();

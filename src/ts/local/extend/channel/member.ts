@@ -18,16 +18,16 @@ import { readMessage, writeMessage, type Change, type Message, type State } from
 export interface CacheChannel {
   /** Sends a message to all other caches. It may also come back to the sender. */
   post(message: Uint8Array): void;
-  /** Calls `listener` with each message of others. Returns a function that ends this. */
+  /** Calls `listener` with each message from other caches. Returns a function to unsubscribe. */
   onMessage(listener: (message: Uint8Array) => void): () => void;
 }
 
-/** Most changes in one message. */
+/** The maximum number of changes in one message. */
 const CHANGES_MAX = 1_000;
 /** Longest snapshot for a new cache, in bytes. */
 const STATE_BYTES_MAX = 16 << 20;
 
-/** Set as `elsewhere` while only this cache changes, so that `persist` records no removals. */
+/** The value of `elsewhere` for changes to this cache alone, so `persist` records no removals. */
 const SET: RemoteChange = { kind: 'set', at: 0 };
 
 type Scope = Partial<Pick<typeof globalThis, 'addEventListener' | 'removeEventListener'>>;
@@ -38,7 +38,7 @@ type Scope = Partial<Pick<typeof globalThis, 'addEventListener' | 'removeEventLi
  * Each change is sent to the others, which remove their entry of the key. They do so even for a
  * `set`, because copying all values to all tabs would cost more than it saves. Received changes are
  * not sent on, so there are no loops. A change that is older than the last known one of its key is
- * ignored. In doubt an entry is removed, which costs only a miss.
+ * ignored. If the order is unknown, the entry is removed, which costs only a miss.
  */
 export class Member implements Extension {
   readonly #open: () => CacheChannel;
@@ -46,7 +46,7 @@ export class Member implements Extension {
   readonly #self = Math.floor(Math.random() * Number.MAX_SAFE_INTEGER);
   /** Changes that were not sent yet, by key, prefix or tag. */
   readonly #unsent = new Map<string, Change>();
-  /** Recent removals, for caches that have loaded the removed entries meanwhile. */
+  /** Recent removals. They are sent to new caches, which may have loaded the removed entries. */
   readonly #removals = new Map<string, number>();
   #host!: ExtensionHost;
   #versions!: Versions;
@@ -102,7 +102,7 @@ export class Member implements Extension {
       }
     });
     const removeTap = this.#host.tap((kind, path, isLoaded) => {
-      // Loading a value does not mean that others have an old one.
+      // A load does not change the source data, so the copies in other caches stay valid.
       if (!isLoaded) {
         this.#note(kind, kind === 'tag' ? path[0]! : textOf(path));
       }
@@ -147,7 +147,7 @@ export class Member implements Extension {
       noteRemoval(this.#removals, kind, text, momentOf(version));
     }
     if (kind === 'clear' || kind === 'tag') {
-      // Whether these affect an entry of a snapshot is unknown, so older entries are not accepted.
+      // These changes may affect any entry of a snapshot, so all older entries are rejected.
       this.#clearedAt = Math.max(this.#clearedAt, version);
     } else {
       this.#versions.remember(text, version);
@@ -184,14 +184,14 @@ export class Member implements Extension {
       if (this.#removals.size > 0) {
         this.#post({ type: 'past', from: this.#self, removals: this.#removals });
       }
-      // Caches that wait for a state, and empty ones, have nothing to offer.
+      // A cache offers its entries only if it has some and is not waiting for a state itself.
       if (this.#onState === undefined && this.#host.entries().length > 0) {
         this.#post({ type: 'offer', from: this.#self, to: from });
       }
     } else if (message.type === 'past') {
       this.#receiveRemovals(message.removals);
     } else if (message.to !== this.#self) {
-      // It is for another cache.
+      // The message is addressed to another cache.
     } else if (message.type === 'fetch') {
       this.#sendState(from);
     } else if (message.type === 'state') {
@@ -214,7 +214,7 @@ export class Member implements Extension {
     this.#apply({ kind, at: momentOf(version) }, () => {
       this.#host.drop(kind, kind === 'tag' ? [text] : pathOf(text));
     });
-    // A version of a wrong clock must not make later changes look old.
+    // A version from a wrong clock must not make later changes look old.
     if (isPlausible) {
       this.#remember(kind, text, version);
     }
@@ -230,7 +230,7 @@ export class Member implements Extension {
     }
   }
 
-  /** Waits for the entries of another cache. After a failure this one starts empty. */
+  /** Waits for the entries of another cache. On failure this cache starts empty. */
   async #warm(): Promise<void> {
     const state = new Promise<State | undefined>((resolve) => (this.#onState = resolve));
     this.#post({ type: 'hello', from: this.#self });
@@ -291,7 +291,7 @@ export class Member implements Extension {
 const PER_MS = 1024;
 /** A version that is further ahead comes from a wrong clock or an attacker, and is not adopted. */
 const AHEAD_MAX = 60_000 * PER_MS;
-/** Most keys that are remembered. */
+/** The maximum number of keys whose versions are remembered. */
 const KEYS_MAX = 10_000;
 
 /** Returns the time of a version in milliseconds since the epoch. */

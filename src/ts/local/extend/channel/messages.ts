@@ -1,6 +1,6 @@
 /**
  * The messages between caches in binary form. Each is decoded completely before it is used, with
- * all lengths checked, because others on the channel may have another version or not be caches.
+ * all lengths checked, because a sender may run another version or not be a cache at all.
  */
 
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
@@ -32,7 +32,7 @@ export type Message = { readonly from: number } & (
   // A new cache says `hello`. The others answer with their recent removals and an `offer`.
   | { readonly type: 'hello' }
   | { readonly type: 'past'; readonly removals: Removals }
-  // It answers the first `offer` with `fetch`, and gets the `state`.
+  // The new cache answers the first `offer` with `fetch`, and receives the `state`.
   | { readonly type: 'offer' | 'fetch'; readonly to: number }
   | ({ readonly type: 'state'; readonly to: number } & State)
 );

@@ -1,5 +1,5 @@
 /**
- * Stores the entries in a file: a snapshot, and beside it a journal of the writes since.
+ * Stores the entries in a file: a snapshot, plus a journal of later writes.
  *
  * A write either appends one record to the journal and syncs it, or compacts: it writes a new
  * snapshot to a temporary file (a draft), syncs and renames that, and removes the journal. A kill
@@ -12,8 +12,8 @@
  * holds the entries and tombstones of one write.
  *
  * A mark is a tombstone with a random key, and the first entry of its snapshot. Older versions of
- * the package skip it and do not write it again. So a journal never fits a snapshot that has
- * replaced its own, even one with the same entries, and still fits when both files are copied.
+ * the package skip it and do not write it again. So a journal never matches a later snapshot, even
+ * one with the same entries, but still matches when both files are copied.
  */
 
 import { Reader, Writer } from '../../../base/bytes-io.js';
@@ -47,7 +47,7 @@ export interface Paths {
   resolve(path: string): string;
 }
 
-/** The files as a cache has loaded or left them. */
+/** The state of the files after this cache last read or wrote them. */
 interface Known {
   /** Changes when the snapshot is replaced. */
   readonly identity: string;
@@ -58,7 +58,7 @@ interface Known {
   journalBytes: number | undefined;
 }
 
-/** Drafts that are younger may still be in use by another process. */
+/** A draft below this age may still be in use by another process. */
 const DRAFT_AGE_MS = 60_000;
 const DRAFT = '.draft';
 const JOURNAL = '.tidecache-journal';
@@ -91,7 +91,7 @@ export class FileStore implements Target {
   async read(load: (entries: SavedEntry[]) => boolean): Promise<void> {
     await this.#removeDrafts(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
     const identity = await this.#identityOf(this.#snapshot);
-    // The journal first: if another process compacts meanwhile, the snapshot has all of it.
+    // Reads the journal first: if another process compacts meanwhile, the snapshot includes it.
     const journal = await this.#readFile(this.#journal);
     const snapshot = await this.#readFile(this.#snapshot);
     if (journal !== undefined) {
@@ -113,18 +113,18 @@ export class FileStore implements Target {
   async write(batch: Batch): Promise<void> {
     const { isCleared, isDue } = batch.changes;
     if (!isDue) {
-      // Without changes of its own a cache does not replace what another has written.
+      // A cache without changes must not overwrite the data of another process.
       await this.#compact(batch, () => this.#isAsKnown());
     } else if (isCleared || batch.isLast || !(await this.#append(batch).catch(() => false))) {
       await this.#compact(batch);
     }
     if (isCleared) {
-      // The draft of a killed process has old values, too.
+      // A draft left by a killed process also contains the cleared values.
       await this.#removeDrafts(Infinity).catch(() => undefined);
     }
   }
 
-  /** Appends the changes to the journal. Resolves with false if it has to compact. */
+  /** Appends the changes to the journal. Resolves with false if compaction is needed. */
   async #append(batch: Batch): Promise<boolean> {
     const known = this.#known;
     if (known?.mark === undefined) {
@@ -157,7 +157,7 @@ export class FileStore implements Target {
     try {
       const snapshotBytes = await this.#writeFile(draft, 'wx', () => batch.snapshot(mark));
       const identity = await this.#identityOf(draft);
-      // Again, because encoding takes long.
+      // Checked again, because encoding is slow.
       const isStillWanted = (await isWanted?.()) !== false;
       this.#known = undefined;
       if (isStillWanted) {
@@ -172,7 +172,7 @@ export class FileStore implements Target {
     }
   }
 
-  /** Whether nobody else has written, and no write of this cache was cut short. */
+  /** Whether the files are unchanged: no other process wrote, and no write was interrupted. */
   async #isAsKnown(): Promise<boolean> {
     const [identity, journal] = await Promise.all([
       this.#identityOf(this.#snapshot),
@@ -203,9 +203,9 @@ export class FileStore implements Target {
     }
   }
 
-  /** Writes and syncs bytes, which are made once the file is open. Resolves with their number. */
+  /** Opens a file, writes the result of `make`, and syncs. Resolves with the byte count. */
   async #writeFile(path: string, flags: string, make: () => Uint8Array): Promise<number> {
-    // A new file gets the snapshot's permissions, so that it is no more readable than that.
+    // A new file gets the snapshot's permissions, so that no additional user can read it.
     const { mode } = await this.#files.stat(this.#snapshot).catch(() => ({ mode: 0o666 }));
     const handle = await this.#files.open(path, flags, (mode & 0o666) | 0o600);
     try {
@@ -224,7 +224,7 @@ export class FileStore implements Target {
     const start = `${this.#paths.basename(this.#snapshot)}.`;
     for (const name of await this.#files.readdir(folder)) {
       const path = this.#paths.join(folder, name);
-      // With another dot it is the draft of a file with a longer name.
+      // A name with a further dot is the draft of another file, whose name is longer.
       if (name.startsWith(start) && name.slice(name.indexOf('.', start.length)) === DRAFT) {
         if ((await this.#files.stat(path)).mtimeMs < before) {
           await this.#files.rm(path, { force: true });
@@ -304,8 +304,8 @@ function readRecord(bytes: Uint8Array): SavedEntry[] | undefined {
   try {
     return readSnapshot(bytes.subarray(0, length));
   } catch (error) {
-    // Only the last record can be incomplete, so bytes after a bad one mean damage. If its length
-    // is damaged too, they are recognised by a later record that reaches to the end.
+    // Only the last record can be incomplete, so bytes after a bad record mean corruption. If its
+    // length is corrupt too, a later record that ends at the end of the file reveals that.
     const isLast = (byte: number, at: number): boolean =>
       at > 0 && byte === MAGIC[0] && at + snapshotLength(bytes.subarray(at)) === bytes.length;
     if (length < bytes.length || bytes.some(isLast)) {

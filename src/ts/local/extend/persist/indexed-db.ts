@@ -1,14 +1,14 @@
 /**
  * Stores the entries in IndexedDB: a database for each name, with a list of parts.
  *
- * A write adds a part with its changes. It needs no read before, for which a closing page has no
- * time. Afterwards it may merge the last parts, of whichever tabs, in one transaction. A merge
- * works on what is stored, not on a cache, so it neither loses nor brings back anything.
+ * A write adds a part with its changes, without reading first: a closing page has no time for that.
+ * Afterwards it may merge the last parts of all tabs in one transaction. A merge uses only stored
+ * data, not a cache's memory, so it neither loses entries nor restores removed ones.
  *
- * Every version of the package joins parts by the same rule. Of each key it takes the entry with
- * the highest `createdAt`, of equal ones that of the later part, unless another part records a
- * removal at that time or later. So `createdAt` in a part is a version. It is the time of the
- * `set`, or is raised above earlier writes if the clock has stood still or gone back.
+ * Every version of the package joins parts by the same rule. For each key, the entry with the
+ * highest `createdAt` wins (on a tie, the later part), unless another part records a removal at
+ * that time or later. So `createdAt` in a part is a version. It is the time of the `set`, raised
+ * above earlier writes if the clock has stood still or gone back.
  */
 
 import { committed, openDatabase, resultOf } from '../../../base/database.js';
@@ -19,8 +19,8 @@ import { isAlive, isTombstone, readSnapshot, tombstone, writeSnapshot } from './
 import type { Batch, Target } from './target.js';
 
 /**
- * Sorts by time and differs from the keys of other tabs. Then follow the size of the part and a
- * bound of its versions and removals, which older versions of the package do not write.
+ * Sorts by time; the random number makes it unique across tabs. `more` has the part's size and an
+ * upper bound of its versions and removals. Older versions of the package do not write `more`.
  */
 type PartKey = [time: number, random: number, ...more: number[]];
 
@@ -32,7 +32,7 @@ interface Last {
 }
 
 const BYTES = 'bytes';
-/** Parts are not merged while they are so few and so small. */
+/** Parts are merged only when their number or size exceeds these limits. */
 const PARTS_MAX = 16;
 const BYTES_MAX = 1 << 16;
 /** About the size of a removal. */
@@ -81,7 +81,7 @@ export class IndexedDbStore implements Target {
         if (!isCleared) {
           throw error;
         }
-        // A full disk may have no room for one more part, but for the one that replaces all others.
+        // On a full disk, adding a part may fail where replacing all parts succeeds.
         await this.#merge(database, batch, true, { part, highest, isAdded: false });
       });
       const isAll = isCleared || this.#needsMerge;
@@ -119,7 +119,7 @@ export class IndexedDbStore implements Target {
       }
       const old = keys.slice(first);
       const now = batch.now();
-      // A `clear` leaves nothing of earlier parts, nor of those from before the clock was set back.
+      // A `clear` drops all earlier parts, including those from before the clock was set back.
       const cleared = isAll ? last.part[1].get('clear') : undefined;
       const read = old.filter(
         (key) => cleared === undefined || (highestOf(key) > cleared && (key[3] ?? 0) <= now + 1),
@@ -128,8 +128,8 @@ export class IndexedDbStore implements Target {
       const all = last.isAdded && cleared === undefined ? parts : [...parts, last.part];
       const part = mergeParts(all, first === 0 ? now : undefined, this.#needsMerge);
       const highest = Math.max(last.highest, ...read.map(highestOf));
-      // A new key, because older versions delete the keys that they have read. It comes first, so
-      // that nothing is deleted if `put` throws.
+      // Uses a new key, because older versions delete the keys that they have read. `put` comes
+      // first, so that nothing is deleted if it throws.
       store.put(part, keyOf(part, old[0]?.[0] ?? 0, highest));
       old.forEach((key) => store.delete(key));
     };
@@ -175,9 +175,9 @@ function highestOf(key: PartKey): number {
 }
 
 /**
- * Returns the index from which on parts are to be merged, or -1: that of the first part which is no
- * larger than all later ones together. So there are O(log n) parts, and a change is written again
- * O(log n) times.
+ * Returns the index of the first part to merge, or -1. That is the first part that is no larger
+ * than all later parts together. So there are O(log n) parts, and a change is rewritten O(log n)
+ * times.
  */
 function firstToMerge(keys: readonly PartKey[]): number {
   let first = -1;
@@ -215,9 +215,9 @@ interface Newest {
   readonly isUpdate: boolean;
 }
 
-/** Makes the parts of one cache, with versions that order them after all that it has seen. */
+/** Creates the parts of one cache, with versions above all versions that it has seen. */
 class PartVersions {
-  /** At least every version, and more than the time of every removal, read or written here. */
+  /** At least every version that was read or written here, and above every removal time. */
   #floor = 0;
   /** The versions of held entries that differ from the time of their `set`. */
   readonly #raised = new Map<string, number>();
@@ -248,7 +248,7 @@ class PartVersions {
     }
   }
 
-  /** Returns the part for a write, a bound of its versions, and what to call when it is stored. */
+  /** Returns the part for a write, its highest version, and a callback for when it is stored. */
   make(batch: Batch): [part: Part, highest: number, onStored: () => void] {
     const { keys, remoteRemovals, removals: own } = batch.changes;
     const floor = this.#floor;
@@ -293,9 +293,9 @@ class PartVersions {
 }
 
 /**
- * Returns one part that readers join as they would join `parts`. If these are all parts, give
- * `now`: then tombstones, expired entries and old removals are left out. With `isChecked` values
- * are decoded, so that the entries of a part with a damaged one are left out.
+ * Merges `parts` into one equivalent part. Pass `now` if these are all parts: then tombstones,
+ * expired entries and old removals are dropped. With `isChecked` values are decoded, and a part
+ * with a corrupt value contributes no entries.
  */
 function mergeParts(parts: readonly Part[], now?: number, isChecked = false): Part {
   const entries: SavedEntry[] = [];

@@ -29,8 +29,8 @@ export interface PersistentStore {
 /** Options of persistence. */
 export interface PersistOptions {
   /**
-   * How long after a change it is written, with all others until then. With `file` and `indexedDb`
-   * an awaited removal is written at once. @defaultValue `'1s'`
+   * The delay between a change and its write, which includes all changes made meanwhile. With
+   * `file` and `indexedDb` an awaited removal is written at once. @defaultValue `'1s'`
    */
   delay?: Duration;
   /**

@@ -37,11 +37,11 @@ import { Changes, type Batch, type Target } from './target.js';
 const PAUSE_FACTOR = 20;
 /** After each failed write the pause doubles, up to this many times. */
 const DOUBLINGS_MAX = 6;
-/** After a write of n entries has failed, n / this many removals report that without a retry. */
+/** After a failed write of n entries, n / this many removals report the error without a retry. */
 const ENTRIES_PER_REMOVAL = 1_000;
 const FAILED = 'the cache cannot be persisted';
 
-/** Why a write has stored nothing; `undefined` if it has succeeded. */
+/** The cause of a failed write; `undefined` on success. */
 type Failure = { readonly cause: unknown } | undefined;
 
 /** The extension for the option `persist`. */
@@ -59,15 +59,15 @@ export class Persistence implements Extension {
   #running: Changes | undefined;
   /** The write that began last. */
   #written: Promise<Failure> | undefined;
-  /** The write that waits for it, and the same for removals, which wait for a limited time. */
+  /** The next write, and the same Promise with a timeout, which removals await. */
   #queued: Promise<Failure> | undefined;
   #queuedWithLimit: Promise<unknown> | undefined;
   /** Whether the next write is the last, as far as is known. */
   #isLast = false;
-  /** Whether the write that {@link onExit} has started last has failed. */
+  /** Whether the last write that {@link onExit} started has failed. */
   #hasExitWriteFailed = false;
   #isClosed = false;
-  /** Whether the cache is closed and its last write has begun, so that no other may. */
+  /** Whether the cache is closed and its last write has begun. No further write may start. */
   #isOver = false;
   /** The entries for the last writes of a closed cache. */
   #lastEntries: SavedEntry[] | undefined;
@@ -136,7 +136,7 @@ export class Persistence implements Extension {
   }
 
   afterRemoval(): Promise<unknown> | undefined {
-    // A listener that answers each failure with a removal gets one more attempt, not a loop.
+    // An `error` listener that removes a key on each failure causes one retry, not a loop.
     if (this.#target.writes === 'snapshots' || (this.#isReporting && this.#failures > 1)) {
       return undefined;
     }
@@ -161,7 +161,7 @@ export class Persistence implements Extension {
     this.#disarm();
     this.#isOver = !this.#needsLastWrite();
     if (!this.#isOver) {
-      // Now, because the entries are removed after this.
+      // Reads the entries now, because the cache removes them after this call.
       const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
       const paths = [...new Map(keys).values()].map(({ path }) => path);
       this.#lastEntries = this.#host.entries(this.#target.writes === 'parts' ? paths : undefined);
@@ -187,7 +187,7 @@ export class Persistence implements Extension {
     return hasWork === true && this.#refusal === undefined;
   }
 
-  /** Stores entries in the cache, unless it is in use already. Returns whether it has. */
+  /** Loads entries into the cache. Returns false, and loads none, if it is already in use. */
   #load(entries: SavedEntry[]): boolean {
     const host = this.#host;
     if (this.#answered !== undefined) {
@@ -196,7 +196,7 @@ export class Persistence implements Extension {
     try {
       host.load(entries);
     } finally {
-      // Entries that were evicted or refused must leave the store, where tags cannot remove them.
+      // Evicted or refused entries must be deleted from the store: tags cannot reach them there.
       const now = this.#host.now();
       for (const entry of entries) {
         if (isAlive(entry, now) && !this.#isHeld(entry.path)) {
@@ -223,7 +223,7 @@ export class Persistence implements Extension {
     }
     if (this.#tracksKeys()) {
       if (kind === 'set') {
-        // A key that is held was noted just before.
+        // If the key has an entry, `#noteEntry` has just recorded it, so it is not marked new.
         changes.of(path, true).isSet = true;
       } else if (isHeld) {
         changes.of(path);
@@ -295,7 +295,7 @@ export class Persistence implements Extension {
     })());
   }
 
-  /** The same, but synchronously if no write is running: tests with fake timers expect that. */
+  /** Like `#writeSoon`, but starts at once if idle: tests with fake timers expect that. */
   #writeNow(): Promise<Failure> {
     const isFree = this.#isIdle() && this.#answered === undefined;
     return isFree ? (this.#written = this.#write()) : this.#writeSoon();
@@ -427,7 +427,7 @@ const scope = globalThis as unknown as Scope;
 
 /**
  * Calls `one.onExit()` when the page is hidden or closed, and when the process has nothing more to
- * do. Returns a function that ends this.
+ * do. Returns a function to unsubscribe.
  */
 function watchExit(one: { onExit(): void }): () => void {
   const reference = new WeakRef(one);

@@ -1,6 +1,6 @@
 /**
- * Recent removals, so that copies elsewhere do not bring back removed entries: in the snapshot of
- * another tab, or in a new cache that has loaded one.
+ * Records recent removals, so that a removed entry is not restored from another tab's snapshot or
+ * by a new cache that has loaded such a snapshot.
  */
 
 import { textOf, type ChangeKind, type SavedEntry } from '../../../base/extension.js';
@@ -12,7 +12,7 @@ import { textOf, type ChangeKind, type SavedEntry } from '../../../base/extensio
 export type Removals = ReadonlyMap<string, number>;
 
 /**
- * At least so many removals are remembered, at most twice as many. Older entries count as removed.
+ * Between this many and twice as many removals are remembered. Older entries count as removed.
  */
 const REMOVALS_MIN = 10_000;
 
@@ -59,7 +59,7 @@ export function removedAt({ path, tags }: SavedEntry, removals: Removals): numbe
   return tags.reduce((last, tag) => Math.max(last, at('tag', tag)), ofKey);
 }
 
-/** Returns the last time of each removal in any of `all`. */
+/** Merges the maps in `all`, keeping the latest time of each removal. */
 export function joinRemovals(all: readonly Removals[]): Map<string, number> {
   const joined = new Map<string, number>();
   for (const removals of all) {

@@ -37,8 +37,8 @@ const HAS_TAGS = 4;
 const KNOWN = SLIDES | HAS_WINDOWS | HAS_TAGS;
 
 /**
- * Marks a `Buffer` inside a value: it alone is written with an offset and a length, which commit
- * 2e4292d can read. The impossible `bufferByteLength` makes devalue write them.
+ * Marks a `Buffer` inside a value: only a `Buffer` is written with an offset and a length, which
+ * commit 2e4292d can read. The invalid `bufferByteLength` makes devalue write both.
  */
 const MARKING: StringifyOptions = {
   operations: {
@@ -141,7 +141,7 @@ export function snapshotLength(bytes: Uint8Array): number {
 function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
   // Missing bytes and zeros, as after a power failure, count as damage, not as another format.
   if (!MAGIC.every((byte, at) => byte === (snapshot[at] || byte))) {
-    throw foreign('these bytes are no snapshot of tidecache: give others');
+    throw foreign('these bytes are no snapshot of tidecache: use a dump');
   }
   const reader = new Reader(snapshot);
   reader.raw(MAGIC.length);
@@ -252,7 +252,7 @@ export function tombstone(path: Path, createdAt = 0): SavedEntry {
   return { path, value: '', createdAt, expiresAt: -Number.MAX_VALUE, ...spans, tags: [] };
 }
 
-/** Whether {@link tombstone} has made an entry. */
+/** Whether an entry is a {@link tombstone}. */
 export function isTombstone(entry: SavedEntry): boolean {
   return entry.expiresAt === -Number.MAX_VALUE;
 }

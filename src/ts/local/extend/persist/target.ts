@@ -1,4 +1,4 @@
-/** What `Persistence` needs of a file, of IndexedDB or of a program's store, and passes to it. */
+/** The interface between `Persistence` and its storage: a file, IndexedDB or a custom store. */
 
 import { textOf, type Path, type SavedEntry } from '../../../base/extension.js';
 import { joinRemovals } from './removals.js';
@@ -6,13 +6,13 @@ import { joinRemovals } from './removals.js';
 /** The content of one write. */
 export interface Batch {
   readonly changes: Changes;
-  /** Whether the cache, its page or its process ends. */
+  /** Whether this is the final write: the cache is closing, or its page or process is ending. */
   readonly isLast: boolean;
   /** Returns the milliseconds since the epoch. */
   now(): number;
   /** Returns the entry or a tombstone for each changed key. To be called before any `await`. */
   changed(): SavedEntry[];
-  /** Encodes entries, with a tombstone for each whose value cannot be encoded. */
+  /** Encodes entries. An entry whose value cannot be encoded becomes a tombstone. */
   encode(entries: readonly SavedEntry[]): Uint8Array;
   /** Encodes `first` and all entries that the cache has now. */
   snapshot(...first: SavedEntry[]): Uint8Array;
@@ -44,7 +44,7 @@ interface ChangedKey {
   isSet: boolean;
   /** Whether the store has no entry of the key from this cache. */
   isNew: boolean;
-  /** When the entry that was changed or removed last was set, in milliseconds since the epoch. */
+  /** The `set` time of the last changed or removed entry, in milliseconds since the epoch. */
   createdAt: number;
 }
 
@@ -65,7 +65,7 @@ export class Changes {
   /** Whether the cache or a namespace was cleared. */
   isCleared = false;
 
-  /** Whether other caches have announced so many removals that these alone are worth a write. */
+  /** Whether other caches have announced enough removals to justify a write. */
   get hasManyRemote(): boolean {
     return this.remoteRemovals.size > KEYS_MIN;
   }
@@ -82,8 +82,8 @@ export class Changes {
   }
 
   /**
-   * Forgets a key that was removed before it was stored, if many are noted, so that they do not
-   * pile up while nothing is written. Returns whether it has.
+   * Forgets a key that was removed before it was stored, if many keys are pending. This bounds
+   * memory while nothing is written. Returns whether the key was forgotten.
    */
   forget(path: Path): boolean {
     const text = textOf(path);
@@ -93,8 +93,8 @@ export class Changes {
   }
 
   /**
-   * Adds the earlier changes of a write that has failed. If removals pile up, all changes become a
-   * `clear` of the store at `now`, which loses entries but brings none back.
+   * Adds the earlier changes of a write that has failed. With too many removals, all changes become
+   * a `clear` at `now`, which loses entries but never restores a removed entry.
    */
   restore(failed: Changes, now: number): void {
     for (const [text, earlier] of failed.keys) {
