@@ -65,6 +65,9 @@ pub(crate) struct AdaptiveTwin {
     least: i32,
     floor: i32,
     evictions: u64,
+    /// The entries and the requests per tick at the last step.
+    scale: (f32, f32),
+    is_ranking: bool,
 }
 
 impl AdaptiveTwin {
@@ -87,6 +90,8 @@ impl AdaptiveTwin {
             least: i32::MAX,
             floor: 0,
             evictions: 0,
+            scale: (0.0, 0.0),
+            is_ranking: false,
         }
     }
 
@@ -94,7 +99,8 @@ impl AdaptiveTwin {
         if self.clock.before_tick == 0 || self.clock.before_step == 0 {
             let Capacity { entries, weight } = self.held.capacity;
             self.full_at = self.full_at.filter(|&full| self.slot_of.len() / 2 <= full);
-            self.entries = self.full_at.unwrap_or_else(|| self.estimate_entries());
+            let full = self.full_at.or_else(|| self.estimate_entries());
+            self.entries = full.unwrap_or(self.slot_of.len()).max(1);
             self.is_weighed = limit(weight).is_some() && self.entries < entries as usize;
             let span = ((self.entries + 16) / 32).max(1);
             if self.clock.before_tick == 0 {
@@ -106,20 +112,30 @@ impl AdaptiveTwin {
                 self.learn(self.entries as f32, span as f32);
             }
             self.clock.before_tick = self.clock.before_tick.min(span);
+            if full.is_some_and(|full| self.slot_of.len() >= full / 2) {
+                self.start_ranking();
+            }
         }
         self.clock.before_tick -= 1;
         self.clock.before_step -= 1;
     }
 
-    /// Returns how many entries like those that are held would fit.
-    fn estimate_entries(&self) -> usize {
+    /// Returns how many entries like those that are held would fit; `None` if any number would.
+    fn estimate_entries(&self) -> Option<usize> {
         let (Capacity { entries, weight }, len) = (self.held.capacity, self.slot_of.len());
         let fitting = match self.held.total() {
             0 => usize::MAX,
             total => (len as f32 * (weight as f32 / total as f32) + 0.5) as usize,
         };
-        let fitting = fitting.min(entries as usize);
-        if fitting < 1 << 29 { fitting.max(1) } else { len.max(1) }
+        Some(fitting.min(entries as usize)).filter(|&fitting| fitting < 1 << 29)
+    }
+
+    /// Ranks begin when the cache is half full, or when it first needs them.
+    fn start_ranking(&mut self) {
+        if !self.is_ranking {
+            self.is_ranking = true;
+            (0..CLASSES).for_each(|class| self.worth.learn(class, self.scale));
+        }
     }
 
     fn sample(&mut self) {
@@ -136,11 +152,12 @@ impl AdaptiveTwin {
     fn learn(&mut self, entries: f32, span: f32) {
         let clock = &mut self.clock;
         let fade = 1.0 - ((clock.interval * CLASSES) as f32 / (30.0 * entries)).clamp(0.002, 0.05);
-        for class in 0..CLASSES {
-            if clock.steps == 1 || class == clock.steps as usize % CLASSES {
-                self.worth.learn(class, entries, span, fade);
-            }
+        let class = clock.steps as usize % CLASSES;
+        self.scale = (entries, span);
+        if self.is_ranking {
+            self.worth.learn(class, self.scale);
         }
+        self.worth.decay(class, fade);
         clock.requests += clock.interval as f32;
         let known = clock.requests / (10_000.0 + 0.3 * entries);
         let at_first = (self.entries as f32 * self.entries as f32 / 64.0).min(10.0);
@@ -191,6 +208,7 @@ impl AdaptiveTwin {
 
     /// Evicts the oldest newcomer or the candidate, and returns its key.
     fn evict(&mut self, except: Option<usize>) -> u16 {
+        self.start_ranking();
         self.full_at = Some(self.slot_of.len());
         self.evictions += 1;
         if self.evictions.is_multiple_of(4) {
@@ -258,6 +276,7 @@ impl Twin for AdaptiveTwin {
         };
         if weight > self.held.capacity.weight / 8 && self.held.is_too_heavy_with(weight) {
             self.is_weighed = true;
+            self.start_ranking();
             self.search(None, SEARCH);
             let (held, len) = (self.held.total(), self.slot_of.len() as f32);
             let excess = held + weight - self.held.capacity.weight;

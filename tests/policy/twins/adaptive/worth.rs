@@ -60,11 +60,11 @@ impl Worth {
     }
 
     /// Ranks the cells of a class, for a cache of `entries` and ticks of `span` requests.
-    pub(super) fn learn(&mut self, class: usize, entries: f32, span: f32, fade: f32) {
+    pub(super) fn learn(&mut self, class: usize, (entries, span): (f32, f32)) {
         let (cells, count) = (&mut self.cells[class], class / 4);
         // Of a key that enters a bin: the chance that it leaves it unused, and how long it stays.
         let mut passages = Vec::new();
-        for (bin, cell) in cells.iter_mut().enumerate() {
+        for (bin, cell) in cells.iter().enumerate() {
             let [start, end] = [bin, bin + 1].map(|bin| f32::from(BIN_STARTS[bin]) * span);
             let assumed = match count {
                 0 => 0.05 / entries,
@@ -73,12 +73,17 @@ impl Worth {
             let chance = (cell.reuses + 2.5) / (cell.exposure + 2.5 / assumed);
             let unused = 1.0 / (1.0 + chance * (end - start));
             passages.push((unused, unused * (end - start)));
-            cell.reuses = cell.reuses * fade + 1e-9;
-            cell.exposure = cell.exposure * fade + 1e-9;
         }
         for (bin, cell) in cells.iter_mut().enumerate() {
             let worth = hits_a_request(&passages[bin..]) * entries;
             cell.rank = (logarithm(worth) - logarithm(1.0 / 512.0)).clamp(0, 255);
+        }
+    }
+
+    pub(super) fn decay(&mut self, class: usize, factor: f32) {
+        for cell in &mut self.cells[class] {
+            cell.reuses = cell.reuses * factor + 1e-9;
+            cell.exposure = cell.exposure * factor + 1e-9;
         }
     }
 
