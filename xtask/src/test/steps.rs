@@ -57,8 +57,8 @@ pub(super) const STEPS: &[Step] = &[
         from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
         commands: &[
             // Only the programs that a feature changes: the server's adds commands to `wire`.
-            "{linted} cargo test --quiet --no-fail-fast {programs} --lib --bins \
-             --test released --test wire",
+            "{linted} cargo test --quiet --no-fail-fast {programs} --lib --test released \
+             --test wire --bin xtask --bin hit-ratio --bin tidecache-axum",
             "{linted} cargo test --quiet {programs} --doc",
         ],
     },
