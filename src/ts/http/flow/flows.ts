@@ -129,11 +129,12 @@ async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
   }
   const pending = state.flights.pending(flight);
   const next = pending?.ended.then(() => new Turn());
+  const isWriting = pending?.isWriting === true;
   if (request.headers.has('range')) {
     const soon = next && (await within(PART_WAIT_MS, next));
     return soon ?? (pending?.isWriting === true ? within(WRITE_WAIT_MS, next!) : undefined);
   }
-  if (pending?.isWriting === true && !state.flights.current(flight)) {
+  if (isWriting && !state.flights.current(flight)) {
     // That response is not served without a revalidation, but its validator may save the body.
     return within(WRITE_WAIT_MS, next!);
   }
@@ -143,7 +144,8 @@ async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
     mayUse: (head) => mayAnswer(exchange, exchange.head, head),
   });
   if (turn.hasWaited) {
-    state.counts.coalesced += 1;
+    // A request that comes after the whole response waits only for the store.
+    state.counts.coalesced += isWriting ? 0 : 1;
     await bucket.refresh();
   }
   return turn;
