@@ -19,12 +19,12 @@ export async function loadInsides() {
     target: 'es2022',
     write: false,
     stdin: {
-      contents: `import './storage/slot-index.ts';
-        export { openIndex } from './storage/records.ts';
+      contents: `export { openIndex } from './storage/records.ts';
         export { Rules } from './rules/rules.ts';
         export { httpModule } from './rules/module.ts';`,
       resolveDir: path.join(root, 'src/ts/http'),
-      loader: 'ts',
+      // In TypeScript a missing export would pass for a type.
+      loader: 'js',
     },
   });
   const code = Buffer.from(outputFiles[0].contents).toString('base64');

@@ -1,4 +1,4 @@
-/** How `cargo xtask bench --docs` writes its results into the documents. */
+/** What `cargo xtask bench --docs` needs of the sources, and how it writes the documents. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import os from 'node:os';
@@ -6,6 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 
 import { documentedParts, writeDocs } from '../../benches/js/docs.mjs';
+import { loadInsides } from '../../benches/js/http-source.mjs';
 import { write } from './lib/project.mjs';
 
 const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
@@ -56,4 +57,14 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   const table = tableOf('`--only b`, 2026-01-02, build f0, Z80, 2 cores, Node 20, other 1.0.');
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
+});
+
+test('the benchmarks of the response cache find the internals that they measure', async () => {
+  const { openIndex, Rules } = await loadInsides();
+  const index = openIndex({ maxBytes: 10, maxEntries: 1 }, 'lru');
+  index.put('a', 1);
+  assert.deepEqual(index.put('b', 1), { stored: true, victims: ['a'] });
+  const request = { method: 'GET', url: 'https://example.com/', headers: '' };
+  const response = { status: 200, headers: 'cache-control:max-age=60\n' };
+  assert.equal(new Rules({ shared: false }).storable(request, response, 0).storable, true);
 });

@@ -170,7 +170,7 @@ const slotOf = ({ key, variant, part }: Variant): string =>
 /** Returns the names of the eviction policies. */
 export const policyNames = (): string[] => [...new Set([...Object.keys(RANKS), ...SLOT_POLICIES])];
 
-/** Returns an index with a policy. The name must be valid. */
-function openIndex(limits: IndexLimits, policy = 'frecency'): ByteIndex {
+/** Returns an index with a policy. The name must be valid. The benchmarks use it too. */
+export function openIndex(limits: IndexLimits, policy = 'frecency'): ByteIndex {
   return openSlots(limits, policy) ?? new RankedIndex(limits, RANKS[policy as keyof typeof RANKS]);
 }
