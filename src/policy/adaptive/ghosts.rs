@@ -63,16 +63,18 @@ impl Ghosts {
             bits << HASH_SHIFT | (mark & CLASS) << CLASS_SHIFT | tick & TICK;
     }
 
-    /// Removes the ghost of the key with `hash` and returns its mark. O(1).
+    /// Removes the ghost of the key with `hash`. Returns its mark and true; any mark and false if
+    /// there is none. O(1), and branchless, so that the CPU need not wait for the set's memory.
     #[inline(always)]
-    pub(super) fn take(&mut self, hash: u32, now: Tick) -> Option<u32> {
-        let (bits, set) = self.set_of(hash);
-        for place in set? {
-            if *place >> HASH_SHIFT == bits {
-                return mark_of(core::mem::replace(place, EMPTY), now);
-            }
+    pub(super) fn take(&mut self, hash: u32, now: Tick) -> (u32, bool) {
+        let (bits, Some(set)) = self.set_of(hash) else { return (0, false) };
+        let mut found = EMPTY;
+        for place in set {
+            let is_first = (*place >> HASH_SHIFT == bits) & (found == EMPTY);
+            let taken = *place & u32::from(is_first).wrapping_neg();
+            (found, *place) = (found | taken, *place ^ taken);
         }
-        None
+        (mark_of(found, now), found != EMPTY)
     }
 
     /// Returns how many ghosts the table can hold.
@@ -84,7 +86,8 @@ impl Ghosts {
     /// Returns the mark of the ghost at index `place`, if there is one.
     #[inline(always)]
     pub(super) fn mark_at(&self, place: usize, now: Tick) -> Option<u32> {
-        mark_of(*self.sets.as_flattened().get(place)?, now)
+        let ghost = *self.sets.as_flattened().get(place)?;
+        (ghost != EMPTY).then(|| mark_of(ghost, now))
     }
 
     /// Returns the fingerprint of `hash` and its set.
@@ -100,10 +103,10 @@ impl Ghosts {
 
 /// Returns the mark that the key of a ghost had.
 #[inline(always)]
-const fn mark_of(ghost: u32, now: Tick) -> Option<u32> {
+const fn mark_of(ghost: u32, now: Tick) -> u32 {
     let class = ghost >> CLASS_SHIFT & CLASS;
     let age = (now.number() + count(class) * TICKS_PER_USE).wrapping_sub(ghost) & TICK;
-    if ghost == EMPTY { None } else { Some(now.mark(class).wrapping_sub(age << TICK_SHIFT)) }
+    now.mark(class).wrapping_sub(age << TICK_SHIFT)
 }
 
 #[cfg(test)]
@@ -117,12 +120,12 @@ mod tests {
     #[test]
     fn a_ghost_is_there_once_with_its_mark() {
         let mut ghosts = Ghosts::default();
-        assert_eq!(ghosts.take(7, Tick::FIRST), None);
+        assert!(!ghosts.take(7, Tick::FIRST).1);
         ghosts.fit(40);
         let mark = after(4090).mark(3 << 2 | 1);
         ghosts.put(7, mark, after(4094));
-        assert_eq!(ghosts.take(7, after(4200)), Some(mark), "also after 12 bits have run over");
-        assert_eq!(ghosts.take(7, after(4200)), None);
+        assert_eq!(ghosts.take(7, after(4200)), (mark, true), "also after 12 bits have run over");
+        assert!(!ghosts.take(7, after(4200)).1);
     }
 
     #[test]
@@ -134,7 +137,7 @@ mod tests {
             ghosts.put(hash, now.mark(if hash % 20 == 0 { 2 << 2 } else { 0 }), now);
         }
         let found = [20_000..22_000, 20_001..22_001, 28_501..30_000]
-            .map(|hashes| hashes.step_by(20).filter_map(|hash| ghosts.take(hash, now)).count());
+            .map(|hashes| hashes.step_by(20).filter(|&hash| ghosts.take(hash, now).1).count());
         let is_so = found[0] > 85 && found[1] < 10 && found[2] > 55;
         assert!(is_so, "old and frequent, old, recent: {found:?}");
     }

@@ -252,10 +252,8 @@ impl<T: Moment> Policy<T> for Adaptive {
     #[inline(always)]
     fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
         self.count_request(slots);
-        self.incoming = match self.learner.ghosts.take(newcomer.hash, self.learner.now) {
-            Some(mark) => self.learner.ranks.count_return(mark, self.learner.now),
-            None => 0,
-        };
+        let ghost = self.learner.ghosts.take(newcomer.hash, self.learner.now);
+        self.incoming = self.learner.ranks.count_return(ghost, self.learner.now);
         newcomer.weight <= self.capacity.weight / HEAVY_DIVISOR || self.is_worth(slots, newcomer)
     }
 

@@ -71,12 +71,13 @@ impl Ranks {
         i32::from(self.ranks[cell])
     }
 
-    /// Counts the reuse of a key that was evicted with `mark`, and returns its new class.
+    /// Counts the reuse of a key whose ghost was found with `mark`, and returns its new class. For
+    /// any other key it counts nothing and returns 0.
     #[inline(always)]
-    pub(super) fn count_return(&mut self, mark: u32, now: Tick) -> u32 {
-        let cell = now.cell(mark);
-        self.counts[cell].reuses += 1.0;
-        u32::from(CLASS_AFTER[cell])
+    pub(super) fn count_return(&mut self, (mark, is_found): (u32, bool), now: Tick) -> u32 {
+        let (cell, returns) = (now.cell(mark), i32::from(is_found));
+        self.counts[cell].reuses += returns as f32;
+        u32::from(CLASS_AFTER[cell]) * returns.cast_unsigned()
     }
 
     /// Counts the hits in `used` and updates their marks. Skips entries already used in this tick.
@@ -111,10 +112,10 @@ impl Ranks {
     /// Computes the ranks of one class. About a microsecond.
     pub(super) fn learn(&mut self, class: usize, Scale { entries, span }: Scale) {
         let uses = count(class as u32) as f32;
-        // For a key that enters each bin: the probability that it leaves the bin unused, and the
-        // expected time it spends there.
-        let mut bins = [[0.0_f32; 2]; BINS];
-        for bin in (0..BINS).rev() {
+        // For a key that starts in each bin: the probability that it is still unused, its expected
+        // time in the cache, and its best rank so far. All advance together, which CPUs overlap.
+        let mut keys = [(1.0_f32, 0.0_f32, 0); BINS];
+        for bin in 0..BINS {
             let end = f32::from(BIN_STARTS[bin + 1]) * span;
             let width = end - f32::from(BIN_STARTS[bin]) * span;
             let prior = if uses == 0.0 {
@@ -124,15 +125,16 @@ impl Ranks {
             };
             let counts = self.counts[class * BINS + bin];
             let chance = (counts.reuses + PRIOR_REUSES) / (counts.exposure + PRIOR_REUSES / prior);
+            // The probability that a key leaves the bin unused, and its expected time in the bin.
             let unused = 1.0 / (1.0 + chance * width);
-            bins[bin] = [unused, unused * width];
-            let (mut left, mut time, mut best) = (1.0, 0.0, 0.0);
-            for &[unused, stay] in &bins[bin..] {
-                (left, time) = (left * unused + 1e-9, time + left * stay);
-                best = if 1.0 - left > best * time { (1.0 - left) / time } else { best };
+            let stay = unused * width;
+            for (left, time, best) in &mut keys[..=bin] {
+                (*left, *time) = (*left * unused + 1e-9, *time + *left * stay);
+                *best = (logarithm((1.0 - *left) / *time * entries) - LEAST).max(*best);
             }
-            let rank = logarithm(best * entries) - LEAST;
-            self.ranks[class * BINS + bin] = rank.clamp(0, 255) as u8;
+        }
+        for (rank, (_, _, best)) in self.ranks[class * BINS..].iter_mut().zip(&keys) {
+            *rank = (*best).min(255) as u8;
         }
     }
 }

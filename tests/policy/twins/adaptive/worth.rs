@@ -98,9 +98,7 @@ fn hits_a_request(passages: &[(f32, f32)]) -> f32 {
     for &(unused, stay) in passages {
         time += still_unused * stay;
         still_unused = still_unused * unused + 1e-9;
-        if 1.0 - still_unused > best * time {
-            best = (1.0 - still_unused) / time;
-        }
+        best = f32::max(best, (1.0 - still_unused) / time);
     }
     best
 }
