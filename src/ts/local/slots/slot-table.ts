@@ -193,21 +193,21 @@ export class SlotTable<V> {
     const candidates = words[board + CANDIDATES]! >>> 2;
     const cut = words[board + CUT]!;
     let left = words[board + LEFT]! | 0;
-    while (left !== 0) {
+    let victim: number | undefined;
+    // One exit: a second, rare one would make V8 discard the optimized code when it is first taken.
+    while (left !== 0 && victim === undefined) {
       const slot = words[candidates + --left]! | 0;
       const mark = 2 * (this.records + 2 * slot) + 2;
       if (words[mark]! <= cut) {
-        words[board + LEFT] = left;
         words[mark] = isSieve ? 0 : this.stamp;
-        return slot;
-      }
-      if (isSieve) {
+        victim = slot;
+      } else if (isSieve) {
         words[mark] = 0;
         words[candidates + left] = ~slot;
       }
     }
-    words[board + LEFT] = 0;
-    return undefined;
+    words[board + LEFT] = left;
+    return victim;
   }
 
   /** Replaces the value of an entry. Returns its slot, or `NO_SLOT` if it became too heavy. */
