@@ -112,6 +112,15 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "client-size", about: "a page with the Rust client is within its limit",
+        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
+        from: &[RUST, &["xtask/client-size"]],
+        commands: &[
+            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
+            "node xtask/client-size/measure.mjs",
+        ],
+    },
+    Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
         tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
         from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
@@ -363,15 +372,6 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["xtask/js/size.mjs"]],
         commands: &["node xtask/js/size.mjs"],
-    },
-    Step {
-        name: "client-size", about: "a page with the Rust client is within its limit",
-        tier: Matrix, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
-        from: &[RUST, &["xtask/client-size"]],
-        commands: &[
-            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
-            "node xtask/client-size/measure.mjs",
-        ],
     },
     Step {
         name: "features", about: "each engine compiles without the other, and without the server",
