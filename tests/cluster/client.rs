@@ -12,6 +12,8 @@ mod faults;
 mod guarantees;
 #[path = "client/loads.rs"]
 mod loads;
+#[path = "client/manual.rs"]
+mod manual;
 #[path = "client/options.rs"]
 mod options;
 #[path = "client/relay.rs"]
