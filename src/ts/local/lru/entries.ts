@@ -357,7 +357,7 @@ class Ages {
     while (spans.length <= 2 * slot) {
       spans.push(0, 0);
     }
-    spans[2 * slot] = ttl === 0 ? 0 : (start ?? this.#perf.now());
+    spans[2 * slot] = ttl === 0 ? 0 : (start ?? this.#exactNow());
     spans[2 * slot + 1] = ttl;
     this.setTimer(slot, ttl);
   }
@@ -406,8 +406,17 @@ class Ages {
     }
   }
 
+  #hasReading(): boolean {
+    return this.#reading !== 0 && this.#readingTimers === setTimeout;
+  }
+
   #now(): number {
-    return this.#reading !== 0 && this.#readingTimers === setTimeout ? this.#reading : this.#read();
+    return this.#hasReading() ? this.#reading : this.#read();
+  }
+
+  /** Reads the clock. While a reading is in use, no call looks for another clock. */
+  #exactNow(): number {
+    return this.#perf === platformPerf ? platformNow(this.#hasReading()) : this.#perf.now();
   }
 
   #read(): number {
@@ -444,27 +453,29 @@ let current: Perf | undefined;
 /** `ownLatest` is the time of the platform's own clock when a fake one was last read. */
 const times = { offset: 0, latest: 0, ownLatest: 0 };
 
+/** The default clock. */
+const platformPerf: Perf = { now: () => platformNow(false) };
+
 /**
- * The default clock: the current `performance`. Fake timers replace it by one that starts at 0, and
- * restore it later. In both cases the time continues from where it was.
+ * Reads the current `performance`. Fake timers replace it by one that starts at 0, and restore it
+ * later. In both cases the time continues from where it was. In browsers, looking it up is slow;
+ * with `keepsOwn` that is skipped if the last one was the real clock.
  */
-const platformPerf: Perf = {
-  now() {
-    const perf = globalThis.performance ?? Date;
-    if (perf !== current) {
-      current = perf;
-      if (own === undefined && Date.now === platformDateNow) {
-        own = perf;
-        times.ownLatest = own.now();
-      }
-      times.offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
-    }
-    if (perf !== own && own !== undefined) {
+function platformNow(keepsOwn: boolean): number {
+  const perf = (keepsOwn && current === own ? own : undefined) ?? globalThis.performance ?? Date;
+  if (perf !== current) {
+    current = perf;
+    if (own === undefined && Date.now === platformDateNow) {
+      own = perf;
       times.ownLatest = own.now();
     }
-    return (times.latest = perf.now() + times.offset);
-  },
-};
+    times.offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
+  }
+  if (perf !== own && own !== undefined) {
+    times.ownLatest = own.now();
+  }
+  return (times.latest = perf.now() + times.offset);
+}
 
 /** How many callbacks may run inside one another. */
 const DEPTH_MAX = 64;
