@@ -349,7 +349,8 @@ function isUsable<V>(held: FoundEntry<V> | undefined, load: Load<V>, now: number
 export function readLoad<V>(config: Defaults, how: LoadHow<V>): Load<V> {
   const given: LoadingOptions<V> = asOptions(how);
   checkNames(given, NAMES);
-  const { ttl, ...rest } = given;
+  // A function is called later, with the loaded value.
+  const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
   const { timeout = Infinity, softTimeout = Infinity, fresh = false, signal } = given;
   const { refreshAhead, cacheErrors = false, shouldCache } = given;
   checkSignal(signal);
@@ -359,7 +360,7 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>): Load<V> {
   }
   return {
     given,
-    lifetime: lifetimeOf(unconditional(config), typeof ttl === 'function' ? rest : given, !fresh),
+    lifetime: lifetimeOf(unconditional(config), known as SetOptions, !fresh),
     refreshAhead:
       refreshAhead === undefined ? undefined : readFraction(refreshAhead, 'refreshAhead'),
     timeout: milliseconds(timeout, 'timeout'),

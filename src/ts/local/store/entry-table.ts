@@ -217,10 +217,7 @@ export class EntryTable<V> implements Swept {
     if (extras.isUsed || lifetime.needsExtra) {
       extras.renew(placed);
       if (lifetime.needsExtra) {
-        const { sliding, tags, whileRevalidate, ifError } = lifetime;
-        const slide = sliding ? span : 0;
-        const fresh = now + span;
-        this.addExtra(placed, { ...PLAIN, slide, fresh, whileRevalidate, ifError, tags });
+        this.addExtra(placed, extraOf(lifetime, lifetime.sliding ? span : 0, now + span));
       }
     }
     if (callbacks.hasListeners) {
@@ -315,10 +312,10 @@ export class EntryTable<V> implements Swept {
       }
       this.created[slot] = now;
       this.callbacks.namespaces?.note(key, slot);
-      this.addExtra(slot, { ...PLAIN, fresh: -Infinity, until, error });
+      this.addExtra(slot, extraOf(PLAIN, 0, -Infinity, until, error));
     } else {
-      const fresh = this.freshUntil(slot);
-      this.addExtra(slot, { ...PLAIN, ...this.extras.of(slot), fresh, until, error });
+      const before = this.extras.of(slot) ?? PLAIN;
+      this.addExtra(slot, extraOf(before, before.slide, this.freshUntil(slot), until, error));
       this.#setDeadline(slot, Math.max(this.slots.deadlineOf(slot), until));
     }
     this.sweeper.arm();
@@ -481,6 +478,17 @@ export const PLAIN: Readonly<Omit<Extra, 'fresh'>> = {
   until: 0,
   error: undefined,
 };
+
+/** Creates the fields of an entry. A spread would give each object its own hidden class in V8. */
+function extraOf(
+  { whileRevalidate, ifError, tags }: Pick<Extra, 'whileRevalidate' | 'ifError' | 'tags'>,
+  slide: number,
+  fresh: number,
+  until = 0,
+  error?: unknown,
+): Extra {
+  return { slide, fresh, whileRevalidate, ifError, tags, until, error };
+}
 
 /** The additional fields and versions of a cache's entries, by slot. */
 class Extras {

@@ -263,12 +263,15 @@ function load<V>(store: Store<V>, entries: readonly SavedEntry<V>[]): number {
   const { callbacks, table } = store;
   const [now, offset] = [table.exactNow(), table.offset()];
   const alive = entries.filter((entry) => entry.expiresAt + offset + windowOf(entry) > now);
-  const ready = alive.map(({ path, value, createdAt, expiresAt, slide, tags, ...windows }) => {
-    const { whileRevalidate: staleWhileRevalidate, ifError: staleIfError } = windows;
-    const own = { sliding: slide !== 0, staleWhileRevalidate, staleIfError, tags };
-    const lifetime = { ...lifetimeOf({ ...store.config, ...own }), isRestored: true };
-    const prepared = store.prepare(callbacks.keyOf(path), value, lifetime);
-    return { ...prepared, span: expiresAt + offset - now, created: createdAt + offset, slide };
+  const { defaultTtl, ifAbsent, clock } = store.config;
+  const ready = alive.map((entry) => {
+    const { slide, tags, whileRevalidate: staleWhileRevalidate, ifError: staleIfError } = entry;
+    const sliding = slide !== 0;
+    const own = { defaultTtl, ifAbsent, clock, sliding, staleWhileRevalidate, staleIfError, tags };
+    const lifetime = Object.assign(lifetimeOf(own), { isRestored: true });
+    const prepared = store.prepare(callbacks.keyOf(entry.path), entry.value, lifetime);
+    const span = entry.expiresAt + offset - now;
+    return Object.assign(prepared, { span, created: entry.createdAt + offset, slide });
   });
   store.reserve(ready);
   let count = 0;
