@@ -66,6 +66,7 @@ impl Ghosts {
     /// Removes the ghost of the key with `hash`. Returns its mark and true; any mark and false if
     /// there is none. O(1), and branchless, so that the CPU need not wait for the set's memory.
     #[inline(always)]
+    #[expect(clippy::needless_bitwise_bool, reason = "`&&` would branch")]
     pub(super) fn take(&mut self, hash: u32, now: Tick) -> (u32, bool) {
         let (bits, Some(set)) = self.set_of(hash) else { return (0, false) };
         let mut found = EMPTY;
