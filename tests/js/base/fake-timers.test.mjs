@@ -49,6 +49,18 @@ virtualTest('an LRUCache read under fake timers expires after them', async () =>
   assert.equal(cache.get('b'), undefined);
 });
 
+test('an LRUCache notices a fake clock that comes without fake timers', async () => {
+  const cache = new LRUCache({ max: 10, ttl: 1_000 });
+  cache.set('a', 1).get('a');
+  await faked(['Date', 'performance'], async (clock) => {
+    clock.tick(5_000);
+    cache.set('b', 1);
+    // Timers fire in order, so the cache's reading of the real clock has ended after this one.
+    await new Promise((resolve) => setTimeout(resolve, cache.ttlResolution));
+    assert.deepEqual([cache.get('a'), cache.get('b')], [undefined, 1]);
+  });
+});
+
 test('running all fake timers ends, whether they tell the time or not', async () => {
   for (const toFake of [TIME, TIMERS]) {
     await faked(toFake, async (clock) => {

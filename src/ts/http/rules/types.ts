@@ -261,7 +261,7 @@ export interface HttpCacheStats {
   readonly misses: number;
   /** How often an origin confirmed that a stored response is still valid. */
   readonly revalidations: number;
-  /** Requests that waited for the response to another request. */
+  /** Requests that shared another request's wait for the network. */
   readonly coalesced: number;
   /** Responses that were stored. */
   readonly stored: number;

@@ -414,7 +414,7 @@ class Ages {
     return this.#hasReading() ? this.#reading : this.#read();
   }
 
-  /** Reads the clock. While a reading is in use, no call looks for another clock. */
+  /** Reads the clock itself, not the reading that is in use. */
   #exactNow(): number {
     return this.#perf === platformPerf ? platformNow(this.#hasReading()) : this.#perf.now();
   }
@@ -458,11 +458,14 @@ const platformPerf: Perf = { now: () => platformNow(false) };
 
 /**
  * Reads the current `performance`. Fake timers replace it by one that starts at 0, and restore it
- * later. In both cases the time continues from where it was. In browsers, looking it up is slow;
- * with `keepsOwn` that is skipped if the last one was the real clock.
+ * later. In both cases the time continues from where it was.
+ *
+ * In browsers, looking it up is slow. So while a cache uses a reading of the real clock, a fake
+ * `performance` is noticed only if `Date` or `setTimeout` is faked with it.
  */
-function platformNow(keepsOwn: boolean): number {
-  const perf = (keepsOwn && current === own ? own : undefined) ?? globalThis.performance ?? Date;
+function platformNow(hasReading: boolean): number {
+  const keepsOwn = hasReading && current === own && Date.now === platformDateNow;
+  const perf = (keepsOwn ? own : undefined) ?? globalThis.performance ?? Date;
   if (perf !== current) {
     current = perf;
     if (own === undefined && Date.now === platformDateNow) {
