@@ -5,7 +5,7 @@ import { readKeys, readPairs } from '../../base/inputs.js';
 import { isMapCallback, unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkNames, needFunction } from '../../base/options.js';
 import type { Duration, Entry, Key, Operations, Version } from '../../base/types.js';
-import type { IfUnknown } from '../../local/cache/load-types.js';
+import type { IfUnknown } from '../../base/load-types.js';
 import type {
   BatchLoader,
   CallOptions,

@@ -42,11 +42,11 @@ import {
   readLifetime,
   readTags,
   unconditional,
-} from '../store/lifetime.js';
+} from '../../base/lifetime.js';
 import { Namespaces, NO_COUNTS, statsSince } from '../store/namespaces.js';
 import { Subscriptions } from '../store/subscriptions.js';
-import type { BatchLoader, IfUnknown, Loaded, Loader } from './load-types.js';
-import type { LoaderOf, LoadHow, LoadOptions } from './load-types.js';
+import type { BatchLoader, IfUnknown, Loaded, Loader } from '../../base/load-types.js';
+import type { LoaderOf, LoadHow, LoadOptions } from '../../base/load-types.js';
 import { Loads } from './loads.js';
 import { Scope, type Metrics, type StoreView } from './scope.js';
 import { runTransaction, StoreTransaction } from './transaction.js';

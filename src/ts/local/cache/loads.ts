@@ -22,10 +22,10 @@ import type { Entry, Key, SetOptions } from '../../base/types.js';
 import { checkAborted, reasonOf } from '../../base/waiting.js';
 import type { FoundEntry } from '../store/entry-table.js';
 import type { KeyWatch } from '../store/key-watches.js';
-import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, unconditional } from '../store/lifetime.js';
-import type { Defaults, Lifetime } from '../store/lifetime.js';
+import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, unconditional } from '../../base/lifetime.js';
+import type { Defaults, Lifetime } from '../../base/lifetime.js';
 import type { Store } from '../store/store.js';
-import type { BatchLoader, Loaded, Loader, LoadHow, LoadingOptions } from './load-types.js';
+import type { BatchLoader, Loaded, Loader, LoadHow, LoadingOptions } from '../../base/load-types.js';
 import type { Scope } from './scope.js';
 
 /** The checked options of a call. */

@@ -42,4 +42,4 @@ export type {
   Status,
   WrapOptions,
   Wrapped,
-} from './load-types.js';
+} from '../../base/load-types.js';

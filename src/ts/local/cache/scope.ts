@@ -11,7 +11,7 @@ import type { Config } from '../../base/options.js';
 import type { Entry, SetHow, SyncCache } from '../../base/types.js';
 import type { Callbacks } from '../store/callbacks.js';
 import type { LazyStore } from '../store/lazy-store.js';
-import { readLifetime } from '../store/lifetime.js';
+import { readLifetime } from '../../base/lifetime.js';
 import { NO_COUNTS, type Counts, type Namespace } from '../store/namespaces.js';
 import type { Store } from '../store/store.js';
 

@@ -22,7 +22,7 @@ import type { SetHow, Transaction, TransactionOptions } from '../../base/types.j
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
 import type { KeyWatch } from '../store/key-watches.js';
-import { readLifetime, totalWeight, type Prepared } from '../store/lifetime.js';
+import { readLifetime, totalWeight, type Prepared } from '../../base/lifetime.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
 

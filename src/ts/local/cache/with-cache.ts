@@ -21,7 +21,7 @@ import type {
   WrapHow,
   WrapOptions,
   Wrapped,
-} from './load-types.js';
+} from '../../base/load-types.js';
 import { readLoad } from './loads.js';
 
 /** Number of wrapped functions so far, which makes default keys unique. */

@@ -19,7 +19,7 @@ import { closedError } from '../slots/closed-index.js';
 import type { SlotTable } from '../slots/slot-table.js';
 import type { Callbacks } from './callbacks.js';
 import type { KeyWatches } from './key-watches.js';
-import { windowOf, type Lifetime } from './lifetime.js';
+import { windowOf, type Lifetime } from '../../base/lifetime.js';
 import { Sweeper, type Swept } from './sweeper.js';
 
 /** The lifetimes of the entries in a {@link SlotTable}. */

@@ -10,7 +10,7 @@ import { core, startCore } from '../../wasm/core.js';
 import { closedError } from '../slots/closed-index.js';
 import { Callbacks } from './callbacks.js';
 import { PLAIN } from './entry-table.js';
-import { lifetimeOf, windowOf } from './lifetime.js';
+import { lifetimeOf, windowOf } from '../../base/lifetime.js';
 import { Store } from './store.js';
 
 named(Store, 'SyncCache');

@@ -23,8 +23,8 @@ import { ByteSlots } from '../slots/byte-slots.js';
 import { SlotTable } from '../slots/slot-table.js';
 import type { Callbacks } from './callbacks.js';
 import { EntryTable } from './entry-table.js';
-import { jittered, lifetimeOf, readLifetime, totalWeight, weightOf } from './lifetime.js';
-import type { Lifetime, Prepared } from './lifetime.js';
+import { jittered, lifetimeOf, readLifetime, totalWeight, weightOf } from '../../base/lifetime.js';
+import type { Lifetime, Prepared } from '../../base/lifetime.js';
 import type { Counts } from './namespaces.js';
 
 /** A TTL of at least this length may begin at a shared clock reading, shortly before the `set`. */

@@ -1,7 +1,7 @@
 /** The public types of loading. docs/loading.md says which option takes precedence. */
 
-import type { BatchLoaderOf } from '../../base/batch.js';
-import type { Duration, Entry, Key, SetOptions } from '../../base/types.js';
+import type { BatchLoaderOf } from './batch.js';
+import type { Duration, Entry, Key, SetOptions } from './types.js';
 
 /** Result of `getOrSetEntry`. */
 export type Loaded<V> = { value: V; status: Status };

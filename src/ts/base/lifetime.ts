@@ -1,9 +1,9 @@
 /** Reads the options of a `set`, adds the defaults, and computes jitter and weight. */
 
-import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
-import { asOptions, milliseconds, readWindow, spanOf } from '../../base/inputs.js';
-import { checkNames, readFlag, type Config } from '../../base/options.js';
-import type { Duration, SetHow, SetOptions, Version } from '../../base/types.js';
+import { describe, outOfRange, wrongNumber, wrongType } from './errors.js';
+import { asOptions, milliseconds, readWindow, spanOf } from './inputs.js';
+import { checkNames, readFlag, type Config } from './options.js';
+import type { Duration, SetHow, SetOptions, Version } from './types.js';
 
 /** The checked options of a `set`. Durations are in milliseconds. */
 export interface Lifetime {
