@@ -138,7 +138,10 @@ export function readTags(
 }
 
 /** Returns `ttl` after jitter, at least a millisecond. `Infinity` has no jitter. */
-export function jittered<V>({ jitter, random }: Config<V>, ttl: number): number {
+export function jittered(
+  { jitter, random }: Pick<Config<never>, 'jitter' | 'random'>,
+  ttl: number,
+): number {
   if (jitter === 0 || ttl === Infinity) {
     return ttl;
   }

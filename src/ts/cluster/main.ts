@@ -11,6 +11,7 @@ export type { Duration, Entry, Key, Operations, Version } from '../base/types.js
 export { CacheConnectionError, CacheQuorumError } from './links/errors.js';
 export type { NodeCause } from '../base/errors.js';
 export type { QuorumFailure } from './links/errors.js';
+export type { CommonCache } from '../base/common-cache.js';
 export type { Codec } from '../base/codec.js';
 export type { WebSocketConstructor } from '../base/platform.js';
 export { CacheNode } from './node/cache-node.js';

@@ -9,37 +9,21 @@
 
 import { Batch } from '../../base/batch.js';
 import { CacheLoadError } from '../../base/errors.js';
-import { asOptions, checkSignal, milliseconds, readWindow } from '../../base/inputs.js';
-import {
-  checkFunction,
-  checkNames,
-  needFunction,
-  readFlag,
-  readFraction,
-} from '../../base/options.js';
+import { asOptions, milliseconds } from '../../base/inputs.js';
+import { defaultsOf, lifetimeOf, readTtl, SET_NAMES } from '../../base/lifetime.js';
+import { isUsable, needsRefresh, readLoad, statusOf } from '../../base/load-rules.js';
+import type { CheckedLoad } from '../../base/load-rules.js';
+import type { BatchLoader, Loaded, Loader, LoadHow } from '../../base/load-types.js';
+import { checkNames, needFunction } from '../../base/options.js';
 import { after, endFlight, Flight, lateLoad } from '../../base/single-flight.js';
 import type { Entry, Key, SetOptions } from '../../base/types.js';
 import { checkAborted, reasonOf } from '../../base/waiting.js';
 import type { FoundEntry } from '../store/entry-table.js';
 import type { KeyWatch } from '../store/key-watches.js';
-import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, unconditional } from '../../base/lifetime.js';
-import type { Defaults, Lifetime } from '../../base/lifetime.js';
 import type { Store } from '../store/store.js';
-import type { BatchLoader, Loaded, Loader, LoadHow, LoadingOptions } from '../../base/load-types.js';
 import type { Scope } from './scope.js';
 
-/** The checked options of a call. */
-interface Load<V> {
-  readonly given: LoadingOptions<V>;
-  readonly lifetime: Lifetime;
-  readonly refreshAhead: number | undefined;
-  readonly timeout: number;
-  readonly softTimeout: number;
-  readonly signal: AbortSignal | undefined;
-  readonly fresh: boolean;
-  /** Limits for the stale windows of an entry. */
-  readonly whileRevalidate: number;
-  readonly ifError: number;
+interface Load<V> extends CheckedLoad<V> {
   /** The call of `getOrSetMany` that this key belongs to. */
   readonly batch?: Pick<Batch<V, never>, 'open' | 'pass' | 'isFirst'>;
 }
@@ -55,17 +39,6 @@ interface Call<V> {
   readonly loader: Loader<V>;
   readonly load: Load<V>;
 }
-
-const NAMES = [
-  ...SET_NAMES,
-  'refreshAhead',
-  'timeout',
-  'softTimeout',
-  'cacheErrors',
-  'shouldCache',
-  'fresh',
-  'signal',
-];
 
 /** The loads of one cache or namespace. */
 export class Loads<V> {
@@ -95,7 +68,7 @@ export class Loads<V> {
   async run(key: Key, loader: Loader<V>, how?: LoadHow<V>, own = this.#plain): Promise<Loaded<V>> {
     needFunction(loader, 'the loader');
     const scope = this.#scope;
-    const load = how === undefined ? own : readLoad(scope.config, how);
+    const load: Load<V> = how === undefined ? own : readLoad(scope.config, how);
     checkAborted(load.signal);
     const store = scope.root.atOnce() ?? (await scope.root.ready());
     const storeKey = scope.keyOf(key);
@@ -139,23 +112,22 @@ export class Loads<V> {
   #serve(call: Call<V>, held: FoundEntry<V>): 'hit' | 'stale' | undefined {
     const { store, key, load } = call;
     const now = store.table.now();
-    const isFresh = held.fresh > now;
-    if (!isFresh && !(now < held.fresh + Math.min(held.whileRevalidate, load.whileRevalidate))) {
+    const status = statusOf(held, load, now);
+    if (status === undefined) {
       return undefined;
     }
-    const { refreshAhead: ahead } = load;
-    const isDue = ahead !== undefined && now - held.created >= ahead * (held.fresh - held.created);
+    const isFresh = status === 'hit';
     const isBusy = this.#flights.get(key)?.canJoin(load.lifetime.tags) === true;
     this.#scope.namespace.counts.hits++;
     store.noteHit(call.storeKey, held.slot, now, isFresh ? 'fresh' : 'stale');
-    if ((!isFresh || isDue) && !isBusy && !(held.until > now)) {
+    if (needsRefresh(held, load, now) && !isBusy && !(held.until > now)) {
       this.#inBackground(call, this.#start(call, true).wait(key, load.timeout));
     }
     store.callbacks.run();
     if (!isFresh) {
       this.#count(store, 'staleHits');
     }
-    return isFresh ? 'hit' : 'stale';
+    return status;
   }
 
   /** Resolves with the value of a load, or with the stale entry if the load is slow or fails. */
@@ -338,38 +310,6 @@ function copyOf<V>(store: Store<V>, value: V): V {
   } catch {
     return value;
   }
-}
-
-/** Whether an entry may be served when a load fails or is slow. */
-function isUsable<V>(held: FoundEntry<V> | undefined, load: Load<V>, now: number): boolean {
-  return held?.value !== undefined && now < held.fresh + Math.min(held.ifError, load.ifError);
-}
-
-/** Checks the options of a call; throws if one is invalid. */
-export function readLoad<V>(config: Defaults, how: LoadHow<V>): Load<V> {
-  const given: LoadingOptions<V> = asOptions(how);
-  checkNames(given, NAMES);
-  // A function is called later, with the loaded value.
-  const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
-  const { timeout = Infinity, softTimeout = Infinity, fresh = false, signal } = given;
-  const { refreshAhead, cacheErrors = false, shouldCache } = given;
-  checkSignal(signal);
-  checkFunction(shouldCache, 'shouldCache');
-  if (cacheErrors !== false && typeof cacheErrors !== 'function') {
-    milliseconds(cacheErrors, 'cacheErrors');
-  }
-  return {
-    given,
-    lifetime: lifetimeOf(unconditional(config), known as SetOptions, !fresh),
-    refreshAhead:
-      refreshAhead === undefined ? undefined : readFraction(refreshAhead, 'refreshAhead'),
-    timeout: milliseconds(timeout, 'timeout'),
-    softTimeout: milliseconds(softTimeout, 'softTimeout'),
-    fresh: readFlag(fresh, 'fresh'),
-    signal,
-    whileRevalidate: readWindow(given.staleWhileRevalidate, 'staleWhileRevalidate') ?? Infinity,
-    ifError: readWindow(given.staleIfError, 'staleIfError') ?? Infinity,
-  };
 }
 
 /** The result of {@link SharedLoad.wait} when the soft timeout has passed. */

@@ -15,6 +15,7 @@ export {
   CacheQuorumError,
   CacheSerializationError,
 } from '../../base/errors.js';
+export type { CommonCache } from '../../base/common-cache.js';
 export type { CacheErrorCode } from '../../base/errors.js';
 export type { PairStore, Storage } from '../../base/storage.js';
 export { EvictionPolicy } from '../../base/types.js';

@@ -6,8 +6,10 @@
  * set meanwhile, the callers get the result, but it is not stored, and later calls start a new run.
  */
 
+import { WRAP_HOST, type CommonCache, type WrapHost } from '../../base/common-cache.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { asOptions } from '../../base/inputs.js';
+import { readLoad } from '../../base/load-rules.js';
 import { isMapCallback, mayUseExtraArguments } from '../../base/mapped-calls.js';
 import { checkFunction, needFunction, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
@@ -22,7 +24,6 @@ import type {
   WrapOptions,
   Wrapped,
 } from '../../base/load-types.js';
-import { readLoad } from './loads.js';
 
 /** Number of wrapped functions so far, which makes default keys unique. */
 let wraps = 0;
@@ -44,16 +45,15 @@ let wraps = 0;
  * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
  */
 export function withCache<A extends unknown[], V, R extends V | undefined>(
-  cache: TTLCache<V>,
+  cache: CommonCache<V>,
   fn: (...args: A) => R | PromiseLike<R>,
   how?: WrapHow<A, R>,
 ): Wrapped<A, R> {
   const options: WrapOptions<A, R> = asOptions(how);
-  const { load, prefix, ownArgs, keyOf } = readWrap(cache, fn, options);
+  const { host, load, prefix, ownArgs, keyOf } = readWrap(cache, fn, options);
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
   const start = options.key === undefined ? prefix : '';
-  const { config, namespace } = scopeOf(cache);
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
     const loader = async (): Promise<V> => fn.apply(this, args) as V;
@@ -63,11 +63,11 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
       const key = start === '' ? ownKey : start + ownKey;
       return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
     }
-    if (config.extensions.length !== 0) {
+    if (host.isShared) {
       warnOnce(`the results of ${fn.name || 'a method'} are lost at a restart; give it a key`);
     }
     // `invalidate` removes the results of all instances by this tag.
-    const tags = [...(load.tags ?? []), namespace.prefix + start + ownKey];
+    const tags = [...(load.tags ?? []), host.prefix + start + ownKey];
     const key = `${start}@${instanceId(this)}${ownKey}`;
     return cache.getOrSet(key, loader, { ...(load as LoadingOptions<V>), tags }) as Promise<R>;
   }
@@ -75,7 +75,7 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   const invalidate = async (...given: A): Promise<boolean> => {
     const ownKey = keyOf(ownArgs(given, invalidate));
     const key = start === '' ? ownKey : start + ownKey;
-    const others = methods.usesThis ? cache.invalidateTags(namespace.prefix + key) : 0;
+    const others = methods.usesThis ? cache.invalidateTags(host.prefix + key) : 0;
     const [isHeld, count] = await Promise.all([cache.delete(key), others]);
     return isHeld || count !== 0;
   };
@@ -94,7 +94,7 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
  * ```
  */
 export function cached<A extends unknown[], V, R extends V | undefined>(
-  cache: TTLCache<V>,
+  cache: CommonCache<V>,
   how?: WrapHow<A, R>,
 ): CachedDecorator<A, V, R> {
   const options: WrapOptions<A, R> = asOptions(how);
@@ -149,6 +149,7 @@ function withoutAdded<A extends unknown[], R>(
 
 /** The checked options of a wrapped function. */
 interface Wrap<A extends unknown[], R> {
+  readonly host: WrapHost;
   readonly load: LoadingOptions<R>;
   /** Prefix of default keys. */
   readonly prefix: string;
@@ -164,27 +165,25 @@ function readWrap<A extends unknown[], R>(
   options: WrapOptions<A, R>,
   method?: string | symbol,
 ): Wrap<A, R> {
-  if (!(cache instanceof TTLCache)) {
-    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package`);
-  }
+  const host = wrapHostOf(cache);
   needFunction(fn, 'the function');
   const { key, keyPrefix, ...load } = options;
   checkFunction(key, 'key');
   readString(keyPrefix === undefined ? '' : keyPrefix, 'keyPrefix');
   // Ids of instances and wrapped functions differ between processes.
   const isStable = key !== undefined || (keyPrefix !== undefined && method === undefined);
-  const { config, namespace, root } = scopeOf(cache);
-  if (!isStable && config.extensions.length !== 0) {
+  if (!isStable && host.isShared) {
     throw wrongType(
-      'default keys differ between processes; with persist or channel give the option key, or ' +
-        'keyPrefix for a function',
+      'default keys differ between processes; in a cluster and with persist or channel give the ' +
+        'option key, or keyPrefix for a function',
     );
   }
-  readLoad(config, load);
+  host.check(load);
   if (key !== undefined && keyPrefix) {
-    root.callbacks.watches.addPrefix(namespace, keyPrefix);
+    host.addPrefix(keyPrefix);
   }
   return {
+    host,
     load,
     prefix: keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`,
     ownArgs: withoutAdded(fn, options),
@@ -193,6 +192,27 @@ function readWrap<A extends unknown[], R>(
       return key !== undefined && typeof ownKey === 'string' ? (keyPrefix ?? '') + ownKey : ownKey;
     },
   };
+}
+
+function wrapHostOf(cache: object): WrapHost {
+  if (cache instanceof TTLCache) {
+    const { config, namespace, root } = scopeOf(cache);
+    return {
+      isShared: config.extensions.length !== 0,
+      prefix: namespace.prefix,
+      check: (options) => readLoad(config, options),
+      addPrefix: (keyPrefix) => {
+        root.callbacks.watches.addPrefix(namespace, keyPrefix);
+      },
+    };
+  }
+  const host = (Object(cache) as { [WRAP_HOST]?(): WrapHost })[WRAP_HOST]?.();
+  if (host === undefined) {
+    throw wrongType(
+      `the cache is ${describe(cache)}; give a TTLCache of this package, or a DistributedCache`,
+    );
+  }
+  return host;
 }
 
 /**

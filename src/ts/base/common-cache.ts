@@ -1,0 +1,103 @@
+/** What `TTLCache` and `DistributedCache` have in common. */
+
+import type { BatchLoader, Loaded, Loader, LoaderOf, LoadingOptions } from './load-types.js';
+import type { CacheEvents, CacheStats, Duration, Entry, Key, SetOptions } from './types.js';
+
+type Storing = Pick<SetOptions, 'ttl' | 'tags' | 'staleWhileRevalidate' | 'staleIfError'>;
+type LocalOnly = 'sliding' | 'ifAbsent' | 'ifVersion' | 'cacheErrors' | 'fresh';
+type Loading<V> = Duration | Date | Omit<LoadingOptions<V>, LocalOnly>;
+type Counter = 'hits' | 'misses' | 'hitRate' | 'staleHits' | 'loads' | 'loadErrors' | 'coalesced';
+
+/**
+ * The members and options that work on a `TTLCache` and on every `DistributedCache`, for code that
+ * takes either.
+ *
+ * ```ts
+ * const user = (cache: CommonCache<User>, id: string) =>
+ *   cache.getOrSet(id, () => db.user(id), { tags: ['users'] });
+ * ```
+ */
+export interface CommonCache<V = unknown> extends AsyncDisposable {
+  /** Resolves with the value, or `undefined` on a miss. */
+  get(key: Key): Promise<V | undefined>;
+  /** Resolves with the value, or `defaultValue` on a miss. */
+  get<D>(key: Key, defaultValue: D): Promise<V | D>;
+  /** Resolves with the value; rejects with `ERR_CACHE_KEY_NOT_FOUND` on a miss. */
+  getOrThrow(key: Key): Promise<V>;
+  /** Resolves with an entry and its deadline; with a stale one only if `allowStale` is true. */
+  getEntry(key: Key, options?: { allowStale?: boolean }): Promise<Entry<V> | undefined>;
+  /** Resolves with a value or `undefined` for each key. */
+  getMany(keys: Iterable<Key>): Promise<Map<Key, V | undefined>>;
+  /** Resolves with a value or `defaultValue` for each key. */
+  getMany<D>(keys: Iterable<Key>, defaultValue: D): Promise<Map<Key, V | D>>;
+  /** Resolves with whether a fresh entry is held. */
+  has(key: Key): Promise<boolean>;
+  /** Stores a value; resolves with whether it was stored. */
+  set(key: Key, value: V, ttlOrOptions?: Duration | Date | Storing): Promise<boolean>;
+  /** Stores several values. */
+  setMany(
+    entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
+    ttlOrOptions?: Duration | Date | Storing,
+  ): Promise<void>;
+  /** Resolves with the value that is held, else with the result of `loader`, which is stored. */
+  getOrSet(key: Key, loader: Loader<V>, options?: Loading<V>): Promise<V>;
+  /** The same, with a loader that may find nothing. */
+  getOrSet(
+    key: Key,
+    loader: LoaderOf<V, V | undefined>,
+    options?: Loading<V>,
+  ): Promise<V | undefined>;
+  /** The same as {@link getOrSet}, with the source of the value. */
+  getOrSetEntry(key: Key, loader: Loader<V>, options?: Loading<V>): Promise<Loaded<V>>;
+  /** {@link getOrSet} for several keys, with one call of `loader`. */
+  getOrSetMany(
+    keys: Iterable<Key>,
+    loader: BatchLoader<V>,
+    options?: Loading<V>,
+  ): Promise<Map<Key, V | undefined>>;
+  /** Restarts the TTL of an entry; resolves with whether there is one. */
+  touch(key: Key, ttl?: Duration | Date): Promise<boolean>;
+  /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
+  expire(key: Key): Promise<boolean>;
+  /** Removes an entry; resolves with whether one was held. */
+  delete(key: Key): Promise<boolean>;
+  /** Removes several entries; resolves with how many were held. */
+  deleteMany(keys: Iterable<Key>): Promise<number>;
+  /** Removes all entries with one of these tags. The two classes count differently. */
+  invalidateTags(...tags: string[]): Promise<number>;
+  /** Removes all entries. */
+  clear(): Promise<void>;
+  /** Returns a part of this cache with its own keys, statistics and `clear`. */
+  namespace(name: string, defaults?: Duration | Storing): CommonCache<V>;
+  /** Calls `listener` at each event. Returns a function that removes the listener. */
+  on<E extends 'hit' | 'miss' | 'refresh' | 'error'>(
+    event: E,
+    listener: (payload: CacheEvents[E]) => void,
+  ): () => void;
+  /** Returns the counters, frozen. */
+  getStats(): Pick<CacheStats, Counter>;
+  /** Sets the counters to zero. */
+  resetStats(): void;
+  /** Whether {@link close} was called. */
+  readonly closed: boolean;
+  /** Closes the cache. */
+  close(): Promise<void>;
+}
+
+/**
+ * The method by which a `DistributedCache` returns its {@link WrapHost}. The symbol is global,
+ * since `withCache` is in another entry of the package.
+ */
+export const WRAP_HOST = /* @__PURE__ */ Symbol.for('tidecache.wrapHost');
+
+/** What `withCache` and `cached` need of a cache besides its public methods. */
+export interface WrapHost {
+  /** Whether other processes may see its keys. */
+  readonly isShared: boolean;
+  /** The prefix of its namespace. */
+  readonly prefix: string;
+  /** Throws unless `getOrSet` takes these options. */
+  check(options: object): void;
+  /** Makes each change of a key also remove the key with this prefix. */
+  addPrefix(keyPrefix: string): void;
+}

@@ -1,0 +1,104 @@
+/**
+ * The rules of `getOrSet` for local and distributed caches: its options, and when an entry may be
+ * served. docs/loading.md has them as a table.
+ */
+
+import { asOptions, checkSignal, milliseconds, readWindow } from './inputs.js';
+import { lifetimeOf, SET_NAMES, unconditional, type Defaults, type Lifetime } from './lifetime.js';
+import type { LoadHow, LoadingOptions } from './load-types.js';
+import { checkFunction, checkNames, readFlag, readFraction } from './options.js';
+import type { SetOptions } from './types.js';
+
+/** The checked options of a call. */
+export interface CheckedLoad<V> {
+  readonly given: LoadingOptions<V>;
+  readonly lifetime: Lifetime;
+  readonly refreshAhead: number | undefined;
+  readonly timeout: number;
+  readonly softTimeout: number;
+  readonly signal: AbortSignal | undefined;
+  readonly fresh: boolean;
+  /** Limits for the stale windows of an entry. */
+  readonly whileRevalidate: number;
+  readonly ifError: number;
+}
+
+/** The fields of an entry that decide whether it is served. Times are in milliseconds. */
+export interface Freshness {
+  /** `undefined` if the entry holds an error. */
+  readonly value: unknown;
+  /** When its TTL began. */
+  readonly created: number;
+  /** When its TTL ends. */
+  readonly fresh: number;
+  readonly whileRevalidate: number;
+  readonly ifError: number;
+}
+
+const NAMES = /* @__PURE__ */ SET_NAMES.concat([
+  'refreshAhead',
+  'timeout',
+  'softTimeout',
+  'cacheErrors',
+  'shouldCache',
+  'fresh',
+  'signal',
+]);
+
+/** Checks the options of a call; throws if one is invalid. */
+export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): CheckedLoad<V> {
+  const given: LoadingOptions<V> = asOptions(how);
+  checkNames(given, names);
+  // A function is called later, with the loaded value.
+  const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
+  const { timeout = Infinity, softTimeout = Infinity, fresh = false, signal } = given;
+  const { refreshAhead, cacheErrors = false, shouldCache } = given;
+  checkSignal(signal);
+  checkFunction(shouldCache, 'shouldCache');
+  if (cacheErrors !== false && typeof cacheErrors !== 'function') {
+    milliseconds(cacheErrors, 'cacheErrors');
+  }
+  return {
+    given,
+    lifetime: lifetimeOf(unconditional(config), known as SetOptions, !fresh),
+    refreshAhead:
+      refreshAhead === undefined ? undefined : readFraction(refreshAhead, 'refreshAhead'),
+    timeout: milliseconds(timeout, 'timeout'),
+    softTimeout: milliseconds(softTimeout, 'softTimeout'),
+    fresh: readFlag(fresh, 'fresh'),
+    signal,
+    whileRevalidate: readWindow(given.staleWhileRevalidate, 'staleWhileRevalidate') ?? Infinity,
+    ifError: readWindow(given.staleIfError, 'staleIfError') ?? Infinity,
+  };
+}
+
+/** Returns the status of an entry that may be served without waiting for a load. */
+export function statusOf<V>(
+  held: Freshness,
+  load: CheckedLoad<V>,
+  now: number,
+): 'hit' | 'stale' | undefined {
+  if (held.fresh > now) {
+    return 'hit';
+  }
+  const window = Math.min(held.whileRevalidate, load.whileRevalidate);
+  return now < held.fresh + window ? 'stale' : undefined;
+}
+
+/** Whether serving an entry starts a load in the background. */
+export function needsRefresh<V>(held: Freshness, load: CheckedLoad<V>, now: number): boolean {
+  const { refreshAhead: ahead } = load;
+  return (
+    held.fresh <= now ||
+    (ahead !== undefined && now - held.created >= ahead * (held.fresh - held.created))
+  );
+}
+
+/** Whether an entry may be served when a load fails or is slow. */
+export function isUsable<V>(
+  held: Freshness | undefined,
+  load: CheckedLoad<V>,
+  now: number,
+): boolean {
+  return held?.value !== undefined && now < held.fresh + Math.min(held.ifError, load.ifError);
+}
