@@ -69,6 +69,8 @@ pub use coordinator::health::{NodeHealth, NodeState};
 #[doc(hidden)]
 pub use coordinator::placement::Placement;
 #[doc(hidden)]
+pub use coordinator::replace::ReplaceKind;
+#[doc(hidden)]
 pub use replica::{
     KnownVersion, Record, Replica, ReplicaConfig, SavedKey, SavedValue, SavedVersions,
 };

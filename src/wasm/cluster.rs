@@ -22,7 +22,7 @@ use crate::cluster::coordinator::link::{
 use crate::cluster::wire::{self, KnownNodes, Version};
 use crate::cluster::{
     Action, ClientRequest, Config, Consistency, Coordinator, Input, LoadLease, NodeConfig, Now,
-    Output, Purpose, Quorum, ReadRepair, Stats,
+    Output, Purpose, Quorum, ReadRepair, ReplaceKind, Stats,
 };
 use crate::time::Instant;
 
@@ -77,6 +77,10 @@ const IS_APART: u8 = 4;
 const REPAIR_BLOCKING: u64 = 0;
 const REPAIR_ASYNC: u64 = 1;
 const REPAIR_OFF: u64 = 2;
+
+const REPLACE_LOAD: u32 = 0;
+const REPLACE_EXPIRE: u32 = 1;
+const REPLACE_MARKER: u32 = 2;
 
 /// A client of a cluster, without its connections.
 #[wasm_bindgen]
@@ -221,6 +225,35 @@ impl ClientCore {
     pub fn near_has(&self, instant_ms: f64, wall_ms: f64, key: &[u8], version: &[u8]) -> bool {
         let known = self.coordinator.near_version(now(instant_ms, wall_ms), key);
         known.is_some_and(|known| version.is_empty() || version == known.to_bytes())
+    }
+
+    /// Returns the corrected time in milliseconds since 1970; 0 until a node has reported it.
+    #[wasm_bindgen(js_name = wallMs)]
+    pub fn wall_ms(&self, instant_ms: f64, wall_ms: f64) -> f64 {
+        let corrected_ms = self.coordinator.wall_ms_at(now(instant_ms, wall_ms));
+        if self.coordinator.has_time() { corrected_ms as f64 } else { 0.0 }
+    }
+
+    /// Returns the version with which [`FILL`] replaces the entry of the version `held`.
+    #[wasm_bindgen(js_name = replacingVersion)]
+    pub fn replacing_version(
+        &mut self,
+        instant_ms: f64,
+        wall_ms: f64,
+        read_instant_ms: f64,
+        read_wall_ms: f64,
+        held: &[u8],
+        kind: u32,
+    ) -> Vec<u8> {
+        let kind = match kind {
+            REPLACE_LOAD => ReplaceKind::Load,
+            REPLACE_EXPIRE => ReplaceKind::Expire,
+            REPLACE_MARKER => ReplaceKind::Marker,
+            _ => unreachable!("unknown replacement"),
+        };
+        let (now, read_at) = (now(instant_ms, wall_ms), now(read_instant_ms, read_wall_ms));
+        let version = self.coordinator.replacing_version(now, lease(held).version, read_at, kind);
+        version.to_bytes().to_vec()
     }
 
     /// Returns the numbers of the nodes that hold `key`, the preferred one first.

@@ -185,9 +185,10 @@ pub enum Action {
         /// The key.
         key: Vec<u8>,
     },
-    /// Stores a loaded value.
+    /// Stores a loaded value, or replaces an entry.
     Fill {
-        /// The lease that [`Outcome::Load`] returned.
+        /// The lease that [`Outcome::Load`] returned, or the key with a version from
+        /// [`Coordinator::replacing_version`](super::Coordinator::replacing_version).
         ticket: LoadLease,
         /// The value.
         value: Vec<u8>,

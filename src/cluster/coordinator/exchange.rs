@@ -373,15 +373,23 @@ impl Exchange {
     /// between two clients, but stays above `known` and above those startup floors of `replicas`
     /// that are in the past. It is never above [`Exchange::tick`].
     pub(super) fn tick_back(&mut self, known: Version, replicas: &[u32]) -> Version {
-        // Backdating shortens the longest possible TTL, which counts from the version.
-        let room_ms = self.limits.ttl.as_millis() as u64 / 16;
-        let back_ms = self.limits.drift_ms.saturating_mul(2).min(room_ms);
+        let back_ms = self.load_backdating_ms();
         let latest = self.tick();
         let floors =
             replicas.iter().filter_map(|&at| Some(self.nodes[at as usize].allowed?.floor_ms));
         let passed = floors.filter(|&floor_ms| floor_ms < latest.ms()).map(|floor_ms| floor_ms + 1);
         let earliest_ms = passed.fold(self.wall_ms().saturating_sub(back_ms), u64::max);
         Version::new(earliest_ms, 0, 0).max(known).nudged(latest).min(latest)
+    }
+
+    /// Returns how far the version of a loaded value is backdated.
+    pub(super) fn load_backdating_ms(&self) -> u64 {
+        self.limits.drift_ms.saturating_mul(2).min(self.backdating_ms_max())
+    }
+
+    /// Returns the limit of backdating. It shortens the longest TTL, which counts from the version.
+    pub(super) const fn backdating_ms_max(&self) -> u64 {
+        self.limits.ttl.as_millis() as u64 / 16
     }
 
     /// Returns when the fraction `part` / `of` of the current operation's timeout has passed.

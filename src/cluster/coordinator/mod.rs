@@ -30,6 +30,7 @@ mod node;
 mod operation;
 pub(super) mod placement;
 mod read;
+pub(super) mod replace;
 mod silence;
 mod touch;
 mod window;
@@ -257,6 +258,19 @@ impl Coordinator {
     /// Returns the corrected time of the last event.
     pub fn wall_ms(&self) -> u64 {
         self.exchange.wall_ms()
+    }
+
+    /// Returns the corrected time at `now`; the wall clock until a node has reported its own. O(1).
+    #[cfg(any(feature = "client", feature = "js-client"))]
+    #[allow(dead_code)]
+    pub(crate) fn wall_ms_at(&self, now: Now) -> u64 {
+        self.exchange.clock.wall_ms(now)
+    }
+
+    /// Whether a node has reported its clock.
+    #[cfg(feature = "js-client")]
+    pub(crate) const fn has_time(&self) -> bool {
+        self.exchange.clock.is_set()
     }
 
     /// Returns the nodes that hold `key`, the preferred one first.

@@ -43,7 +43,12 @@ impl Version {
     pub(crate) const fn nudged(self, by: Self) -> Self {
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         let step = (by.writer.wrapping_mul(ODD) ^ by.clock).wrapping_mul(ODD) >> 32;
-        let (writer, carries) = self.writer.overflowing_add(step + 1);
+        self.plus(step + 1)
+    }
+
+    /// Returns the version that is `step` higher, as a number of 128 bits.
+    pub(crate) const fn plus(self, step: u64) -> Self {
+        let (writer, carries) = self.writer.overflowing_add(step);
         Self { clock: self.clock.saturating_add(carries as u64), writer }
     }
 

@@ -13,12 +13,12 @@ export function loadSource(file, names = []) {
   return load({ entryPoints: [entry], plugins: [exportingMore(entry, names)] });
 }
 
-/** Imports files of src/ts in one bundle, each as a property. */
-export function loadSources(files) {
+/** Imports files of src/ts in one bundle, each as a property; `plugins` are esbuild's. */
+export function loadSources(files, plugins = []) {
   const exports = Object.entries(files).map(
     ([name, file]) => `export * as ${name} from './${file}';`,
   );
-  return load({ stdin: { contents: exports.join('\n'), resolveDir: folder } });
+  return load({ stdin: { contents: exports.join('\n'), resolveDir: folder }, plugins });
 }
 
 async function load(options) {

@@ -12,7 +12,7 @@ import type { ClusterMember } from '../links/addresses.js';
 import { hasPushes } from '../links/session.js';
 import type { DistributedStats } from '../links/types.js';
 import type { StatesListener } from './backend.js';
-import type { Coordinator, Health } from './coordinator.js';
+import type { Coordinator, Health, HeldEntry, ReplaceKind } from './coordinator.js';
 import type { Membership } from './options.js';
 
 /** Makes a coordinator that reports to `events` after each event. */
@@ -32,6 +32,8 @@ export class CoordinatorPool {
   #current: Coordinator | undefined;
   /** The source of {@link health}: the coordinator last to become idle, or else the first. */
   #informed: Coordinator | undefined;
+  /** The last active coordinator that has the nodes' time. That of a new request may have none. */
+  #clock: Coordinator | undefined;
 
   constructor(events: StatesListener, open: Open) {
     this.#events = events;
@@ -70,6 +72,16 @@ export class CoordinatorPool {
     return total;
   }
 
+  /** Returns the time of the nodes; `undefined` until one has answered. */
+  now(): number | undefined {
+    return this.#clock?.now();
+  }
+
+  /** As {@link Coordinator.replacingVersion}. The read of `held` has brought the nodes' time. */
+  replacingVersion(held: HeldEntry, kind: ReplaceKind): Uint8Array {
+    return this.#clock!.replacingVersion(held, kind);
+  }
+
   /** Near copies are never valid: there are no pushes. */
   hasValidCopy(): boolean {
     return false;
@@ -97,6 +109,9 @@ export class CoordinatorPool {
       isUsed: true,
       reset: () => undefined,
       update: () => {
+        if (made.now() !== undefined) {
+          this.#clock = made;
+        }
         // Deferred, because the current event may still close a link.
         queueMicrotask(() => {
           this.#giveBack(made, idle);

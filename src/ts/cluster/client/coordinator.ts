@@ -35,6 +35,9 @@ import {
   REPAIR_ASYNC,
   REPAIR_BLOCKING,
   REPAIR_OFF,
+  REPLACE_EXPIRE,
+  REPLACE_LOAD,
+  REPLACE_MARKER,
   STORED,
   TIMEOUT,
   TRUE,
@@ -60,6 +63,16 @@ const BUFFER_CHECK_MS = 10;
 /** The usual size of the buffer from which turns are read. */
 const BUFFER_BYTES = 2 ** 16;
 
+const REPLACEMENTS = { load: REPLACE_LOAD, expire: REPLACE_EXPIRE, marker: REPLACE_MARKER };
+
+/** Why an entry is replaced: see `src/cluster/coordinator/replace.rs`. */
+export type ReplaceKind = keyof typeof REPLACEMENTS;
+
+/** A time by both local clocks: the first may stop during sleep, and the second may be set. */
+export type Moment = readonly [instantMs: number, wallMs: number];
+
+const moment = (): Moment => [performance.now(), Date.now()];
+
 /** A request to the nodes. */
 export interface NodeRequest {
   readonly kind: number;
@@ -73,6 +86,7 @@ export interface NodeRequest {
 /** A request that has not settled. */
 interface PendingRequest {
   readonly ttlMs: number | undefined;
+  readonly at: Moment;
   resolve(result: Result): void;
   reject(failure: Failure | Error): void;
 }
@@ -128,8 +142,9 @@ export class Coordinator implements SessionListener, FrameSource {
   request(request: NodeRequest): Promise<Result> {
     this.#start();
     return this.#promise((resolve, reject) => {
-      this.#requests.set(this.#nextId, { resolve, reject, ttlMs: request.ttlMs });
-      this.#send(request);
+      const at = moment();
+      this.#requests.set(this.#nextId, { resolve, reject, ttlMs: request.ttlMs, at });
+      this.#send(request, at);
       this.#longestMs = Math.max(this.#longestMs, Math.min(request.timeoutMs, this.#allowedMs));
     });
   }
@@ -243,6 +258,16 @@ export class Coordinator implements SessionListener, FrameSource {
     return this.#core.nearHas(performance.now(), Date.now(), key, version);
   }
 
+  /** Returns the time of the nodes; `undefined` until one has reported it. */
+  now(): number | undefined {
+    return this.#core.wallMs(performance.now(), Date.now()) || undefined;
+  }
+
+  /** Returns the version for a write over `held` that loses against all writes since its read. */
+  replacingVersion({ version, readAt }: HeldEntry, kind: ReplaceKind): Uint8Array {
+    return this.#core.replacingVersion(...moment(), ...readAt, version, REPLACEMENTS[kind]);
+  }
+
   /** Returns the ids of the nodes that hold a key, in the order of preference. */
   replicas(key: Uint8Array): string[] {
     return Array.from(this.#core.replicas(key), (node) => this.#ids[node]!);
@@ -336,8 +361,9 @@ export class Coordinator implements SessionListener, FrameSource {
     return this.#isClosed ? Promise.reject(closedError()) : new Promise<T>(begin);
   }
 
-  #send({ kind, key, timeoutMs, ttlMs = 0, flags = 0, value = NOTHING }: NodeRequest): void {
-    const [now, wall, id] = [performance.now(), Date.now(), this.#nextId++];
+  #send(request: NodeRequest, [now, wall] = moment()): void {
+    const { kind, key, timeoutMs, ttlMs = 0, flags = 0, value = NOTHING } = request;
+    const id = this.#nextId++;
     this.#apply(this.#core.ask(now, wall, kind, id, timeoutMs, ttlMs, flags, key, value));
   }
 
@@ -355,7 +381,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   #apply(bytes: Uint8Array): TurnOutput {
-    const output = readTurn(bytes, this.#ids);
+    const output = readTurn(bytes, this.#ids, this.#requests);
     this.#allowedMs = output.longestMs;
     let wakeAt = output.wakeAt;
     if (this.#connects.size > 0) {
@@ -479,7 +505,12 @@ function settleIfDecided(
 /** An entry that a read has found on the nodes. */
 export interface NodeEntry extends FoundEntry {
   readonly mayFillNear: boolean;
+  /** When the read was requested. */
+  readonly readAt: Moment;
 }
+
+/** The entry that a replacement overwrites. */
+export type HeldEntry = Pick<NodeEntry, 'version' | 'readAt'>;
 
 /** The right to load a key, which no node gives to another client before it expires. */
 export interface NodeLease extends Lease {
@@ -535,7 +566,11 @@ type CauseName = Exclude<(typeof CAUSES)[number], 'down' | 'conflict'> | 'open';
 let reader: Reader | undefined;
 
 /** Decodes the output of a turn; `ids` are those of the nodes. */
-function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
+function readTurn(
+  bytes: Uint8Array,
+  ids: readonly string[],
+  requests: ReadonlyMap<number, PendingRequest>,
+): TurnOutput {
   reader ??= new Reader();
   reader.open(bytes);
   const drops: Key[] = [];
@@ -544,7 +579,8 @@ function readTurn(bytes: Uint8Array, ids: readonly string[]): TurnOutput {
     if (tag === DROP) {
       drops.push(utf8.decode(reader.bytes()));
     } else {
-      outcomes.push([reader.number(), readOutcome(reader, tag, ids, bytes)]);
+      const id = reader.number();
+      outcomes.push([id, readOutcome(reader, tag, ids, bytes, requests.get(id))]);
     }
   }
   const flags = reader.byte();
@@ -577,6 +613,7 @@ function readOutcome(
   tag: number,
   ids: readonly string[],
   turn: Uint8Array,
+  request: PendingRequest | undefined,
 ): Outcome {
   if (tag >= QUORUM) {
     return { failure: readFailure(reader, tag, ids) };
@@ -594,7 +631,9 @@ function readOutcome(
   const [expiresAtMs, createdAtMs] = [reader.number(), reader.number()];
   const [flags, mayFillNear] = [reader.word(), reader.byte() !== 0];
   const value = reader.viewOf(turn);
-  return { result: { value, flags, expiresAtMs, createdAtMs, version, mayFillNear } };
+  // Only the release of a lease is sent without a pending request.
+  const readAt = request!.at;
+  return { result: { value, flags, expiresAtMs, createdAtMs, version, mayFillNear, readAt } };
 }
 
 function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failure {

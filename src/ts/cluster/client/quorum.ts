@@ -21,9 +21,11 @@ import { clientSource, openPool } from './client-source.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
 import {
   Coordinator,
+  type HeldEntry,
   type NodeEntry,
   type NodeLease,
   type NodeRequest,
+  type ReplaceKind,
   type Result,
   type WriteResult,
 } from './coordinator.js';
@@ -92,6 +94,11 @@ export class Quorum implements Backend {
     return this.#coordinator?.counts() ?? {};
   }
 
+  /** Returns the time of the nodes, in which deadlines are given; the local time before contact. */
+  now(): number {
+    return this.#coordinator?.now() ?? Date.now();
+  }
+
   async connect(): Promise<void> {
     await this.#use((coordinator) => coordinator.connect());
   }
@@ -133,13 +140,26 @@ export class Quorum implements Backend {
   }
 
   async fill(
-    lease: HeldLease,
+    lease: NodeLease & Partial<HeldLease>,
     { key, bytes: value, flags }: EncodedEntry,
     ttlMs: number,
     timeoutMs: number,
   ): Promise<boolean> {
     const request = { kind: FILL, key: encodeLease(lease), value, flags, ttlMs, timeoutMs };
     return (await this.#request(request, key, lease.holder)) !== false;
+  }
+
+  /** Writes over an entry from a quorum read. Resolves with false if the key has a newer write. */
+  async replace(
+    held: HeldEntry,
+    entry: EncodedEntry,
+    ttlMs: number,
+    kind: ReplaceKind,
+    timeoutMs: number,
+  ): Promise<boolean> {
+    this.checkOpen();
+    const version = this.#coordinator!.replacingVersion(held, kind);
+    return this.fill({ key: entry.keyBytes, version }, entry, ttlMs, timeoutMs);
   }
 
   keep(lease: HeldLease): () => void {

@@ -47,6 +47,9 @@ export const IS_APART = 4;
 export const REPAIR_BLOCKING = 0;
 export const REPAIR_ASYNC = 1;
 export const REPAIR_OFF = 2;
+export const REPLACE_LOAD = 0;
+export const REPLACE_EXPIRE = 1;
+export const REPLACE_MARKER = 2;
 
 /** A near copy to drop; the key follows. */
 export const DROP = 1;

@@ -1,0 +1,99 @@
+/** `replace` and `now` of the backend for nodes, with one coordinator and with the edge's pool. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+
+import { Cluster } from '../lib/cluster.mjs';
+import { loadSources } from '../lib/source.mjs';
+import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
+
+const HOUR = 3_600_000;
+const KEY = { key: 'k', keyBytes: new TextEncoder().encode('k') };
+const entryOf = (byte) => ({ ...KEY, bytes: Uint8Array.of(byte), flags: 0 });
+
+/** Gives the clients a wall clock of their own, and the pool for nodes asked by requests. */
+const plugin = {
+  name: 'skewed-edge',
+  setup({ initialOptions, onLoad }) {
+    initialOptions.define['Date.now'] = 'globalThis.clientNow';
+    onLoad({ filter: /client-source\.ts$/ }, async ({ path }) => {
+      const text = (await readFile(path, 'utf8')).replace('import type', 'import');
+      return { contents: text.replace('= undefined', '= OpenPool'), loader: 'ts' };
+    });
+  },
+};
+const setSkew = (ms) => (globalThis.clientNow = () => Date.now() + ms);
+setSkew(0);
+const { quorum, options } = await loadSources(
+  { quorum: 'cluster/client/quorum.ts', options: 'cluster/client/options.ts' },
+  [plugin],
+);
+
+function byRequests(cluster, id) {
+  const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
+  const request = async (body) => {
+    const call = new Request('http://node/v1/frames', { method: 'POST', headers, body });
+    return new Uint8Array(await (await cluster.nodes.get(id).fetch(call)).arrayBuffer());
+  };
+  return { id, address: { request } };
+}
+
+/** Stores an entry, and returns two backends that have had no contact with the nodes. */
+async function start(t, isPool) {
+  setSkew(0);
+  const cluster = new Cluster();
+  t.after(() => cluster.close());
+  const open = () => {
+    const address = (id) => (isPool ? byRequests(cluster, id) : cluster.address(id));
+    const config = options.readClusterOptions({ nodes: ['a', 'b', 'c'].map(address) });
+    const backend = new quorum.Quorum(config);
+    assert.equal(backend.sharesLoaders, !isPool);
+    t.after(() => backend.close());
+    return Object.assign(backend, { read: () => backend.get(KEY, options.readReading(config)) });
+  };
+  await open().put(entryOf(1), { ttl: HOUR, timeout: 1000 });
+  await elapse(10_000);
+  return [open(), open()];
+}
+
+for (const isPool of [false, true]) {
+  const name = isPool ? 'a pool' : 'one coordinator';
+
+  test(`${name}: now() is the local time until a node has told its own`, async (t) => {
+    const [backend] = await start(t, isPool);
+    setSkew(HOUR);
+    assert.equal(backend.now(), Date.now() + HOUR);
+    await backend.read();
+    assert.equal(backend.now(), Date.now());
+  });
+
+  test(`${name}: a replacement lives for its TTL, whatever the client's clock`, async (t) => {
+    for (const [kind, skewMs] of Object.entries({ load: HOUR, expire: -HOUR, marker: HOUR })) {
+      const [backend, other] = await start(t, isPool);
+      setSkew(skewMs);
+      assert.equal(await backend.replace(await backend.read(), entryOf(2), 5000, kind, 1000), true);
+      const { value, expiresAtMs } = await other.read();
+      assert.deepEqual([value[0], expiresAtMs], [2, Date.now() + 5000], kind);
+    }
+  });
+
+  test(`${name}: a delete wins over a first read with a clock that is ahead`, async (t) => {
+    for (const kind of ['load', 'expire', 'marker']) {
+      const [backend, other] = await start(t, isPool);
+      setSkew(3000);
+      const held = await backend.read();
+      await other.delete(KEY, 1000);
+      await elapse(4000);
+      assert.equal(await backend.replace(held, entryOf(2), HOUR, kind, 1000), false, kind);
+      assert.equal(await other.read(), undefined, kind);
+    }
+  });
+
+  test(`${name}: an expire wins over a refresh that has read after it`, async (t) => {
+    const [backend, other] = await start(t, isPool);
+    const first = await backend.read();
+    await elapse(100);
+    const second = await other.read();
+    assert.equal(await backend.replace(first, entryOf(2), HOUR, 'expire', 1000), true);
+    assert.equal(await other.replace(second, entryOf(3), HOUR, 'load', 1000), false);
+  });
+}
