@@ -45,6 +45,12 @@ impl Background {
         let futures = std::mem::take(&mut *self.0.lock().unwrap());
         block_on(join_all(futures)).len()
     }
+
+    /// Polls each of them once.
+    fn poll(&self) {
+        let mut context = Context::from_waker(Waker::noop());
+        self.0.lock().unwrap().retain_mut(|load| load.as_mut().poll(&mut context).is_pending());
+    }
 }
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -398,4 +404,73 @@ fn loads_in_the_background_need_a_spawner() {
     let builder = Cache::<u32, u32>::builder().stale_while_revalidate(MINUTE);
     assert_eq!(builder.build().err(), Some(ConfigError::NoSpawner));
     assert!(Cache::<u32, u32>::builder().stale_if_error(MINUTE).build().is_ok());
+}
+
+#[test]
+fn a_hung_load_in_the_background_blocks_its_key_for_a_minute() {
+    let builders: [fn(CacheBuilder<u32, u32>) -> _; 4] = [
+        |builder| builder.stale_while_revalidate(MINUTE),
+        |builder| builder.stale_while_revalidate(Duration::MAX),
+        |builder| builder.stale_if_error(10 * MINUTE).soft_timeout(MINUTE, |_| async {}),
+        |builder| builder.default_ttl(MINUTE * 3 / 2).refresh_ahead(0.5),
+    ];
+    for (case, with) in builders.into_iter().enumerate() {
+        let (cache, clock, background) = timed(with);
+        cache.insert(1, 1);
+        clock.advance(60);
+        assert_eq!(block_on(cache.get_with(1, std::future::pending())), 1);
+        let [early, late] = [59, 1].map(|seconds| {
+            clock.advance(seconds);
+            _ = poll(&mut Box::pin(cache.get_with(1, async { 2 })));
+            background.poll();
+            cache.get(&1)
+        });
+        assert_eq!((early, late), (None, Some(2)), "case {case}");
+    }
+}
+
+#[test]
+fn a_hung_load_that_the_background_inherits_blocks_its_key_for_a_minute() {
+    let (cache, clock, background) =
+        timed(|builder| builder.stale_if_error(MINUTE).soft_timeout(MINUTE, |_| pause()));
+    cache.insert(1, 1);
+    clock.advance(60);
+    let mut leader = Box::pin(cache.get_with(1, std::future::pending()));
+    assert!(poll(&mut leader).is_pending());
+    assert_eq!(block_on(cache.get_with(1, async { 2 })), 1);
+    drop(leader);
+    background.poll();
+    clock.advance(60);
+    let entry = poll(&mut Box::pin(cache.entry(1).or_insert_with(async { 3 })));
+    assert_eq!(entry.map(|entry| *entry.value()), Poll::Ready(3));
+}
+
+#[test]
+fn of_a_slow_refresh_and_its_successor_the_first_to_end_is_stored() {
+    for order in [[0, 1], [1, 0]] {
+        let (cache, clock, background) =
+            timed(|builder| builder.stale_while_revalidate(10 * MINUTE));
+        cache.insert(1, 9);
+        let mut senders = [0, 1].map(|_| {
+            let (sender, receiver) = oneshot::channel();
+            clock.advance(60);
+            assert_eq!(block_on(cache.get_with(1, async { receiver.await.unwrap() })), 9);
+            Some(sender)
+        });
+        for load in order {
+            senders[load as usize].take().unwrap().send(load).unwrap();
+            background.poll();
+            assert_eq!(cache.get(&1), Some(order[0]));
+        }
+    }
+}
+
+#[test]
+fn an_update_wins_over_a_running_refresh() {
+    let (cache, clock, background) = timed(|builder| builder.refresh_ahead(0.5));
+    cache.insert(1, 1);
+    clock.advance(30);
+    block_on(cache.get_with(1, async { 2 }));
+    cache.update(&1, |value| *value += 10);
+    assert_eq!((background.run(), cache.get(&1)), (1, Some(11)));
 }

@@ -243,6 +243,37 @@ fn computes_and_loads_of_a_key_lose_no_update() {
 }
 
 #[test]
+fn updates_and_computes_of_a_key_lose_nothing() {
+    let counts = || {
+        let cache = weighed(100);
+        cache.insert(7, 0);
+        let same = cache.clone();
+        three(move |_| {
+            same.update(&7, |count| *count += 1);
+            same.compute(7, |old| Op::Put(old.unwrap_or(0) + 1));
+        });
+        assert_eq!((cache.get(&7), cache.weight()), (Some(6), 6));
+    };
+    shuttle::check_random(counts, 300);
+}
+
+#[test]
+fn updates_that_compete_for_room_all_end_within_the_limit() {
+    let updates = || {
+        let cache = weighed(10);
+        (0..5).for_each(|key| _ = cache.insert(key, 2));
+        let same = cache.clone();
+        three(move |at| {
+            same.update(&(at % 2), |weight| *weight += 4);
+            assert!(same.weight() <= 10);
+        });
+        let held: u32 = cache.iter().map(|(_, weight)| weight).sum();
+        assert_eq!(cache.weight(), u64::from(held));
+    };
+    shuttle::check_random(updates, 300);
+}
+
+#[test]
 fn heavy_inserts_that_compete_for_room_all_end_within_the_limit() {
     let inserts = || {
         let cache = weighed(10);

@@ -185,6 +185,9 @@ impl<K, V, S> CacheBuilder<K, V, S> {
     /// Sets how a future is run in the background: `|load| drop(tokio::spawn(load))`, or in
     /// browsers `wasm_bindgen_futures::spawn_local`. Errors of background loads are not reported:
     /// the old value stays, and the next use begins another load.
+    ///
+    /// So does the next use after a load has been in the background for a minute, since it may
+    /// hang. It is not cancelled: of the two, the first value is stored.
     pub fn spawner(mut self, spawn: impl Fn(BoxFuture<()>) + Send + Sync + 'static) -> Self {
         self.options.spawner = Some(Arc::new(spawn));
         self

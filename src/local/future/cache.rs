@@ -299,8 +299,15 @@ where
     /// Moves a caller's load, or its wait for one, to the background.
     fn spawn(&self, mut caller: Caller<'static, K, V, S>) {
         let Some(spawn) = &self.options.spawner else { return };
+        let mut is_marked = caller.mark_background();
         spawn(Box::pin(async move {
-            poll_fn(|context| caller.poll_outcome(context, || None)).await;
+            poll_fn(|context| {
+                let outcome = caller.poll_outcome(context, || None);
+                // A waiter may have inherited the load.
+                is_marked = is_marked || caller.mark_background();
+                outcome
+            })
+            .await;
         }));
     }
 }

@@ -93,6 +93,9 @@ where
     /// run one after the other, in order. Other methods do not wait for them, including the
     /// blocking [`compute`](crate::sync::Cache::compute).
     ///
+    /// [`Op::Put`] **drops the entry's TTL and tags**. [`update`](crate::sync::Cache::update) keeps
+    /// them.
+    ///
     /// ```
     /// # futures::executor::block_on(async {
     /// use tidecache::future::{Cache, Op};

@@ -19,6 +19,7 @@ use core::hash::{BuildHasher, Hash};
 use core::mem;
 use core::pin::Pin;
 use core::task::{Context, Poll, Waker, ready};
+use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::local::sync::primitives::{Mutex, lock, thread_local};
@@ -31,6 +32,9 @@ pub(super) type Output<V> = Result<Loaded<V>, AnyError>;
 
 /// The result that the callers of a load get.
 pub(super) type Outcome<V> = Result<V, AnyError>;
+
+/// How long a load in the background is joined. No caller's timeout can drop it if it hangs.
+const BACKGROUND_JOIN_MAX: Duration = Duration::from_secs(60);
 
 /// One caller's part in a load. If it is dropped, the other callers continue.
 pub(super) struct Caller<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> {
@@ -197,6 +201,13 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
             load: self.load.take().or(load),
             is_inherited: self.is_inherited,
         }
+    }
+
+    /// If this caller leads, records that its load runs in the background and returns true.
+    pub(super) fn mark_background(&self) -> bool {
+        let Role::Leader(ticket) = &self.role else { return false };
+        self.cache.limit_joining(ticket, BACKGROUND_JOIN_MAX);
+        true
     }
 
     /// Leaves the load to the waiters; if there are none, it ends.

@@ -14,7 +14,7 @@ use super::table::SetGuard;
 /// The change that a compute makes to its entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op<V> {
-    /// Stores this value, as an insert does.
+    /// Stores this value, as an insert does: with the default TTL and without tags.
     Put(V),
     /// Removes the entry.
     Remove,
@@ -125,6 +125,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// Computes of one key run one after the other. `change` runs without a lock and may use the
     /// cache. If another thread inserts or removes the key meanwhile, it runs again with the value
     /// that is there then. If it panics, the entry stays as it was.
+    ///
+    /// [`Op::Put`] **drops the entry's TTL and tags**. [`Cache::update`] keeps them.
     ///
     /// ```
     /// use tidecache::sync::{Cache, Op};

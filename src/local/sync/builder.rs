@@ -121,7 +121,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self
     }
 
-    /// Weighs each entry once, when it is inserted, in any unit. Of two entries that are used
+    /// Weighs each entry when it is inserted or updated, in any unit. Of two entries that are used
     /// equally often, the heavier is evicted first.
     pub fn weigher(mut self, weigh: impl Fn(&K, &V) -> u64 + Send + Sync + 'static) -> Self {
         self.weigher = Some(Box::new(weigh));

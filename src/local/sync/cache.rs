@@ -363,7 +363,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
                 return;
             }
             let mut removals = Removals::new();
-            match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, &mut removals) {
+            match self.evict_from(&mut cursor, by_weight, SAMPLE_MIN, None, &mut removals) {
                 Some(weight) => self.limits.release_weight(weight),
                 // Nothing to evict: inserts in progress have reserved the remaining capacity.
                 None => thread::yield_now(),

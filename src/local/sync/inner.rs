@@ -219,7 +219,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Whether the entry at `way` has expired; `recent` is the coarse time.
     #[inline]
-    fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
+    pub(super) fn is_expired(&self, set: &SetGuard<'_, K, V>, way: usize, recent: Instant) -> bool {
         set.slot(way).is_some_and(|slot| self.time.is_past(slot.deadline(), recent))
     }
 
@@ -303,7 +303,12 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Removes the entries of a set whose deadlines are not after `cutoff`.
     #[inline]
-    fn purge(&self, set: &mut SetGuard<'_, K, V>, cutoff: Instant, removals: &mut Removals<K, V>) {
+    pub(super) fn purge(
+        &self,
+        set: &mut SetGuard<'_, K, V>,
+        cutoff: Instant,
+        removals: &mut Removals<K, V>,
+    ) {
         if set.earliest <= cutoff {
             self.remove_where(set, removals, |slot| {
                 (slot.deadline() <= cutoff).then_some(RemovalReason::Expired)
@@ -439,16 +444,18 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             if let Some(room) = self.find_room(&mut set, &pending, &mut reservation, removals) {
                 break room;
             }
-            self.evict_elsewhere(set, pending.extra.weight, &mut reservation, removals);
+            self.evict_elsewhere(set, pending.extra.weight, None, &mut reservation, removals);
             set = self.lock(hash);
         };
         let PendingInsert { slot, extra, is_expired, .. } = pending;
-        let is_write = ticket.is_none_or(|ticket| {
+        let kind = ticket.map(|ticket| {
             set.loads.end(ticket);
-            ticket.kind.is_compute()
+            ticket.kind
         });
-        if is_write {
+        if kind.is_none_or(LoadKind::is_compute) {
             set.loads.void(hash, |key| *key == slot.key);
+        } else if kind == Some(LoadKind::AsyncLoad) {
+            set.loads.void_async_loads(hash, |key| *key == slot.key);
         }
         let (extra, ranks) = (self.keeps_extras.then_some(extra), &self.table.ranks);
         let deadline = slot.deadline();
@@ -538,12 +545,14 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         next < left
     }
 
-    /// Evicts one entry for an insert of this weight, from any set.
+    /// Evicts one entry for an insert of this weight, from any set. `spared` is the hash of a key
+    /// that needs the weight itself.
     #[cold]
-    fn evict_elsewhere(
+    pub(super) fn evict_elsewhere(
         &self,
         set: SetGuard<'_, K, V>,
         weight: u64,
+        spared: Option<u64>,
         reservation: &mut Reservation<'_>,
         removals: &mut Removals<K, V>,
     ) {
@@ -557,7 +566,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let lacking = weight.saturating_sub(reservation.weight).saturating_mul(2) / mean;
         let most = SAMPLE_MAX * 4 / (4 + removals.len());
         let sample = (lacking.min(most as u64) as usize).max(SAMPLE_MIN);
-        if let Some(freed) = self.evict_from(cursor, lacks_weight, sample, removals) {
+        if let Some(freed) = self.evict_from(cursor, lacks_weight, sample, spared, removals) {
             reservation.weight += freed;
         } else {
             // Other inserts have reserved all the room. Release ours so that one can finish.
@@ -574,11 +583,13 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         cursor: &mut usize,
         by_weight: bool,
         sample: usize,
+        spared: Option<u64>,
         removals: &mut Removals<K, V>,
     ) -> Option<u64> {
         let victim = |number| {
             let set = self.table.lock_nth(number)?;
-            Some((set.scored_victim(&self.table.ranks, by_weight)?, set))
+            let way_of = |hash| set.find_by(fingerprint(hash), |slot| self.hash(&slot.key) == hash);
+            Some((set.scored_victim(&self.table.ranks, by_weight, spared.and_then(way_of))?, set))
         };
         let (start, mut best) = (*cursor, None);
         while *cursor - start < self.table.sets() && (best.is_none() || *cursor - start < sample) {
@@ -623,7 +634,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Notifies the listener and runs due maintenance. The caller must hold no lock.
     #[inline]
-    fn after_write(&self, removals: Removals<K, V>, recent: Instant) {
+    pub(super) fn after_write(&self, removals: Removals<K, V>, recent: Instant) {
         self.notify(removals);
         if self.table.ranks.is_due() {
             self.table.ranks.learn(self.limits.entries());
@@ -659,7 +670,8 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         T: Borrow<Q>,
         Q: Eq + ?Sized,
     {
-        if let Some(load) = set.loads.joinable(hash, kind, |other| other.borrow() == key.borrow()) {
+        let is_key = |other: &K| other.borrow() == key.borrow();
+        if let Some(load) = set.loads.joinable(hash, kind, is_key, || self.time.now()) {
             let is_same_key = load.key.is_some();
             return Joined::Waiter { waiters: wait(&mut load.waiting), is_same_key, key };
         }

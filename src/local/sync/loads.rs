@@ -13,6 +13,8 @@ use std::sync::PoisonError;
 
 use hashbrown::HashTable;
 
+use crate::time::Instant;
+
 use super::primitives::{Condvar, Mutex, lock, thread_local};
 
 /// The kind of a load. A caller joins only loads of its own kind, because a thread that blocks on a
@@ -98,6 +100,8 @@ pub(super) struct Load<K, V> {
     id: u32,
     pub(super) kind: LoadKind,
     pub(super) is_void: bool,
+    /// From then on callers begin another load, because this one may hang.
+    pub(super) overdue_at: Instant,
     thread: usize,
     /// `None` while the value is being stored.
     pub(super) key: Option<K>,
@@ -142,6 +146,7 @@ impl<K, V> Loads<K, V> {
         hash: u64,
         kind: LoadKind,
         is_key: impl Fn(&K) -> bool,
+        now: impl Fn() -> Instant,
     ) -> Option<&mut Load<K, V>> {
         self.0.as_ref()?;
         let thread = current_thread();
@@ -155,15 +160,20 @@ impl<K, V> Loads<K, V> {
                 }
             };
             let is_open = !load.is_void || matches!(kind, LoadKind::Compute | LoadKind::AsyncQueue);
-            load.kind == kind && can_wait && is_open && load.key.as_ref().is_none_or(&is_key)
+            load.kind == kind
+                && can_wait
+                && is_open
+                && load.key.as_ref().is_none_or(&is_key)
+                && (load.overdue_at == Instant::NEVER || now() < load.overdue_at)
         })
     }
 
     /// Registers a load.
     #[inline]
     pub(super) fn begin(&mut self, hash: u64, key: K, kind: LoadKind, epoch: u64) -> Ticket<V> {
-        let (thread, key) = (current_thread(), Some(key));
-        let load = Load { hash, id: 0, kind, is_void: false, thread, key, waiting: None };
+        let (overdue_at, thread, key) = (Instant::NEVER, current_thread(), Some(key));
+        let load =
+            Load { hash, id: 0, kind, is_void: false, overdue_at, thread, key, waiting: None };
         let id = if self.0.is_none() {
             self.0 = Some(Box::new(List { first: Some(load), others: HashTable::new() }));
             0
@@ -241,6 +251,15 @@ impl<K, V> Loads<K, V> {
                     load.void();
                 }
             }
+        }
+    }
+
+    /// Voids the other async loads of a key when one is stored. Otherwise an overdue load could
+    /// overwrite the value of its successor.
+    #[inline]
+    pub(super) fn void_async_loads(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
+        for load in self.with_hash(hash).filter(|load| load.kind == LoadKind::AsyncLoad) {
+            load.is_void |= load.key.as_ref().is_none_or(&is_key);
         }
     }
 

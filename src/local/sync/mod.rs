@@ -31,6 +31,7 @@ mod sweeper;
 mod table;
 mod tags;
 mod tasks;
+mod update;
 
 pub use blocking::Op;
 pub(crate) use blocking::infallible;

@@ -137,13 +137,16 @@ impl<K, V> Set<K, V> {
         }
     }
 
-    pub(super) fn set_deadline(&mut self, way: usize, deadline: Instant) {
-        self.earliest = self.earliest.min(deadline);
-        let slot = match self.slots.get_mut(way) {
+    pub(super) fn slot_mut(&mut self, way: usize) -> Option<&mut Slot<K, V>> {
+        match self.slots.get_mut(way) {
             Some(slot) => slot.as_mut(),
             None => self.overflow.get_mut(way - WAYS).map(|(slot, _)| slot),
-        };
-        if let Some(slot) = slot {
+        }
+    }
+
+    pub(super) fn set_deadline(&mut self, way: usize, deadline: Instant) {
+        self.earliest = self.earliest.min(deadline);
+        if let Some(slot) = self.slot_mut(way) {
             slot.set_deadline(deadline);
         }
     }
@@ -269,15 +272,24 @@ impl<K, V> Set<K, V> {
     }
 
     /// Returns the lowest score of an entry, and its way. The score is the rank, divided by the
-    /// weight if `by_weight`.
-    pub(super) fn scored_victim(&self, ranks: &Ranks, by_weight: bool) -> Option<(i32, usize)> {
+    /// weight if `by_weight`; then the way `spared` is left out.
+    pub(super) fn scored_victim(
+        &self,
+        ranks: &Ranks,
+        by_weight: bool,
+        spared: Option<usize>,
+    ) -> Option<(i32, usize)> {
         let Some(extras) = self.extras.as_ref().filter(|_| by_weight) else {
             return self.victim(ranks).map(|victim| (victim.rank.into(), victim.way));
         };
-        let least = self.marks.least_weighted(&extras.costs, ranks);
+        let mut marks = self.marks;
+        if let Some(way @ ..WAYS) = spared {
+            marks.leave(way);
+        }
+        let least = marks.least_weighted(&extras.costs, ranks);
         let overflow = self.overflow.iter().map(|(_, extra)| score(0, cost(extra.weight)));
         let own = (least != i32::MAX).then_some((least, least as usize % WAYS));
-        overflow.zip(WAYS..).chain(own).min()
+        overflow.zip(WAYS..).filter(|&(_, way)| Some(way) != spared).chain(own).min()
     }
 
     /// Evicts the entry at `way`, leaving a ghost.

@@ -94,6 +94,14 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         self.lock(ticket.hash).loads.get(ticket).is_none_or(|load| load.is_void)
     }
 
+    /// Lets callers join a load for at most `limit` from now.
+    pub(crate) fn limit_joining(&self, ticket: &Ticket<V>, limit: Duration) {
+        let overdue_at = self.time.now() + limit;
+        if let Some(load) = self.lock(ticket.hash).loads.get(ticket) {
+            load.overdue_at = load.overdue_at.min(overdue_at);
+        }
+    }
+
     /// Ends a load. The first call returns the state of its waiters, if it has any.
     #[inline]
     pub(crate) fn end_async(&self, ticket: &mut Ticket<V>) -> Option<Waiters> {
