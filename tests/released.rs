@@ -1,7 +1,7 @@
 //! Programs written against released versions of the crate compile, and do what they did.
 //!
 //! `released/0.1.0/program.rs` brings its own clock and is run here with the feature `std`, and in
-//! `tests/wasm.rs` without; what only `std` has is here. `0_1_0` is commit 2e4292d.
+//! `tests/wasm.rs` without; what only `std` has is here.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 #[path = "released/0.1.0/program.rs"]
@@ -77,7 +77,7 @@ fn a_program_of_0_1_0_has_the_clocks_of_std() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn a_program_of_cbc1a9f_shares_caches_between_threads_and_tasks() {
+fn a_program_of_0_1_1_shares_caches_between_threads_and_tasks() {
     const fn is_handle<T: Clone + Debug + Send + Sync + 'static>() {}
     is_handle::<sync::Cache<String, u32>>();
     is_handle::<future::Cache<String, u32>>();
@@ -93,7 +93,7 @@ fn a_manifest_of_0_1_0_finds_its_features_and_its_compiler() {
     let manifest = fs::read_to_string("Cargo.toml").expect("the manifest is there");
     let (_, features) = manifest.split_once("[features]").expect("there are features");
     let features = features.split("\n[").next().unwrap_or_default();
-    // The first three are of commit 2e4292d, the others of commit cbc1a9f.
+    // The first three are of 0.1.0, the others of 0.1.1.
     for name in ["default", "std", "node", "web", "tokio", "client", "redis", "nats"] {
         assert!(
             features.lines().any(|line| line.starts_with(&format!("{name} = "))),

@@ -3,7 +3,7 @@
 //!
 //! Clients with different nodes would look for the same key in different places. So each sends its
 //! nodes after its greeting, and a node refuses clients that differ from the others. Nodes of
-//! commit 2e4292d refuse the command, which clients ignore. The format never changes, since nodes
+//! version 0.1.0 refuse the command, which clients ignore. The format never changes, since nodes
 //! compare the bytes. Later versions may add words, which are ignored.
 
 use alloc::vec::Vec;

@@ -1,7 +1,7 @@
 /** What differs from a release on purpose and breaks no program that works, each with its reason. */
 
 /**
- * Wrong results of 2e4292d that are right now. Nobody can count on them. Each has a program of its
+ * Wrong results of 0.1.0 that are right now. Nobody can count on them. Each has a program of its
  * own in programs/, which asserts what is right: it has to fail with the release.
  *
  * `{ program: 'persist-typed-arrays', reason: 'typed arrays came back as ...' }`

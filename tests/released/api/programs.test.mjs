@@ -1,5 +1,5 @@
 /**
- * Programs written for 2e4292d, in programs/: they use all that it offers. They compile against the
+ * Programs written for 0.1.0, in programs/: they use all that it offers. They compile against the
  * released declarations, which proves the programs right, and against today's.
  */
 import assert from 'node:assert/strict';
@@ -20,10 +20,10 @@ test('the programs compile with the package that they were written for', () => {
 test("the programs compile with today's package", () => {
   const today = todaysProject();
   const { complaints } = today === released ? checked : check(today);
-  assert.ok(complaints.length === 0, `what 2e4292d offered fails:\n${complaints.join('\n')}`);
+  assert.ok(complaints.length === 0, `what 0.1.0 offered fails:\n${complaints.join('\n')}`);
 });
 
-test('the programs use every export, member, option, parameter and code of 2e4292d', () => {
+test('the programs use every export, member, option, parameter and code of 0.1.0', () => {
   assert.deepEqual(unmentioned(released, checked), []);
   const texts = programs().map(({ text }) => text);
   const codes = codesOf(packageOf(released));

@@ -30,7 +30,7 @@ const second = today === released ? first : failuresWith(today);
 // Whoever awaits them says what is wrong.
 void Promise.allSettled([first, second]);
 
-test('the programs are right: with 2e4292d they fail for its corrected faults alone', async () => {
+test('the programs are right: with 0.1.0 they fail for its corrected faults alone', async () => {
   const failures = await first;
   const corrected = CORRECTIONS.map(({ program }) => program);
   const failed = [...failures].map(([name]) => name.replace(/-slim$/, ''));
@@ -39,7 +39,7 @@ test('the programs are right: with 2e4292d they fail for its corrected faults al
   assert.deepEqual([...new Set(failed)].sort(), corrected.sort());
 });
 
-test("programs written for 2e4292d have the right results with today's package", async () => {
+test("programs written for 0.1.0 have the right results with today's package", async () => {
   const failures = await second;
   assert.ok(failures.size === 0, `\n${[...failures].flat().join('\n')}\n`);
 });

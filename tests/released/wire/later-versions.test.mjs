@@ -17,7 +17,7 @@ for (const version of VERSIONS) CLIENTS[version] = await released('cluster', ver
 
 const bytesOf = (...words) => command(words).toString('latin1');
 
-/** Starts what answers a client's greeting in this way, and all else as nodes of 2e4292d do. */
+/** Starts what answers a client's greeting in this way, and all else as nodes of 0.1.0 do. */
 function nodeThatSays(answer) {
   const tape = readTape(new URL('../0.1.0/wire/client.txt', import.meta.url));
   const [greeted] = tape.calls;

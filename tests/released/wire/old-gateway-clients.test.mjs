@@ -1,4 +1,4 @@
-/** What clients of gateways of 2e4292d say is answered by today's gateway as it was then. */
+/** What clients of gateways of 0.1.0 say is answered by today's gateway as it was then. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -14,7 +14,7 @@ import { released } from './lib/packages.mjs';
 import { Play } from './lib/play.mjs';
 import { readTape } from './lib/tape.mjs';
 
-test('a gateway answers clients of 2e4292d as theirs did', async (t) => {
+test('a gateway answers clients of 0.1.0 as theirs did', async (t) => {
   const tape = readTape(new URL('../0.1.0/wire/gateway.txt', import.meta.url));
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());

@@ -39,7 +39,7 @@ const CLIENTS = {
   ],
 };
 
-describe('what nodes and gateways of 2e4292d know is enough', { concurrency: true }, () => {
+describe('what nodes and gateways of 0.1.0 know is enough', { concurrency: true }, () => {
   for (const [name, [calls, make]] of Object.entries(CLIENTS)) {
     test(name, async (t) => {
       const tape = readTape(new URL(`../0.1.0/wire/${name}.txt`, import.meta.url));
@@ -54,9 +54,9 @@ describe('what nodes and gateways of 2e4292d know is enough', { concurrency: tru
         node.begin(call);
         const result = await attempt(() => run({ cache, near, other: () => node.other() }));
         assert.deepEqual(
-          { result, 'what nodes of 2e4292d do not know': node.unknown },
-          { result: expected, 'what nodes of 2e4292d do not know': [] },
-          `with nodes of tidecache 2e4292d a program of today breaks at: ${call}\n` +
+          { result, 'what nodes of 0.1.0 do not know': node.unknown },
+          { result: expected, 'what nodes of 0.1.0 do not know': [] },
+          `with nodes of tidecache 0.1.0 a program of today breaks at: ${call}\n` +
             `it gets ${String(result)}\n` +
             `and they do not know what it says: ${node.unknown.join('\n') || 'they do'}`,
         );

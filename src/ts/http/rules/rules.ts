@@ -184,7 +184,7 @@ export class Rules {
   headersToServe(stored: StoredHead, now: number): string {
     this.#call(codes.AGE, [], this.#keep(stored), now);
     const age = Math.floor(this.#numbers[0]! / 1000);
-    // The release 2e4292d may have stored a user's cookie.
+    // Version 0.1.0 may have stored a user's cookie.
     const isChecked = this.#options.shared && stored.headers.includes('set-cookie:');
     const headers = isChecked ? this.headersToStore(stored) : stored.headers;
     return `${headers.replace(/^age:.*\n/gm, '')}age:${age}\n`;

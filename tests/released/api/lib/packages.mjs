@@ -19,8 +19,8 @@ export const VERSIONS = readdirSync(released)
   .filter((name) => existsSync(path.join(released, name, 'tidecache.tgz')))
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 
-/** The first release, commit 2e4292d, and the second. */
-export const [FIRST, SECOND] = ['0.1.0', '0.1.0-cbc1a9f'];
+/** The first three releases. */
+export const [FIRST, SECOND, THIRD] = ['0.1.0', '0.1.1', '0.2.0'];
 
 /** Returns the folder of a project in which a released version is installed. */
 export function releasedProject(version) {

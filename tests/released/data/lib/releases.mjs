@@ -10,7 +10,7 @@ import { packageOf, releasedProject, root, SECOND, VERSIONS } from '../../api/li
 /** Their folders, the oldest first. */
 export const RELEASES = VERSIONS;
 
-/** Those that have the formats and cases which commit cbc1a9f has added. */
+/** Those that have the formats and cases which 0.1.1 has added. */
 export const SINCE_SECOND = VERSIONS.slice(VERSIONS.indexOf(SECOND));
 
 let scratches;

@@ -9,7 +9,7 @@ import { named, nameIn, split, toLine } from './tape.mjs';
 const GROWING = /^([*%])(\d+)\r\n(?=\+hello\r\n|\$6\r\n(?:server|engine)\r\n)/;
 
 /**
- * An answer that was wrong: whom 2e4292d had refused another database went on in this one, and its
+ * An answer that was wrong: whom 0.1.0 had refused another database went on in this one, and its
  * `FLUSHDB` emptied it. Such a program is refused until it has come back by these words.
  */
 const REFUSED = '-ERR DB index is out of range';
@@ -24,7 +24,7 @@ export class Play {
   #names = new Map();
   #now = Date.now();
 
-  constructor({ calls }, release = '2e4292d') {
+  constructor({ calls }, release = '0.1.0') {
     this.calls = calls;
     this.release = release;
   }

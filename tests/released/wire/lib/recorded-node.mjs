@@ -13,7 +13,7 @@ import { named, split, toLine } from './tape.mjs';
 
 const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 
-/** What nodes of 2e4292d answer to a command that they do not know. */
+/** What nodes of 0.1.0 answer to a command that they do not know. */
 const UNKNOWN = { answer: '-ERR unknown command\r\n', pushes: [] };
 
 /** The longest timeout in the answer to a greeting: a setting of the node that was recorded. */

@@ -18,7 +18,7 @@ export class Talker {
     this.close = close;
   }
 
-  /** Opens a WebSocket as clients of 2e4292d do. */
+  /** Opens a WebSocket as clients of 0.1.0 do. */
   static async socket(url, protocols = ['tidecache.resp3.v1']) {
     const socket = new WebSocket(url, protocols);
     const talker = new Talker(
@@ -42,7 +42,7 @@ export class Talker {
     return talker;
   }
 
-  /** Attaches a port to a node, as clients of 2e4292d talk through one. */
+  /** Attaches a port to a node, as clients of 0.1.0 talk through one. */
   static port(node) {
     const { port1, port2 } = new MessageChannel();
     node.attach(port1);
