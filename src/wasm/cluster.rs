@@ -47,6 +47,8 @@ const LOAD: u32 = 7;
 const FILL: u32 = 8;
 const RELEASE: u32 = 9;
 const RENEW: u32 = 10;
+/// Asks whether a lease is current. `value` is the instant at which it was granted, a double.
+const CHECK: u32 = 11;
 
 // The events of `ClientCore::tell`.
 
@@ -141,7 +143,7 @@ impl ClientCore {
         value: Vec<u8>,
     ) -> Vec<u8> {
         let now = now(instant_ms, wall_ms);
-        let ttl = millis(ttl_ms);
+        let (id, timeout, ttl) = (id as u64, millis(timeout_ms), millis(ttl_ms));
         let action = match kind {
             READ_ONE => Action::Get { key, consistency: Consistency::One },
             READ_QUORUM => Action::Get { key, consistency: Consistency::Quorum },
@@ -154,9 +156,14 @@ impl ClientCore {
             FILL => Action::Fill { ticket: lease(&key), value, flags, ttl },
             RELEASE => Action::Release { key: lease(&key).key },
             RENEW => Action::Renew { key: lease(&key).key },
+            CHECK => {
+                let granted_ms = value.first_chunk().copied().map_or(0.0, f64::from_le_bytes);
+                self.coordinator.check_lease(now, id, timeout, lease(&key), instant(granted_ms));
+                return self.turn(now, LinkReport::default());
+            }
             _ => unreachable!("unknown request"),
         };
-        let request = ClientRequest { id: id as u64, timeout: millis(timeout_ms), action };
+        let request = ClientRequest { id, timeout, action };
         self.coordinator.handle_as(now, Input::Request(request), flags == 0);
         self.turn(now, LinkReport::default())
     }
@@ -335,8 +342,11 @@ fn links_of(config: &Config) -> Vec<NodeLink> {
 
 /// Returns the current time. NaN and negative values become zero, since casts saturate.
 fn now(instant_ms: f64, wall_ms: f64) -> Now {
-    let instant = Instant::from_nanos((instant_ms * NANOS_PER_MS) as u64);
-    Now { instant, wall_ms: wall_ms as u64 }
+    Now { instant: instant(instant_ms), wall_ms: wall_ms as u64 }
+}
+
+fn instant(ms: f64) -> Instant {
+    Instant::from_nanos((ms * NANOS_PER_MS) as u64)
 }
 
 fn to_ms(at: Instant) -> f64 {

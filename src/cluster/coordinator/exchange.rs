@@ -463,7 +463,9 @@ impl Exchange {
     /// Records the limits of a node, and sends the messages that waited for them.
     fn set_limits(&mut self, node: u32, allowed: NodeLimits) {
         let state = &mut self.nodes[node as usize];
-        state.allowed = Some(allowed);
+        if state.allowed.replace(allowed).is_none_or(|old| old.floor_ms != allowed.floor_ms) {
+            state.known_since = Some(self.now.instant);
+        }
         for (id, output) in state.queue.drain(..) {
             let is_long =
                 matches!(&output, Output::Send { message, .. } if allowed.is_too_long(message));

@@ -48,7 +48,7 @@ use self::event::{Action, Cause, ClientRequest, Error, Hit, Input, Outcome, Outp
 use self::exchange::{Event, Exchange, OperationTime};
 use self::health::{NodeHealth, NodeState};
 use self::identity::Conflict;
-use self::lease::{LEASE_MS, Load, Release};
+use self::lease::{LEASE_MS, LeaseCheck, Load, Release};
 use self::node::{LinkState, Node};
 use self::operation::{HintDelivery, Operation, Task};
 use self::placement::Placement;
@@ -116,7 +116,7 @@ impl Coordinator {
             self.notice_stall();
         }
         match input {
-            Input::Request(request) => self.open(request, waits),
+            Input::Request(request) => self.open(request, waits, None),
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
             Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
             Input::Push { node, push } => self.handle_push(node, &push),
@@ -313,7 +313,7 @@ impl Coordinator {
         }
     }
 
-    fn open(&mut self, request: ClientRequest, waits: bool) {
+    fn open(&mut self, request: ClientRequest, waits: bool, check: Option<LeaseCheck>) {
         let ClientRequest { id, timeout, action } = request;
         if let Some(error) = self.refusal(&action, timeout) {
             self.exchange.outputs.push_back(Output::Done { id, outcome: Outcome::Failed(error) });
@@ -324,7 +324,10 @@ impl Coordinator {
         // A node that refused the list of nodes is asked again on the same connection, since some
         // transports cannot reconnect.
         self.greet_all(|node| node.link == LinkState::Refused(Cause::Nodes) && node.in_flight == 0);
-        let task = self.task(action, waits);
+        let task = match (self.task(action, waits), check) {
+            (Task::Read(read), Some(check)) => Task::Read(read.into_check(check)),
+            (task, _) => task,
+        };
         self.spawn(Some(id), timeout, task);
     }
 

@@ -35,6 +35,8 @@ pub(super) struct Node {
     pub(super) greetings: u32,
     /// Its limits, sent with its answer to the greeting.
     pub(super) allowed: Option<NodeLimits>,
+    /// When it first reported the startup floor in those limits. It has not restarted since.
+    pub(super) known_since: Option<Instant>,
     pub(super) health: Health,
     pub(super) silence: Silence,
     pub(super) identity: Identity,

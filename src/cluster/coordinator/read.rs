@@ -23,6 +23,7 @@ use super::event::{
     Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
 };
 use super::exchange::{Correlation, Event, Exchange};
+use super::lease::LeaseCheck;
 use crate::cluster::rules::Rule;
 use crate::cluster::wire::{ReplicaRecord, Reply, Request, Version};
 use crate::index::{gather, sort_few};
@@ -41,6 +42,8 @@ pub(super) struct Read {
     has_hedged: bool,
     repair: ReadRepair,
     consistency: Consistency,
+    /// The lease that this read checks, instead of returning a value.
+    check: Option<LeaseCheck>,
     is_done: bool,
 }
 
@@ -77,8 +80,14 @@ impl Read {
                 config.read_repair
             },
             consistency,
+            check: None,
             is_done: false,
         }
+    }
+
+    /// Turns this into the check of a lease, which needs no value and repairs nothing.
+    pub(super) fn into_check(self, check: LeaseCheck) -> Self {
+        Self { check: Some(check), repair: ReadRepair::Off, ..self }
     }
 
     pub(super) fn into_action(self) -> Action {
@@ -199,6 +208,9 @@ impl Read {
         if !self.has_quorum(exchange) {
             return (!self.can_reach_quorum(exchange)).then(|| self.failure(exchange));
         }
+        if let Some(check) = self.check {
+            return self.verdict_on_lease(exchange, check);
+        }
         let wall_ms = exchange.wall_ms();
         let Some(best) = self.newest(wall_ms) else { return Some(Outcome::Miss) };
         let best_version = self.version(best);
@@ -224,6 +236,19 @@ impl Read {
             return self.short_of_knowers(exchange);
         }
         self.hit(best)
+    }
+
+    /// A lease is current if R replicas know no write above it, since one of any R knows each
+    /// acknowledged write. Otherwise the result is a miss.
+    fn verdict_on_lease(&mut self, exchange: &mut Exchange, check: LeaseCheck) -> Option<Outcome> {
+        let confirms = |replica: &&ReadReplica| {
+            let answer = replica.answer.as_ref();
+            answer.is_some_and(|known| check.is_confirmed_by(exchange, replica.node, known.version))
+        };
+        if self.replicas.iter().filter(confirms).count() >= self.needed {
+            return Some(Outcome::Touched(true));
+        }
+        self.widen(exchange)
     }
 
     /// Whether R replicas have answered. Asks further ones in place of those that failed or are
@@ -340,7 +365,7 @@ impl Read {
     }
 
     fn ask(&mut self, exchange: &mut Exchange, replica: usize, why: Purpose) {
-        let digest = replica != 0 && why == Purpose::Read;
+        let digest = self.check.is_some() || (replica != 0 && why == Purpose::Read);
         self.send(exchange, replica, why, digest);
     }
 

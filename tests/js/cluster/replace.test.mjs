@@ -1,4 +1,4 @@
-/** `replace` and `now` of the backend for nodes, with one coordinator and with the edge's pool. */
+/** `replace`, `now` and `isCurrent` on nodes, with one coordinator and with the edge's pool. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
@@ -9,6 +9,11 @@ import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 const HOUR = 3_600_000;
 const KEY = { key: 'k', keyBytes: new TextEncoder().encode('k') };
 const entryOf = (byte) => ({ ...KEY, bytes: Uint8Array.of(byte), flags: 0 });
+const CHANGES = {
+  set: (backend) => backend.put(entryOf(2), { ttl: HOUR, timeout: 1000 }),
+  delete: (backend) => backend.delete(KEY, 1000),
+  clear: (backend) => backend.clear(1000),
+};
 
 /** Gives the clients a wall clock of their own, and the pool for nodes asked by requests. */
 const plugin = {
@@ -37,8 +42,8 @@ function byRequests(cluster, id) {
   return { id, address: { request } };
 }
 
-/** Stores an entry, and returns two backends that have had no contact with the nodes. */
-async function start(t, isPool) {
+/** Starts three nodes; `open` returns a backend that has had no contact with them. */
+function startCold(t, isPool) {
   setSkew(0);
   const cluster = new Cluster();
   t.after(() => cluster.close());
@@ -50,6 +55,12 @@ async function start(t, isPool) {
     t.after(() => backend.close());
     return Object.assign(backend, { read: () => backend.get(KEY, options.readReading(config)) });
   };
+  return { cluster, open };
+}
+
+/** Stores an entry, and returns two such backends. */
+async function start(t, isPool) {
+  const { open } = startCold(t, isPool);
   await open().put(entryOf(1), { ttl: HOUR, timeout: 1000 });
   await elapse(10_000);
   return [open(), open()];
@@ -88,6 +99,18 @@ for (const isPool of [false, true]) {
     }
   });
 
+  test(`${name}: a lease is current until its key is set, deleted or cleared`, async (t) => {
+    for (const [change, run] of Object.entries(CHANGES)) {
+      const [backend, other] = await start(t, isPool);
+      await other.delete(KEY, 1000);
+      const lease = await backend.load(KEY, 1000, true);
+      await other.delete({ key: 'x', keyBytes: Uint8Array.of(120) }, 1000);
+      assert.equal(await backend.isCurrent(lease, 1000), true, change);
+      await run(other);
+      assert.equal(await backend.isCurrent(lease, 1000), false, change);
+    }
+  });
+
   test(`${name}: an expire wins over a refresh that has read after it`, async (t) => {
     const [backend, other] = await start(t, isPool);
     const first = await backend.read();
@@ -97,3 +120,29 @@ for (const isPool of [false, true]) {
     assert.equal(await other.replace(second, entryOf(3), HOUR, 'load', 1000), false);
   });
 }
+
+test('on nodes that have just started, a change ends one lease and not the next', async (t) => {
+  const { open } = startCold(t, false);
+  const [backend, other] = [open(), open()];
+  // The delete takes the other client's versions past the floors, ahead of all clocks.
+  for (const change of ['delete', 'clear', 'set']) {
+    const lease = await backend.load(KEY, 1000, true);
+    assert.equal(await backend.isCurrent(lease, 1000), true, change);
+    await other.delete({ key: 'x', keyBytes: Uint8Array.of(120) }, 1000);
+    await CHANGES[change](other);
+    assert.equal(await backend.isCurrent(lease, 1000), false, change);
+  }
+});
+
+test('a lease is not current after restarts that may have lost a delete', async (t) => {
+  const { cluster, open } = startCold(t, true);
+  await open().connect();
+  await elapse(2000);
+  const lease = await open().load(KEY, 1000, true);
+  for (const [id, isCurrent] of Object.entries({ a: true, b: false })) {
+    await elapse(100);
+    await cluster.nodes.get(id)[Symbol.asyncDispose]();
+    cluster.start(id);
+    assert.equal(await open().isCurrent(lease, 1000), isCurrent, id);
+  }
+});

@@ -3,10 +3,11 @@
 import { VALUE_BYTES_MAX } from '../../wasm/numbers/wire.js';
 import { initSync } from '../../../../target/wasm/client/client.js';
 import type { Key } from '../../base/types.js';
-import { CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
+import { CHECK, CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
 import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
 import { closedError, errorOf } from '../links/errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
+import { utf8 } from '../links/wire.js';
 import {
   LOAD_MS_MAX,
   NodeEvents,
@@ -34,6 +35,8 @@ import type { ClusterConfig, Membership, Reading, Writing } from './options.js';
 /** A lease and the coordinator that acquired it. Nodes identify the holder by its id. */
 interface HeldLease extends NodeLease {
   readonly holder: Coordinator;
+  /** When it was granted, by `performance.now()`. */
+  readonly grantedAt: number;
 }
 
 /** Closes the coordinators of caches that were dropped without `close`. */
@@ -135,7 +138,7 @@ export class Quorum implements Backend {
         return found ?? 'taken';
       }
       holder.leases++;
-      return { ...found, holder };
+      return { ...found, holder, grantedAt: performance.now() };
     }, key);
   }
 
@@ -160,6 +163,14 @@ export class Quorum implements Backend {
     this.checkOpen();
     const version = this.#coordinator!.replacingVersion(held, kind);
     return this.fill({ key: entry.keyBytes, version }, entry, ttlMs, timeoutMs);
+  }
+
+  /** Resolves with whether no set, delete or clear has superseded a lease; one quorum read. */
+  async isCurrent(lease: HeldLease, timeoutMs: number): Promise<boolean> {
+    const value = new Uint8Array(8);
+    new DataView(value.buffer).setFloat64(0, lease.grantedAt, true);
+    const request = { kind: CHECK, key: encodeLease(lease), value, timeoutMs };
+    return (await this.#request(request, utf8.decode(lease.key))) === true;
   }
 
   keep(lease: HeldLease): () => void {

@@ -22,6 +22,8 @@ export const LOAD = 7;
 export const FILL = 8;
 export const RELEASE = 9;
 export const RENEW = 10;
+/** Asks whether a lease is current. `value` is the instant at which it was granted, a double. */
+export const CHECK = 11;
 /** Only time has passed. */
 export const WAKE = 0;
 /** The connection is open. `number` is its kind, `status` has a bit for each of its nodes. */
