@@ -9,6 +9,8 @@ let now = 1_700_000_000_000;
 // The package takes it for the platform's own clock: bound functions look native.
 Date.now = (() => Math.floor(now)).bind(undefined);
 const { TTLCache } = await load();
+const { bytes } = await load('tidecache/bytes');
+const { LRUCache } = await load('tidecache/lru');
 
 /** Lets time pass within this turn. */
 const wait = (ms) => void (now += ms);
@@ -150,6 +152,42 @@ test('a value that was made for long after a miss lives as long as others', asyn
   sync.set('b', 1);
   await turn();
   assert.equal(sync.get('b'), 1);
+});
+
+/** Calls that start the default TTL of `a`, and the options of their cache. */
+const STARTS = {
+  'a set of a held key': [{}, ({ sync }) => sync.set('a', 'A')],
+  'a set of a new key': [{}, ({ sync }) => sync.delete('a') && sync.set('a', 'A')],
+  'a set of bytes': [{ storage: bytes() }, (cache) => cache.set('a', 'A')],
+  update: [{}, (cache) => cache.update('a', String)],
+  touch: [{}, (cache) => cache.touch('a')],
+  'a load': [{}, (cache) => cache.getOrSet('a', () => 'A', { fresh: true })],
+  'a sliding get': [{ sliding: true }, (cache) => cache.get('a')],
+  'a sliding get of bytes': [{ sliding: true, storage: bytes() }, (cache) => cache.get('a')],
+  'a sliding getOrSet': [{ sliding: true }, (cache) => cache.getOrSet('a', assert.fail)],
+};
+
+for (const [name, [options, start]] of Object.entries(STARTS)) {
+  test(`a short TTL begins after slow synchronous work: ${name}`, async () => {
+    for (let reads = 100; reads < 133; reads++) {
+      await turn();
+      const cache = new TTLCache({ cleanupInterval: false, defaultTtl: 400, ...options });
+      cache.sync.set('a', 'old');
+      for (let at = 0; at < reads; at++) cache.sync.has('other');
+      wait(300);
+      await start(cache);
+      assert.equal(cache.sync.getEntry('a').expiresAt, Date.now() + 400);
+    }
+  });
+}
+
+test('a TTL of LRUCache begins after slow synchronous work', (t) => {
+  t.mock.method(performance, 'now', Date.now);
+  const cache = new LRUCache({ max: 9, ttl: 400 }).set('a', 1);
+  for (let at = 0; at < 100; at++) cache.has('a');
+  wait(450);
+  const [[, a], [, b]] = cache.set('b', 1).dump();
+  assert.equal(b.start - a.start, 450);
 });
 
 test('values with long lives that were made after misses share few answers of the clock', async () => {

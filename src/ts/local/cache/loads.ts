@@ -111,7 +111,7 @@ export class Loads<V> {
    */
   #serve(call: Call<V>, held: FoundEntry<V>): 'hit' | 'stale' | undefined {
     const { store, key, load } = call;
-    const now = store.table.now();
+    const now = store.table.hitTime();
     const status = statusOf(held, load, now);
     if (status === undefined) {
       return undefined;

@@ -82,6 +82,11 @@ export class EntryTable<V> implements Swept {
     return this.clock === undefined ? askPlatform() : this.clock.now();
   }
 
+  /** Returns the current time for a hit: the exact one if a sliding TTL may begin at it. */
+  hitTime(): number {
+    return this.extras.hasSliding ? this.exactNow() : this.now();
+  }
+
   /** Returns what to subtract from a time to get milliseconds since the epoch. */
   offset(): number {
     return this.clock?.offset ?? platformOffset();
@@ -496,7 +501,9 @@ class Extras {
   isUsed = false;
   /** Whether an entry has ever had a stale window or a cached error. */
   hasStale = false;
-  /** Whether hits have to read the fields: {@link hasStale}, or an entry has ever been sliding. */
+  /** Whether an entry has ever had a sliding TTL. */
+  hasSliding = false;
+  /** Whether hits have to read the fields: {@link hasStale} or {@link hasSliding}. */
   affectsHits = false;
   /** A sparse array. */
   all: (Extra | undefined)[] = [];
@@ -515,7 +522,8 @@ class Extras {
     this.isUsed = true;
     this.all[slot] = extra;
     this.hasStale ||= extra.until !== 0 || windowOf(extra) !== 0;
-    this.affectsHits ||= this.hasStale || extra.slide !== 0;
+    this.hasSliding ||= extra.slide !== 0;
+    this.affectsHits = this.hasStale || this.hasSliding;
     for (const tag of extra.tags) {
       this.#tagged ??= new Map();
       this.#tagged.set(tag, (this.#tagged.get(tag) ?? new Set()).add(slot));

@@ -79,7 +79,8 @@ export class Store<V> implements SyncCache<V> {
   /** A `get` that is not a plain hit or miss. */
   readSlowly(key: string, found: number | undefined): V | undefined {
     const { table, slots, storage } = this;
-    const now = found === undefined ? 0 : storage === undefined ? table.exactNow() : table.now(1);
+    const now =
+      found === undefined ? 0 : storage === undefined ? table.exactNow() : table.hitTime();
     // The caller's clock may have used the cache.
     const slot = table.clock === undefined ? found : slots.index.find(key);
     if (slot === undefined) {
@@ -116,9 +117,9 @@ export class Store<V> implements SyncCache<V> {
       return this.finish(this.put(prepared, isLong ? table.now(1) : table.exactNow()));
     }
     const { ttl } = this.lifetime;
-    // Computing a value after a miss may be slow, so short TTLs need a new clock reading.
+    // Computing the value may have been slow, so short TTLs need a new clock reading.
     const isMissed = key === table.missed;
-    const needsReading = (isMissed && ttl < LONG_MS) || (slots.stamp & (READINGS - 1)) === 0;
+    const needsReading = ttl < LONG_MS || (slots.stamp & (READINGS - 1)) === 0;
     const now = needsReading ? table.exactNow() : table.now(isMissed ? READINGS / 4 : 1);
     const slot = isMissed ? undefined : slots.index.find(key);
     return this.finish(table.put(key, value, slot, this.lifetime, ttl, 0, now));
