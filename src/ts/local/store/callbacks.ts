@@ -8,6 +8,7 @@ import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { needFunction, type Config } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
 import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
+import { LogLimiter } from '../../base/warning.js';
 import { KeyWatches } from './key-watches.js';
 import { Namespace, Namespaces } from './namespaces.js';
 
@@ -51,6 +52,7 @@ export class Callbacks<V> {
   readonly #config: Config<V>;
   readonly #listeners = new Map<EventName, Set<Listener>>();
   #running = false;
+  #loadLog: LogLimiter | undefined;
   readonly #warn = (error: unknown): void => {
     try {
       (this.#config.logger ?? console).error(error);
@@ -162,22 +164,29 @@ export class Callbacks<V> {
     });
   }
 
-  /** Emits `error` for a load in the background. Without listeners, the error is dropped. */
+  /** Reports the error of a load that no caller gets. An outage must not flood the log. */
   reportLoad(cause: unknown, key: string): void {
-    this.report('the loader failed', cause, key, false);
+    const suffix = this.#hasErrorListener(key) ? '' : (this.#loadLog ??= new LogLimiter()).admit();
+    if (suffix !== undefined) {
+      this.report('the loader failed', cause, key, suffix);
+    }
   }
 
-  /** Emits `error`. Without listeners the error goes to the logger, if `isLogged`. */
-  report(what: string, cause: unknown, key?: string, isLogged = true): void {
+  /** Emits `error`. If no listener gets it, it goes to the logger. */
+  report(what: string, cause: unknown, key?: string, suffix = ''): void {
     const shown = key && this.displayKey(key);
     const where = shown === undefined ? '' : ` for ${describe(shown)}`;
     const why = isError(cause) ? String(cause) : describe(cause);
-    const message = `${this.#config.name}: ${what}${where}: ${why}`;
+    const message = `${this.#config.name}: ${what}${where}: ${why}${suffix}`;
     const error = new CacheError('ERR_CACHE_CALLBACK', message, { cause, key: shown! });
-    if (isLogged && !this.#listeners.has('error')) {
+    if (!this.#hasErrorListener(key)) {
       this.#warn(error);
     }
     this.#dispatch('error', { error, ...(key !== undefined && { key }) }, this.#warn);
+  }
+
+  #hasErrorListener(key = ''): boolean {
+    return [...(this.#listeners.get('error') ?? [])].some(({ prefix }) => key.startsWith(prefix));
   }
 
   #callOnEvicted({ key, value, reason }: CacheEvents<V>['remove']): void {
