@@ -84,6 +84,9 @@ export default [
       '@typescript-eslint/no-invalid-void-type': 'off',
       // Methods are compared to see whether a subclass overrides them.
       '@typescript-eslint/unbound-method': 'off',
+      // Methods look for surplus arguments without declaring them, and keep their `length`.
+      'prefer-rest-params': 'off',
+      '@typescript-eslint/no-useless-default-assignment': 'off',
       eqeqeq: 'error',
       'no-console': 'error',
       'no-restricted-syntax': [

@@ -23,12 +23,7 @@ export function isMapCallback(
   called: unknown,
 ): boolean {
   if (typeof list === 'object' && list !== null) {
-    const kind = (list as { [Symbol.toStringTag]?: string })[Symbol.toStringTag];
-    return kind === 'Map'
-      ? (list as Map<unknown, unknown>).get(at) === value
-      : kind === 'Set'
-        ? at === value && (list as Set<unknown>).has(at)
-        : typeof at === 'number' && (list as ArrayLike<unknown>)[at] === value;
+    return isItemOf(value, at, list);
   }
   if (typeof at === 'number') {
     // An index grows with each call, which a deliberate argument seldom does.
@@ -38,6 +33,19 @@ export function isMapCallback(
     last = at;
   }
   return false;
+}
+
+/** Whether `list` is an array, a Map or a Set that has `value` at the index or key `at`. */
+export function isItemOf(value: unknown, at: unknown, list: unknown): boolean {
+  if (typeof list !== 'object' || list === null) {
+    return false;
+  }
+  const kind = (list as { [Symbol.toStringTag]?: string })[Symbol.toStringTag];
+  return kind === 'Map'
+    ? (list as Map<unknown, unknown>).get(at) === value
+    : kind === 'Set'
+      ? at === value && (list as Set<unknown>).has(at)
+      : typeof at === 'number' && (list as ArrayLike<unknown>)[at] === value;
 }
 
 /**

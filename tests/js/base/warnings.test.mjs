@@ -87,6 +87,87 @@ for (const [text, work] of Object.entries(WARNINGS)) {
   });
 }
 
+/** Calls whose last argument is ignored. */
+const SURPLUS = [
+  ['expire', 'a', 60],
+  ['expire', 'a', '1m'],
+  ['expire', 'a', new Date()],
+  ['expire', 'a', { ttl: 60 }],
+  ['clear', 'a'],
+  ['clear', ['a']],
+  ['clear', /a/],
+  ['keys', 'a*'],
+  ['entries', { prefix: 'a' }],
+  ['items', 1],
+  ['delete', 'a', 'b'],
+  ['deleteMany', ['a'], ['b']],
+  ['has', 'a', 'b'],
+  ['take', 'c', 'default'],
+  ['peek', 'c', 'default'],
+  ['getOrThrow', 'a', 'a message'],
+  ['touch', 'a', '1m', 'NX'],
+  ['set', 'a', 3, '1m', 'NX'],
+  ['setMany', { c: 3 }, '1m', { tags: ['t'] }],
+  ['update', 'a', String, '1m', { tags: ['t'] }],
+  ['increment', 'a', 1, '1m', { tags: ['t'] }],
+  ['getOrSet', 'c', () => 3, '1m', { tags: ['t'] }],
+  ['getOrSetEntry', 'c', () => 3, '1m', { tags: ['t'] }],
+  ['getOrSetMany', ['c'], () => ({ c: 3 }), '1m', { tags: ['t'] }],
+];
+
+const SYNC = ['clear', 'keys', 'entries', 'delete', 'has', 'peek', 'set'];
+const SYNC_GET = ['get', 'c', 'default'];
+
+/** The objects that have the methods of a cache or namespace. */
+const VIEWS = [(cache) => cache, (cache) => cache.sync, (cache) => cache.transaction()];
+
+/** Resolves with the result of a call and the entries after it. */
+async function outcomeOf(cache, view, method, args) {
+  await cache.setMany({ a: 1, b: 2 });
+  const result = await view(cache)[method](...args);
+  return [await (result?.next?.() ?? result), await cache.items()];
+}
+
+test('a surplus argument changes no result, and is warned of once', async () => {
+  const { TTLCache: Plain } = await load();
+  for (const scope of [(cache) => cache, (cache) => cache.namespace('n')]) {
+    for (const view of VIEWS) {
+      const isSync = view === VIEWS[1];
+      const has = ([method]) => (isSync ? SYNC.includes(method) : method in view(new Plain()));
+      for (const [method, ...args] of [...SURPLUS.filter(has), ...(isSync ? [SYNC_GET] : [])]) {
+        const warnings = await warningsOf(async ({ TTLCache }) => {
+          const call = (given) => outcomeOf(scope(new TTLCache()), view, method, given);
+          assert.deepEqual(await call(args), await call(args.slice(0, -1)));
+          await call(args);
+        });
+        assert.equal(warnings.length, 1, method);
+        assert.match(warnings[0], new RegExp(`${method} ignores argument ${args.length}; `));
+      }
+    }
+  }
+});
+
+test('the arguments that map, forEach and events add cause no warning', async () => {
+  const warnings = await warningsOf(async ({ TTLCache }) => {
+    const cache = new TTLCache();
+    const keys = ['a', 'b'];
+    for (const view of [cache, cache.sync, cache.namespace('n').sync]) {
+      const more = view === cache ? ['touch', 'take', 'expire'] : ['peek'];
+      for (const method of ['get', 'has', 'delete', 'clear', ...more]) {
+        for (const list of [keys, new Set(keys), new Map([keys])]) list.forEach(view[method], view);
+      }
+      Array.from(keys, view.delete, view);
+      await view.delete('a', { id: 7 });
+      for (const args of [[new Event('click')], ['SIGUSR2', 12], [0], [{ id: 7 }], [undefined]]) {
+        await view.clear(...args);
+      }
+      // Test runners pass a callback to a hook that declares a parameter, and wait for its call.
+      assert.deepEqual([view.clear.length, view.delete.length], [0, 1]);
+    }
+  });
+  assert.deepEqual(warnings, []);
+});
+
 test('a console that throws, or none, stops nothing', async () => {
   const { console } = globalThis;
   const bare = [undefined, { warn: () => JSON.parse('') }];

@@ -19,6 +19,7 @@ import { HOST, type ExtensionHost } from '../../base/extension.js';
 import { asOptions, checkPair, readKeys, readPairs } from '../../base/inputs.js';
 import { isMapCallback, stackOf, unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
+import { warnOfSurplus } from '../../base/surplus.js';
 import type {
   CacheEvents,
   CacheOptions,
@@ -213,6 +214,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * @throws {CacheKeyError} `ERR_CACHE_KEY_NOT_FOUND`: no valid entry is held.
    */
   async getOrThrow(key: Key): Promise<V> {
+    warnOfSurplus('getOrThrow', 1, arguments);
     const value = await this.get(key);
     if (value === undefined) {
       const message = `there is no live entry for ${describe(key)}`;
@@ -241,6 +243,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: the TTL is not more than 0.
    */
   async set(key: Key, value: V, ttlOrOptions?: SetHow): Promise<boolean> {
+    warnOfSurplus('set', 3, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.preSet === plainPreSet
       ? this.#scope.view(store).set(key, value, ttlOrOptions)
@@ -249,12 +252,14 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Whether a valid entry is held. Neither counted nor a use. */
   async has(key: Key): Promise<boolean> {
+    warnOfSurplus('has', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return store.has(this.#scope.keyOf(key));
   }
 
   /** Removes an entry; resolves with whether a valid one was held. */
   async delete(key: Key): Promise<boolean> {
+    warnOfSurplus('delete', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.delete(this.#scope.keyOf(key)));
   }
@@ -265,6 +270,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    */
   touch(key: Key, ttl?: Duration | Date | { ttl?: Duration }): Promise<boolean>;
   async touch(key: Key, ttl?: SetHow, list?: unknown): Promise<boolean> {
+    warnOfSurplus('touch', 2, arguments);
     const given = asOptions(unlessMapIndex(key, ttl, list, TTLCache.prototype.touch));
     checkNames(given, ['ttl']);
     const span = lifetimeOf(this.#scope.config, given).ttl;
@@ -274,6 +280,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Removes an entry and resolves with its value, or `undefined`. Counts a hit or miss. */
   async take(key: Key): Promise<V | undefined> {
+    warnOfSurplus('take', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(this.#scope.view(store).take(key));
   }
@@ -312,6 +319,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
     ttlOrOptions?: SetHow,
   ): Promise<void> {
+    warnOfSurplus('setMany', 2, arguments);
     const scope = this.#scope;
     const pairs = readPairs(entries);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
@@ -331,6 +339,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Removes several entries; resolves with how many valid ones were held. */
   async deleteMany(keys: Iterable<Key>): Promise<number> {
+    warnOfSurplus('deleteMany', 1, arguments);
     const wanted = readKeys(keys);
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     return this.#root.afterRemoval(wanted.filter((key) => view.delete(key)).length);
@@ -365,6 +374,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
   async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
+    warnOfSurplus('getOrSet', 3, arguments);
     return (await (this.#loads ??= new Loads(this.#scope)).run(key, loader, options)).value;
   }
 
@@ -384,6 +394,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<Loaded<V>>;
   async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
+    warnOfSurplus('getOrSetEntry', 3, arguments);
     return (this.#loads ??= new Loads(this.#scope)).run(key, loader, options);
   }
 
@@ -411,6 +422,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     loader: BatchLoader<V>,
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>> {
+    warnOfSurplus('getOrSetMany', 3, arguments);
     return (this.#loads ??= new Loads(this.#scope)).runMany(readKeys(keys), loader, options);
   }
 
@@ -423,6 +435,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     updater: (old: V | undefined) => V,
     options?: SetHow,
   ): Promise<V | undefined> {
+    warnOfSurplus('update', 3, arguments);
     needFunction(updater, 'the updater');
     readLifetime(this.#scope.config, options);
     // The namespace's `ifAbsent` applies to `set` only.
@@ -442,6 +455,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * options are for a new entry; an existing one keeps its deadline, as a counter per minute needs.
    */
   async increment(this: TTLCache<number>, key: Key, by = 1, options?: SetHow): Promise<number> {
+    warnOfSurplus('increment', 3, arguments);
     if (!Number.isFinite(by)) {
       throw wrongNumber(by, `by is ${describe(by)}; give a finite number`);
     }
@@ -462,6 +476,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     value: V,
     options?: SetHow,
   ): Promise<boolean> {
+    warnOfSurplus('compareAndSet', 4, arguments);
     // NaN matches no version, whereas `undefined` would be no condition.
     const given: SetOptions = asOptions(options);
     const isOne = (given.ifVersion ?? expectedVersion) === expectedVersion;
@@ -471,6 +486,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
   async expire(key: Key): Promise<boolean> {
+    warnOfSurplus('expire', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.expire(this.#scope.keyOf(key)));
   }
@@ -480,6 +496,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * entries have these `defaults`. Capacity, policy, timer and `close` are those of this cache.
    */
   namespace<W extends V = V>(name: string, defaults: Duration | SetOptions = {}): TTLCache<W> {
+    warnOfSurplus('namespace', 2, arguments);
     const lifetime = readLifetime(this.#scope.config, defaults);
     if (lifetime.ifVersion !== undefined) {
       warnOnce('ifVersion has no effect as a default of a namespace; give it to set');
@@ -603,6 +620,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Removes all entries in one step. Counters stay. */
   async clear(): Promise<void> {
+    warnOfSurplus('clear', 0, arguments);
     this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready())).clear();
     return this.#root.afterRemoval(undefined);
   }
@@ -616,6 +634,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Resolves with all valid entries, in no particular order. `postGet` is not called. */
   async items(): Promise<[Key, V][]> {
+    warnOfSurplus('items', 0, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return [...this.#scope.view(store).entries()];
   }
@@ -624,11 +643,13 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * Iterates over the valid entries. Entries that are added or removed meanwhile may be missing.
    */
   entries(): AsyncIterableIterator<[Key, V]> {
+    warnOfSurplus('entries', 0, arguments);
     return this.#walk((store) => store.entries());
   }
 
   /** Iterates over the keys of valid entries. */
   keys(): AsyncIterableIterator<Key> {
+    warnOfSurplus('keys', 0, arguments);
     return this.#walk((store) => store.keys());
   }
 

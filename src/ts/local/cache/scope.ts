@@ -8,6 +8,7 @@
 import { named, wrongKey } from '../../base/errors.js';
 import { checkPair } from '../../base/inputs.js';
 import type { Config } from '../../base/options.js';
+import { warnAfterKey, warnOfSurplus } from '../../base/surplus.js';
 import type { Entry, SetHow, SyncCache } from '../../base/types.js';
 import type { Callbacks } from '../store/callbacks.js';
 import type { LazyStore } from '../store/lazy-store.js';
@@ -138,7 +139,8 @@ class NamespaceStore<V> implements StoreView<V> {
     return this.store.table.closed ? 0 : [...this.keys()].length;
   }
 
-  get(key: string): V | undefined {
+  get(key: string, surplus: unknown = undefined, list?: unknown): V | undefined {
+    warnAfterKey('sync.get', key, surplus, list);
     return this.counted(this.store.get(this.scope.keyOf(key)));
   }
 
@@ -146,7 +148,10 @@ class NamespaceStore<V> implements StoreView<V> {
     return this.counted(this.store.take(this.scope.keyOf(key)));
   }
 
-  set(key: string, value: V, ttlOrOptions?: SetHow): boolean {
+  set(key: string, value: V, ttlOrOptions?: SetHow, surplus: unknown = undefined): boolean {
+    if (surplus !== undefined) {
+      warnOfSurplus('set', 3, [key, value, ttlOrOptions, surplus]);
+    }
     const { scope, store } = this;
     const lifetime = readLifetime(scope.config, ttlOrOptions);
     checkPair(key, value);
@@ -154,11 +159,13 @@ class NamespaceStore<V> implements StoreView<V> {
     return store.finish(store.put(prepared, store.table.exactNow()));
   }
 
-  has(key: string): boolean {
+  has(key: string, surplus: unknown = undefined, list?: unknown): boolean {
+    warnAfterKey('has', key, surplus, list);
     return this.store.has(this.scope.keyOf(key));
   }
 
-  peek(key: string): V | undefined {
+  peek(key: string, surplus: unknown = undefined, list?: unknown): V | undefined {
+    warnAfterKey('peek', key, surplus, list);
     return this.store.peek(this.scope.keyOf(key));
   }
 
@@ -170,21 +177,25 @@ class NamespaceStore<V> implements StoreView<V> {
     return entry && { ...entry, key };
   }
 
-  delete(key: string): boolean {
+  delete(key: string, surplus: unknown = undefined, list?: unknown): boolean {
+    warnAfterKey('delete', key, surplus, list);
     return this.store.delete(this.scope.keyOf(key));
   }
 
   clear(): void {
+    warnOfSurplus('clear', 0, arguments);
     this.store.clearNamespace(this.scope.namespace.prefix);
   }
 
   *keys(): IterableIterator<string> {
+    warnOfSurplus('keys', 0, arguments);
     for (const [key] of this.entries()) {
       yield key;
     }
   }
 
   entries(): IterableIterator<[string, V]> {
+    warnOfSurplus('entries', 0, arguments);
     return this.store.entriesOf(this.scope.namespace.prefix);
   }
 

@@ -18,6 +18,7 @@ import { checkPair, milliseconds } from '../../base/inputs.js';
 import { unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkCount, checkNames } from '../../base/options.js';
 import { KeyedQueue } from '../../base/single-flight.js';
+import { warnOfSurplus } from '../../base/surplus.js';
 import type { SetHow, Transaction, TransactionOptions } from '../../base/types.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
@@ -89,10 +90,12 @@ export class StoreTransaction<V> implements Transaction<V> {
   }
 
   has(key: string): Promise<boolean> {
+    warnOfSurplus('has', 1, arguments);
     return this.#call(key, async (store) => this.#holds(store, key));
   }
 
   set(key: string, value: V, ttlOrOptions?: SetHow): Promise<boolean> {
+    warnOfSurplus('set', 3, arguments);
     return this.#call(key, async (store) => {
       const lifetime = readLifetime(this.#scope.config, ttlOrOptions);
       if (lifetime.ifVersion !== undefined) {
@@ -113,6 +116,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   }
 
   delete(key: string): Promise<boolean> {
+    warnOfSurplus('delete', 1, arguments);
     return this.#call(key, async (store) => {
       const held = this.#holds(store, key);
       this.#writes.set(key, undefined);

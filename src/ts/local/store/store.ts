@@ -16,6 +16,7 @@ import { CacheSerializationError, describe, wrongKey, wrongType } from '../../ba
 import { checkPair } from '../../base/inputs.js';
 import { checkNames, readFlag, type Config } from '../../base/options.js';
 import type { PairStore } from '../../base/storage.js';
+import { warnAfterKey, warnOfSurplus } from '../../base/surplus.js';
 import type { Entry, RemovalReason, SetHow, SyncCache } from '../../base/types.js';
 import { doubles } from '../../wasm/memory.js';
 import { BYTES, EVICTIONS, EXPIRATIONS, LRU, WEIGHT } from '../slots/board.js';
@@ -57,7 +58,8 @@ export class Store<V> implements SyncCache<V> {
     this.plain = config.weigh === undefined && config.clone === undefined && config.jitter === 0;
   }
 
-  get(key: string): V | undefined {
+  get(key: string, surplus: unknown = undefined, list?: unknown): V | undefined {
+    warnAfterKey('sync.get', key, surplus, list);
     const { slots } = this;
     const slot = slots.index.find(key);
     if (this.table.isPlain) {
@@ -102,7 +104,10 @@ export class Store<V> implements SyncCache<V> {
     return undefined;
   }
 
-  set(key: string, value: V, ttlOrOptions?: SetHow): boolean {
+  set(key: string, value: V, ttlOrOptions?: SetHow, surplus: unknown = undefined): boolean {
+    if (surplus !== undefined) {
+      warnOfSurplus('set', 3, [key, value, ttlOrOptions, surplus]);
+    }
     const { table, slots } = this;
     checkPair(key, value);
     if (!this.plain || ttlOrOptions !== undefined) {
@@ -125,11 +130,13 @@ export class Store<V> implements SyncCache<V> {
     return this.finish(table.put(key, value, slot, this.lifetime, ttl, 0, now));
   }
 
-  has(key: string): boolean {
+  has(key: string, surplus: unknown = undefined, list?: unknown): boolean {
+    warnAfterKey('has', key, surplus, list);
     return this.finish(this.holds(key));
   }
 
-  peek(key: string): V | undefined {
+  peek(key: string, surplus: unknown = undefined, list?: unknown): V | undefined {
+    warnAfterKey('peek', key, surplus, list);
     const slot = this.table.findFresh(key);
     return this.finish(slot === undefined ? undefined : this.table.valueOf(slot));
   }
@@ -169,11 +176,13 @@ export class Store<V> implements SyncCache<V> {
     });
   }
 
-  delete(key: string): boolean {
+  delete(key: string, surplus: unknown = undefined, list?: unknown): boolean {
+    warnAfterKey('delete', key, surplus, list);
     return this.finish(this.discard(key));
   }
 
   clear(): void {
+    warnOfSurplus('clear', 0, arguments);
     this.clearNamespace('');
   }
 
@@ -189,12 +198,14 @@ export class Store<V> implements SyncCache<V> {
   }
 
   *keys(): IterableIterator<string> {
+    warnOfSurplus('keys', 0, arguments);
     for (const [key] of this.entries()) {
       yield key;
     }
   }
 
   entries(): IterableIterator<[string, V]> {
+    warnOfSurplus('entries', 0, arguments);
     return this.entriesOf('');
   }
 

@@ -1,0 +1,73 @@
+/**
+ * Warns of arguments that a method ignores, such as those of Redis in `expire(key, ttl)`. Released
+ * versions accept such calls, so they cannot be refused.
+ *
+ * Methods also get surplus arguments from `map` and from events. So a method that may be used in
+ * that way warns only of the types that a mistaken caller would pass.
+ */
+
+import { isItemOf } from './mapped-calls.js';
+import { isA } from './platform.js';
+import { warnOnce } from './warning.js';
+
+/** Which surplus arguments of a method are mistakes, and what to do instead. */
+type Rule = readonly [isMistake: (surplus: unknown) => boolean, remedy: string];
+
+const always = (): boolean => true;
+
+/** `Array.from(keys, f)` and the helpers of iterators pass an index without the list. */
+const isNoIndex = (surplus: unknown): boolean => typeof surplus !== 'number';
+
+/** Whether it may be a key, keys or a pattern. `process.on('SIGHUP', f)` passes that name. */
+const selectsKeys = (surplus: unknown): boolean =>
+  typeof surplus === 'string'
+    ? !/^SIG[A-Z]+\d?$/.test(surplus)
+    : isA(surplus, 'RegExp') || (Array.isArray(surplus) && typeof surplus[0] === 'string');
+
+const isTtl = (surplus: unknown): boolean =>
+  typeof surplus === 'number' ||
+  typeof surplus === 'string' ||
+  isA(surplus, 'Date') ||
+  'ttl' in Object(surplus);
+
+const LISTING: Rule = [always, 'it lists everything, so filter the result or use a namespace'];
+const READING: Rule = [isNoIndex, 'it reads one key and has no default value'];
+const OTHER: Rule = [always, 'leave it out, or give a TTL and other options in one object'];
+
+const RULES: Readonly<Record<string, Rule>> = {
+  clear: [selectsKeys, 'it removes all entries, so use delete, invalidateTags or a namespace'],
+  delete: [selectsKeys, 'use deleteMany for several keys'],
+  deleteMany: [selectsKeys, 'give all keys in one array'],
+  expire: [isTtl, 'it ends the TTL now, so use touch(key, ttl) to set one'],
+  has: [selectsKeys, 'call it for each key'],
+  entries: LISTING,
+  items: LISTING,
+  keys: LISTING,
+  getOrThrow: READING,
+  peek: READING,
+  'sync.get': READING,
+  take: READING,
+};
+
+/**
+ * Warns once if a call of `method`, which takes `count` arguments, has another one by mistake.
+ * Callers pass `arguments`, which changes neither their declaration nor their `length`.
+ */
+export function warnOfSurplus(method: string, count: number, args: ArrayLike<unknown>): void {
+  if (args.length > count && args[count] !== undefined && !isItemOf(args[0], args[1], args[2])) {
+    const [isMistake, remedy] = RULES[method] ?? OTHER;
+    if (isMistake(args[count])) {
+      warnOnce(`${method} ignores argument ${count + 1}; ${remedy}`);
+    }
+  }
+}
+
+/**
+ * The same for a synchronous method of one key, which `arguments` would slow down. It declares
+ * `surplus = undefined` to keep its `length`.
+ */
+export function warnAfterKey(method: string, key: string, surplus: unknown, list: unknown): void {
+  if (surplus !== undefined) {
+    warnOfSurplus(method, 1, [key, surplus, list]);
+  }
+}
