@@ -41,10 +41,10 @@ async function setUp(add, { before, ...options } = {}) {
 }
 
 /** Returns a handler that counts its calls and may be kept for a minute. */
-function counting() {
+function counting(control = 'max-age=60') {
   const handler = (_, reply) => {
     handler.calls += 1;
-    reply.header('cache-control', 'max-age=60, stale-while-revalidate=600');
+    reply.header('cache-control', `${control}, stale-while-revalidate=600`);
     return `call ${handler.calls}`;
   };
   return Object.assign(handler, { calls: 0 });
@@ -224,7 +224,7 @@ test('a stale response is validated by the request itself', async () => {
 });
 
 test('what hooks give to a request is not stored with the response', async () => {
-  const handler = counting();
+  const handler = counting('public, max-age=60');
   const { ask, advance } = await setUp((app) => {
     app.addHook('onRequest', async (request, reply) => {
       const { user } = request.headers;

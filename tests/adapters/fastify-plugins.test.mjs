@@ -4,7 +4,7 @@ import test from 'node:test';
 
 import { write } from '../package/lib/project.mjs';
 import { load, project } from './lib/apps.mjs';
-import { compare, FILLER, KEEP, ROOT, SECRET } from './lib/comparison.mjs';
+import { compare, FILLER, KEEP, PUBLIC, ROOT, SECRET } from './lib/comparison.mjs';
 
 const NAMES =
   'compress cookie cors csrf-protection etag helmet jwt rate-limit secure-session session static';
@@ -67,24 +67,24 @@ function addShared(app) {
     return rows ?? {};
   };
   app.get('/list', { preSerialization }, async (_, reply) => {
-    reply.header('cache-control', KEEP);
+    reply.header('cache-control', PUBLIC);
     return { rows: [versions['/list'], FILLER], total: 40 };
   });
   app.get('/text', (_, reply) => {
-    reply.raw.setHeader('cache-control', KEEP);
+    reply.raw.setHeader('cache-control', PUBLIC);
     reply.removeHeader('x-frame-options').header('x-dns-prefetch-control', 'on').send('text é');
   });
   app.get('/stream', (_, reply) => {
     const body = Readable.from(['a stream', Buffer.from(FILLER)]);
-    reply.header('cache-control', KEEP).header('etag', '"stream"').send(body);
+    reply.header('cache-control', PUBLIC).header('etag', '"stream"').send(body);
   });
   app.get('/tagged', (request, reply) => {
     const etag = `"${versions['/tagged']}"`;
-    reply.header('cache-control', KEEP).header('etag', etag);
+    reply.header('cache-control', PUBLIC).header('etag', etag);
     return request.headers['if-none-match'] === etag ? reply.code(304).send() : `text ${etag}`;
   });
   app.get('/language', (request, reply) => {
-    reply.header('cache-control', KEEP).header('vary', 'Accept-Language');
+    reply.header('cache-control', PUBLIC).header('vary', 'Accept-Language');
     return request.headers['accept-language'] + FILLER;
   });
   const body = { type: 'object', properties: { note: { type: 'string', minLength: 2 } } };

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import test from 'node:test';
 
 import { load } from './lib/apps.mjs';
-import { compare, FILLER, KEEP, ROOT, SECRET } from './lib/comparison.mjs';
+import { compare, FILLER, KEEP, PUBLIC, ROOT, SECRET } from './lib/comparison.mjs';
 
 const { responseCache } = await load('tidecache/hono');
 const { Hono } = await load('hono');
@@ -66,14 +66,14 @@ const MIDDLEWARE = {
 
 function addShared(app) {
   const versions = { '/list': 0, '/tagged': 0 };
-  const headers = { 'Cache-Control': KEEP };
+  const headers = { 'Cache-Control': PUBLIC };
   app.get('/list', (context) => context.json([versions['/list'], FILLER], 200, headers));
   app.get('/text', (context) => {
     context.header('X-Request-Id', undefined);
     return context.text('text é', 200, headers);
   });
   app.get('/stream', (context) => {
-    context.header('Cache-Control', KEEP);
+    context.header('Cache-Control', PUBLIC);
     context.header('Content-Type', 'text/plain');
     return stream(context, async (writer) => {
       await writer.write('a stream');

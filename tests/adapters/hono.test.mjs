@@ -150,7 +150,7 @@ test('what middleware gives to a request is not stored with the response', async
   app.get('/', (context) => {
     context.header('X-Handler', `call ${(count += 1)}`);
     context.header('Vary', 'Accept', { append: true });
-    return context.text('page', 200, { 'Cache-Control': 'max-age=60' });
+    return context.text('page', 200, { 'Cache-Control': 'public, max-age=60' });
   });
   for (const user of ['ada', 'bob']) {
     const response = await app.request(`/?user=${user}&origin=${user}.example`);

@@ -48,7 +48,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("ts/local/bytes", 4),
     ("ts/local/lru", 4),
     ("ts/local/extend", 5),
-    ("ts/adapters", 5),
+    ("ts/adapters", 6),
     ("ts/http/register", 1),
     ("ts/http/rules", 5),
     ("ts/http/storage", 6),

@@ -6,6 +6,8 @@
  * final response determines whether it may be stored, and for which clients.
  */
 
+import { HANDLER_FIELD as NOTE } from '../http/rules/app-rules.js';
+
 /** The status and the fields of a response. */
 export interface Head {
   readonly status: number;
@@ -26,20 +28,11 @@ type BodyKind = 'bytes' | 'none' | 'text';
 /** A handler's change of a field, if the stored value does not show it. `null`: removed. */
 type Change = readonly [name: string, value: string | null, isAppended?: true];
 
-/** The field of a stored response that holds a {@link Note}. No client gets it. */
-const NOTE = 'tidecache-handler';
-
-/** The facts about the handler's response that the stored one does not show. */
+/** The facts about the handler's response that the stored one has in the field {@link NOTE}. */
 type Note = readonly [kind?: BodyKind, ...changes: Change[]];
 
 /** Tells the cache that a cookie is set, without its value. No client gets it. */
 const SOME_COOKIE = 'tidecache=';
-
-/**
- * A cookie on which the body may depend without showing it: one that is long enough to be a session
- * id or a token, or an empty one, which deletes a cookie of the request.
- */
-const SECRET_COOKIE = /^[^=]*=([^;]{16}|[^\w;]*(;|$))/;
 
 /** Fields that say how a response is cached. Their last value counts. */
 const OF_CACHING = /(cache|surrogate)-control$|^(cache-tag|expires|vary)$/;
@@ -80,7 +73,7 @@ export function forCache(made: HandlerResponse, last: Head): Response {
   if (status !== 304) {
     stored.set(NOTE, JSON.stringify([made.kind ?? 'bytes', ...changes]));
   }
-  const body = [204, 205, 304].includes(status) ? null : checkedBody(made, stored);
+  const body = [204, 205, 304].includes(status) ? null : made.body;
   return new Response(body, { status, headers: stored });
 }
 
@@ -170,51 +163,13 @@ function noteOf({ headers }: Response): Note {
   return JSON.parse(headers.get(NOTE) ?? '[]') as Note;
 }
 
-/** Returns the handler's cookies, and a placeholder for others that the handler may have caused. */
+/** Returns the handler's cookies, and a placeholder if hooks or middleware have set others. */
 function cookiesOf({ headers, before }: HandlerResponse, last: Head): string[] {
   const earlier = before.getSetCookie();
   const own = headers.getSetCookie().filter((one) => !earlier.includes(one));
-  const isUnreadable = headers.has('content-encoding');
-  const counts = (one: string): boolean =>
-    earlier.includes(one) ? isUnreadable || SECRET_COOKIE.test(one) : !own.includes(one);
-  return last.headers.getSetCookie().some(counts) ? [...own, SOME_COOKIE] : own;
-}
-
-/**
- * Returns the body for the cache. The stream fails, and so is not stored, if the body or a field
- * contains the first word of a short cookie that was set before the handler.
- */
-function checkedBody(
-  { body, before, headers }: HandlerResponse,
-  stored: Headers,
-): HandlerResponse['body'] {
-  const short = before.getSetCookie().filter((one) => !SECRET_COOKIE.test(one));
-  if (short.length === 0 || /\bpublic\b/i.test(stored.get('cache-control') ?? '')) {
-    return body;
-  }
-  const words = short.map((one) => /=\W*(\w*)/.exec(one)?.[1]);
-  const shown = new RegExp(`\\b(${words.join('|')})\\b`);
-  const fields = [...namesOf(headers)]
-    .filter((name) => name === 'location' || isUnrelated(name))
-    .map((name) => (headers.get(name) === before.get(name) ? '' : headers.get(name)));
-  let text = '';
-  const check = (more: string): void => {
-    // A word may begin in the chunk before.
-    text = text.slice(-16) + more;
-    if (shown.test(text)) {
-      throw new Error('the response leaks a cookie');
-    }
-  };
-  const checking = new TransformStream<Uint8Array, Uint8Array>({
-    transform(chunk, controller) {
-      check(new TextDecoder().decode(chunk));
-      controller.enqueue(chunk);
-    },
-    flush() {
-      check(` ${fields.join()}`);
-    },
-  });
-  return body?.pipeThrough(checking);
+  return last.headers.getSetCookie().every((one) => own.includes(one))
+    ? own
+    : [...own, SOME_COOKIE];
 }
 
 /** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */

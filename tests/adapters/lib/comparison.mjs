@@ -24,6 +24,9 @@ export const FILLER = ' and so on'.repeat(150);
 /** `Cache-Control` of most pages, also of those that must not be shared for another reason. */
 export const KEEP = 'max-age=60, stale-while-revalidate=60';
 
+/** `Cache-Control` of the pages that are stored also for visitors with cookies. */
+export const PUBLIC = `public, ${KEEP}`;
+
 /** The folder that holds `/files/a.txt`. */
 export const ROOT = path.join(project, 'static');
 await write(ROOT, { 'files/a.txt': `a file${FILLER}` });

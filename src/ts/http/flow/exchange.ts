@@ -60,7 +60,7 @@ export class Exchange {
   /** Whether a response was already served, so that a network request is not counted as a miss. */
   isServed = false;
   /** Whether the option `partition` has returned a user. */
-  #isPartitioned = false;
+  isPartitioned = false;
 
   constructor(state: CacheState, bucket: Bucket, config: StrategyConfig, incoming: Incoming) {
     const { request, context, network, timeoutMs = Infinity, isListed = false } = incoming;
@@ -100,7 +100,7 @@ export class Exchange {
     try {
       this.request.signal.throwIfAborted();
       this.key = await this.keyFor('read');
-      if (this.#isPartitioned) {
+      if (this.isPartitioned) {
         this.rules = this.state.rulesOf(this.config, true);
       }
       const response = await flow(this);
@@ -254,7 +254,7 @@ export class Exchange {
    */
   withoutCookies(headers: string): string {
     const { shared } = this.state.config;
-    return shared || this.#isPartitioned ? headers : headers.replace(COOKIES, '');
+    return shared || this.isPartitioned ? headers : headers.replace(COOKIES, '');
   }
 
   /** Resolves with the key after the plugins' changes. */
@@ -286,7 +286,7 @@ export class Exchange {
   async #user(): Promise<string> {
     const { partition, shared } = this.state.config;
     const user = await partition?.(this.request);
-    this.#isPartitioned = Boolean(user);
+    this.isPartitioned = Boolean(user);
     return user || (shared ? '' : credentialsOf(this.request.headers));
   }
 

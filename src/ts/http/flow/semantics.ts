@@ -9,7 +9,7 @@ import type { Exchange } from './exchange.js';
 import { bypass, collapse, refresh, type Flow } from './flows.js';
 import type { Answer } from './network.js';
 import { gatewayTimeout, passOn, serve } from './serve.js';
-import { store, storeQuietly } from './storing.js';
+import { store, storeQuietly, userRefusal } from './storing.js';
 
 const CONFIRMED = 'the origin confirmed it';
 
@@ -225,9 +225,7 @@ async function update(
   const head = { headers, requestedAt, receivedAt };
   const updated = { ...record, ...head };
   // In a shared cache, fields for one user are not stored.
-  return exchange.rules.storable(exchange.head, updated, exchange.now()).isOfUser
-    ? updated
-    : exchange.bucket.freshen(record, head);
+  return userRefusal(exchange, updated) === '' ? exchange.bucket.freshen(record, head) : updated;
 }
 
 /** Returns the reason for asking the origin, as in RFC 9211. */

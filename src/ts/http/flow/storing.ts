@@ -1,7 +1,14 @@
 /** Decides whether a response is stored, and stores it while the caller reads it. */
 
+import { warnOnce } from '../../base/warning.js';
+import { FOR_COOKIE, isOfApp, whyNotShared } from '../rules/app-rules.js';
 import { fieldOf, headText, members, without, type ForwardReason } from '../rules/fields.js';
-import type { RequestHead, StoredHead } from '../rules/rules.js';
+import {
+  HAS_STANDARD,
+  type RequestHead,
+  type ResponseHead,
+  type StoredHead,
+} from '../rules/rules.js';
 import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
 import { newId, type StoredRecord } from '../storage/record.js';
 import { SplitBody, unless, waitMsFor } from './bodies.js';
@@ -20,7 +27,10 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
     return passOn(exchange, answer, fwd);
   }
   const reason = refusal(exchange, answer);
-  exchange.state.noteStorable(exchange.key, reason === '');
+  // Requests to an app do not wait for a response that each of them would have to revalidate.
+  const isUseful =
+    reason === '' && (!isOfApp(answer) || isReusable(exchange, headOf(exchange, answer)));
+  exchange.state.noteStorable(exchange.key, isUseful);
   if (reason !== '') {
     exchange.background(refuse(exchange, answer, reason));
     exchange.endTurn();
@@ -64,7 +74,7 @@ function share(exchange: Exchange, answer: Answer, body: SplitBody): Turn {
     });
   }
   const head = turn && headOf(exchange, answer);
-  if (!head || !mayAnswer(exchange, { ...exchange.head, headers: head.requestHeaders }, head)) {
+  if (!head || !isReusable(exchange, head)) {
     exchange.endTurn();
     return state.flights.enterUnshared(exchange.flight);
   }
@@ -85,6 +95,11 @@ function headOf(
   const { status, finalUrl, requestedAt, receivedAt } = answer;
   const requestHeaders = exchange.variantOf(headers) ?? '';
   return { url, method, status, headers, requestHeaders, finalUrl, requestedAt, receivedAt };
+}
+
+/** Whether the response that is being stored could answer a plain request for its variant. */
+function isReusable(exchange: Exchange, head: StoredHead): boolean {
+  return mayAnswer(exchange, { ...exchange.head, headers: head.requestHeaders }, head);
 }
 
 /** Whether the response that is being stored could answer a request without asking the origin. */
@@ -122,13 +137,42 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
  * Reports that a response is not stored, and removes the stored one, which would be outdated. A
  * request with the mode `no-store` removes nothing.
  */
-async function refuse(exchange: Exchange, { status }: Answer, reason: string): Promise<void> {
-  exchange.emit('refused', reason);
-  const isReplaced = status === 200 && exchange.request.cache !== 'no-store';
+async function refuse(exchange: Exchange, answer: Answer, reason: string): Promise<void> {
+  reportRefusal(exchange, reason, isOfApp(answer));
+  const isReplaced = answer.status === 200 && exchange.request.cache !== 'no-store';
   if (isReplaced && !exchange.state.isClosed) {
     const outdated = await exchange.lookup();
     await (outdated && exchange.bucket.remove([outdated]));
   }
+}
+
+/** The parts of an exchange that decide on the response of an app. */
+type Decider = Pick<Exchange, 'state' | 'config' | 'head' | 'key' | 'isPartitioned' | 'emit'>;
+
+/** Emits the event for a refusal. After one in an app, requests do not wait for each other. */
+export function reportRefusal(exchange: Decider, reason: string, isInApp: boolean): void {
+  exchange.emit('refused', reason);
+  if (isInApp) {
+    exchange.state.noteStorable(exchange.key, false);
+  }
+  if (HAS_STANDARD && reason === FOR_COOKIE) {
+    warnOnce(
+      'responseCache has not stored a response, because its request has a Cookie. ' +
+        'Add s-maxage to Cache-Control if everybody may see the page, or else private',
+    );
+  }
+}
+
+/** Returns why the rules of `app-rules.ts` refuse the response of an app, or `''`. */
+export function appRefusal(exchange: Decider, { headers }: ResponseHead): string {
+  const { state, config, head, isPartitioned } = exchange;
+  const { shared, permissive, targets } = state.config;
+  // With a named strategy the program has chosen how long responses are used.
+  const hasHeuristic = !config.isSemantic || Boolean(config.rules.heuristicFraction);
+  const hasDefaultTtl = !config.isSemantic || config.rules.defaultTtlMs !== undefined;
+  return HAS_STANDARD && shared && !permissive
+    ? whyNotShared(head.headers, headers, { targets, hasHeuristic, hasDefaultTtl, isPartitioned })
+    : '';
 }
 
 /** Returns why a response is not stored, or `''`. */
@@ -159,8 +203,14 @@ function refusal(exchange: Exchange, answer: Answer): string {
   }
   if (config.isSemantic) {
     const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
-    // Plugins may remove the fields of one user, so this is checked again after them.
-    return storable || (isOfUser && mayChange(exchange)) ? '' : reason;
+    if (mayChange(exchange)) {
+      // Plugins may remove the fields of one user, so this is checked again after them.
+      return storable || isOfUser ? '' : reason;
+    }
+    if (!storable) {
+      return reason;
+    }
+    return isOfApp(answer) ? appRefusal(exchange, answer) : '';
   }
   // Plugins may allow other statuses, but not parts and 304.
   const isWhole = status !== 206 && status !== 304;
@@ -191,12 +241,20 @@ function mayChange(exchange: Exchange): boolean {
 }
 
 /** Returns why a shared cache may not give a response to other users, or `''`. */
-function userRefusal({ state, rules, head }: Exchange, answer: Answer): string {
+export function userRefusal(
+  exchange: Exchange,
+  response: ResponseHead,
+  isInApp = isOfApp(response),
+): string {
+  const { state, rules, head } = exchange;
   if (!state.config.shared) {
     return '';
   }
-  const { isOfUser, reason } = rules.storable(head, answer, state.config.now());
-  return isOfUser ? reason : '';
+  const { isOfUser, reason } = rules.storable(head, response, state.config.now());
+  if (isOfUser) {
+    return reason;
+  }
+  return isInApp ? appRefusal(exchange, response) : '';
 }
 
 /** Runs the plugins and stores the result. `body` is a response if that is opaque. */
@@ -208,14 +266,15 @@ async function write(
 ): Promise<void> {
   const { bucket, config } = exchange;
   const isOpaque = body instanceof Response;
+  const isInApp = isOfApp(given);
   const answer = isOpaque ? given : await throughPlugins(exchange, { ...given, body });
   if (answer === undefined) {
-    exchange.emit('refused', 'a plugin refused it');
+    reportRefusal(exchange, 'a plugin refused it', isInApp);
     return;
   }
-  const userReason = mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer) : '';
+  const userReason = mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer, isInApp) : '';
   if (userReason !== '') {
-    exchange.emit('refused', userReason);
+    reportRefusal(exchange, userReason, isInApp);
     await answer.body?.cancel();
     return;
   }
@@ -247,8 +306,10 @@ async function write(
     const changed = hasChanged(old!, next);
     const why = changed ? 'other content than before' : 'the same content again';
     exchange.state.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
+  } else if (reason === '') {
+    exchange.emit('stored', reason);
   } else {
-    exchange.emit(reason === '' ? 'stored' : 'refused', reason);
+    reportRefusal(exchange, reason, isInApp);
   }
 }
 

@@ -19,8 +19,17 @@ export function headText(headers: Headers): string {
 
 /** Returns the value of a field, or `undefined`. Several values are joined by commas. */
 export function fieldOf(text: string, name: string): string | undefined {
-  const values = headPairs(text).flatMap(([field, value]) => (field === name ? [value] : []));
-  return values.length === 0 ? undefined : values.join(', ');
+  let joined: string | undefined;
+  for (let start = 0; start < text.length;) {
+    const next = text.indexOf('\n', start) + 1 || text.length;
+    const colon = start + name.length;
+    if (text[colon] === ':' && text.startsWith(name, start)) {
+      const value = text.slice(colon + 1, next).trim();
+      joined = joined === undefined ? value : `${joined}, ${value}`;
+    }
+    start = next;
+  }
+  return joined;
 }
 
 /** Returns the members of a field that is a list. */
@@ -33,7 +42,7 @@ export function without(text: string, ...names: readonly string[]): string {
 }
 
 /** A `Vary` line that names `Cookie`. */
-const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
+export const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
 
 let isCookieSeen: boolean | undefined;
 

@@ -270,8 +270,8 @@ export function readCount(count: number): number {
   return count;
 }
 
-function readFraction(fraction = 0.1): number {
-  if (typeof fraction !== 'number' || !(fraction >= 0 && fraction <= 1)) {
+function readFraction(fraction: number | undefined): number | undefined {
+  if (fraction !== undefined && !(typeof fraction === 'number' && fraction >= 0 && fraction <= 1)) {
     const message = `heuristicFraction is ${describe(fraction)}; give a number from 0 to 1`;
     throw wrongNumber(fraction, message);
   }

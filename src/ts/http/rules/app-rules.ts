@@ -1,0 +1,58 @@
+/**
+ * Two further rules for a shared cache within a Hono or Fastify app. RFC 9111 assumes that an
+ * origin marks what is personal, but routes are often written only for the caches of browsers.
+ *
+ * 1. A response needs an explicit lifetime.
+ * 2. The response to a request with `Cookie` has to say that it may be shared, as RFC 9111, 3.5
+ *    demands for `Authorization`.
+ */
+
+import { BY_COOKIE, fieldOf, members } from './fields.js';
+
+/** The field that the adapters add to the responses of an app's handlers. No client gets it. */
+export const HANDLER_FIELD = 'tidecache-handler';
+
+const NO_LIFETIME = 'no explicit lifetime, and the cache of the app is shared';
+
+/** The reason for a refusal by the second rule. */
+export const FOR_COOKIE =
+  'the request has a Cookie, and the response has none of s-maxage, public and Vary: Cookie';
+
+/** The options that the rules depend on. */
+export interface AppRuleOptions {
+  /** Fields of RFC 9213, which take the place of `Cache-Control` and `Expires`. */
+  readonly targets: readonly string[];
+  /** Whether the program has set a lifetime for responses with `Last-Modified`. */
+  readonly hasHeuristic: boolean;
+  /** Whether it has set one for the others. */
+  readonly hasDefaultTtl: boolean;
+  /** Whether `partition` has named the user of the request. */
+  readonly isPartitioned: boolean;
+}
+
+/** Whether a response comes from the handler of an app. */
+export const isOfApp = ({ headers }: { readonly headers: string }): boolean =>
+  fieldOf(headers, HANDLER_FIELD) !== undefined;
+
+/** Returns why a response may not be shared, or `''`. Takes the header blocks of both messages. */
+export function whyNotShared(request: string, response: string, options: AppRuleOptions): string {
+  const has = (name: string): boolean => fieldOf(response, name) !== undefined;
+  const targeted = options.targets.map((one) => fieldOf(response, one.toLowerCase())).find(Boolean);
+  const directives = directivesOf(targeted ?? fieldOf(response, 'cache-control'));
+  const says = (pattern: RegExp): boolean => directives.some((one) => pattern.test(one));
+  const hasLifetime =
+    says(/^(max-age|s-maxage)=/) ||
+    (targeted === undefined && has('expires')) ||
+    (has('last-modified') ? options.hasHeuristic : options.hasDefaultTtl);
+  if (!hasLifetime) {
+    return NO_LIFETIME;
+  }
+  const isAllowed =
+    options.isPartitioned || says(/^(public$|s-maxage=)/) || BY_COOKIE.test(response);
+  return isAllowed || fieldOf(request, 'cookie') === undefined ? '' : FOR_COOKIE;
+}
+
+/** Returns the directives of a field in lower case, without quoted arguments. */
+function directivesOf(field: string | undefined): string[] {
+  return field ? members(field.toLowerCase().replace(/"([^"\\]|\\.)*"?/g, '')) : [];
+}
