@@ -1,8 +1,8 @@
 //! What Rust programs can reach of the library, line by line: nobody takes any of it away, or adds
 //! to it, without seeing it in the diff.
 //!
-//! - `tests/released/VERSION/crate-api.txt` is what a release has of the stable names
-//!   (docs/rust.md). All of it stays, and nothing writes these lists anew.
+//! - `tests/released/VERSION/crate-api.txt` is what a release promises (docs/rust.md): since 0.2.0,
+//!   every public item. All of it stays, and nothing writes these lists anew.
 //! - `tests/golden/api.txt` is all of today's, internals included. `BLESS=1 cargo test --test api`
 //!   adds what is new; a line is only ever taken out by hand.
 //!
@@ -40,7 +40,7 @@ fn what_a_released_version_offers_as_stable_stays() {
             gone.join("\n")
         );
     }
-    assert!(versions >= 2, "the list of a released version is missing");
+    assert!(versions >= 3, "the list of a released version is missing");
 }
 
 #[test]
@@ -57,8 +57,7 @@ fn what_can_be_reached_is_listed_and_leaves_the_list_by_hand_only() {
     assert!(
         gone.is_empty(),
         "Rust programs that use this no longer compile:\n{}\nKeep it. Only what no released \
-         version has, or what is internal (docs/rust.md), may go: take its line out of {GOLDEN} \
-         by hand, and say it in CHANGELOG.md.",
+         version has may go: take its line out of {GOLDEN} by hand.",
         gone.join("\n")
     );
     let listed: BTreeSet<&str> = golden.lines().collect();

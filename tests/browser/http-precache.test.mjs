@@ -8,7 +8,7 @@ import { build } from 'esbuild';
 import { reply, startOrigin } from '../js/lib/origin.mjs';
 import { packageFile } from '../js/lib/package.mjs';
 import { until } from '../lib/wait.mjs';
-import { releasedFile, RELEASES } from '../released/data/lib/releases.mjs';
+import { releasedFile, RELEASES, SINCE_SECOND } from '../released/data/lib/releases.mjs';
 import { startChromium } from './lib/browsers.mjs';
 
 const browser = await startChromium();
@@ -269,15 +269,17 @@ for (const release of RELEASES) {
   });
 }
 
-test('an app that is upgraded leaves the files of an app of an earlier release', async (t) => {
-  const site = await visit(t);
-  const worker = await bundle(releasedFile(RELEASES.at(-1), 'http.js'));
-  await site.install(version(1, '/shop/'), { base: '/shop/', worker, entry: plain });
-  await site.install(version(1));
-  await site.open('/shop/blank');
-  await site.origin.stop();
-  assert.equal(await site.get('/shop/assets/app-1.js'), 'script1');
-});
+for (const release of SINCE_SECOND) {
+  test(`an app that is upgraded leaves the files of an app of ${release}`, async (t) => {
+    const site = await visit(t);
+    const worker = await bundle(releasedFile(release, 'http.js'));
+    await site.install(version(1, '/shop/'), { base: '/shop/', worker, entry: plain });
+    await site.install(version(1));
+    await site.open('/shop/blank');
+    await site.origin.stop();
+    assert.equal(await site.get('/shop/assets/app-1.js'), 'script1');
+  });
+}
 
 test('the server sees where a request comes from, also with fetchOptions', async (t) => {
   const site = await visit(t);

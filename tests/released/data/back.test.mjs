@@ -3,14 +3,24 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
 
+import { copyOf, newFile } from '../../js/lib/persist-files.mjs';
+import { compareAdapters, fillAdapters } from './lib/adapters.mjs';
 import { compareAll, compareMore, errorsOf, fill, fillMore } from './lib/caches.mjs';
-import { loadReleased, loadToday, RELEASES, scratch, SINCE_SECOND } from './lib/releases.mjs';
+import { CHANGED, readChanges, writeChanges, writeFirst } from './lib/changes.mjs';
+import {
+  loadReleased,
+  loadToday,
+  RELEASES,
+  scratch,
+  SINCE_SECOND,
+  SINCE_THIRD,
+} from './lib/releases.mjs';
 import { ASKED, BASE, origin } from './lib/responses.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
 const { createCache } = await loadToday('http');
 const { LRUCache } = await loadToday('lru');
-const { dump } = await loadToday('persist');
+const { dump, file } = await loadToday('persist');
 
 for (const release of RELEASES) {
   test(`${release} opens what is persisted today`, async () => {
@@ -74,5 +84,24 @@ for (const release of SINCE_SECOND) {
     const old = new released.TTLCache();
     await load(old, await dump(cache));
     await compareMore(old, released.withCache);
+  });
+}
+
+for (const release of SINCE_THIRD) {
+  test(`${release} applies the journal that is written today`, async () => {
+    const name = newFile();
+    const cache = new TTLCache({ defaultTtl: Infinity, persist: file(name) });
+    await writeFirst(cache);
+    await writeChanges(cache);
+    const released = await loadReleased(release, 'index');
+    const persist = (await loadReleased(release, 'persist')).file(copyOf(name));
+    assert.deepEqual(await readChanges(new released.TTLCache({ persist })), CHANGED);
+    await cache.close();
+  });
+
+  test(`adapters of ${release} find what today's have stored`, async () => {
+    const cache = new TTLCache({ maxSize: 100 });
+    await fillAdapters(cache, loadToday);
+    await compareAdapters(cache, (entry) => loadReleased(release, entry));
   });
 }

@@ -3,10 +3,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
+import { CHANGED } from './lib/changes.mjs';
+import { changeInPage, findChangesInPage } from './lib/in-page.mjs';
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
 import { findPrecachedInPage, PRECACHED, precacheInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { RELEASES, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
+import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
@@ -36,6 +39,42 @@ for (const release of SINCE_SECOND) {
     const page = await pages.open();
     await page.evaluate(precacheInPage, 'today');
     assert.deepEqual(await page.evaluate(findPrecachedInPage, [release]), PRECACHED);
+  });
+}
+
+/** Resolves with a page that holds what a release has stored. */
+async function pageWith(release, name) {
+  const data = JSON.parse(readFileSync(stored(release, name), 'utf8'));
+  const page = await pages.open();
+  await page.evaluate(async (data) => (await import('/tools.js')).writeAll(data), data);
+  return page;
+}
+
+for (const release of SINCE_THIRD) {
+  test(`the parts that tabs of ${release} have written are merged`, async () => {
+    const page = await pageWith(release, 'browser-parts.json');
+    assert.deepEqual(await page.evaluate(findChangesInPage, 'today'), CHANGED);
+  });
+
+  test(`${release} merges the parts that tabs write today`, async () => {
+    const page = await pages.open();
+    await page.evaluate(changeInPage);
+    assert.deepEqual(await page.evaluate(findChangesInPage, release), CHANGED);
+  });
+
+  test(`workers install from nothing but the files that ${release} has precached`, async () => {
+    const page = await pageWith(release, 'browser-workers.json');
+    const get = async (url) => {
+      const response = await fetch(url);
+      return [response.headers.get('content-type'), await response.text()];
+    };
+    for (const entry of WORKERS) {
+      await installWorker(page, entry, {});
+      await page.goto(new URL(`/${entry}/`, page.url()).href);
+      for (const [url, file] of Object.entries(FILES)) {
+        assert.deepEqual(await page.evaluate(get, url), file, `${entry}: ${url}`);
+      }
+    }
   });
 }
 

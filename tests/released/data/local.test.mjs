@@ -1,10 +1,14 @@
 /** What releases have stored of local caches opens, whole. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync, truncateSync } from 'node:fs';
+import path from 'node:path';
 import test from 'node:test';
 
+import { journalOf } from '../../js/lib/persist-files.mjs';
+import { compareAdapters } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
-import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { CHANGED, readChanges } from './lib/changes.mjs';
+import { loadToday, RELEASES, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
@@ -65,5 +69,23 @@ for (const release of SINCE_SECOND) {
     const loaded = new TTLCache();
     await load(loaded, readFileSync(stored(release, 'dump-more.bin')));
     await compareMore(loaded, withCache);
+  });
+}
+
+for (const release of SINCE_THIRD) {
+  test(`the journal of ${release} is applied, but for a last record that is cut`, async () => {
+    const open = (name) => readChanges(new TTLCache({ persist: file(name) }));
+    const copy = () => path.join(stored(release, 'journal'), 'cache.bin');
+    assert.deepEqual(await open(copy()), CHANGED);
+    const cut = copy();
+    truncateSync(journalOf(cut), statSync(journalOf(cut)).size - 5);
+    assert.deepEqual(await open(cut), { ...CHANGED, last: 1 });
+  });
+
+  test(`adapters find what those of ${release} have stored`, async () => {
+    const persist = file(stored(release, 'adapters.bin'));
+    const cache = new TTLCache({ maxSize: 100, persist });
+    await compareAdapters(cache, loadToday);
+    await cache.close();
   });
 }

@@ -16,13 +16,16 @@ import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { said } from '../node/lib/says.mjs';
+import { fillAdapters } from './lib/adapters.mjs';
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
-import { precacheInPage, storeInPage } from './lib/in-page.mjs';
+import { writeChanges, writeFirst } from './lib/changes.mjs';
+import { changeInPage, precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
 import { loadToday, scratch } from './lib/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
 import { startWithState, withClient } from './lib/state.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
+import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
 /** A file, dumps, and what `LRUCache` says of itself. */
 async function writeLocal(folder) {
@@ -56,6 +59,29 @@ async function writeMoreLocal(folder) {
   const cache = new TTLCache({ defaultTtl: Infinity, persist });
   await fillMore(cache, withCache);
   writeFileSync(path.join(folder, 'dump-more.bin'), await dump(cache));
+  await cache.close();
+}
+
+/** A file and its journal, as a kill leaves them. */
+async function writeJournal(folder) {
+  const { TTLCache } = await loadToday('index');
+  const { file } = await loadToday('persist');
+  const inUse = scratch();
+  const persist = file(path.join(inUse, 'cache.bin'));
+  const cache = new TTLCache({ defaultTtl: Infinity, persist });
+  await writeFirst(cache);
+  await writeChanges(cache);
+  cpSync(inUse, path.join(folder, 'journal'), { recursive: true });
+  await cache.close();
+}
+
+/** The values of adapters, in a file. */
+async function writeAdapters(folder) {
+  const { TTLCache } = await loadToday('index');
+  const { file } = await loadToday('persist');
+  const persist = file(path.join(folder, 'adapters.bin'));
+  const cache = new TTLCache({ defaultTtl: Infinity, persist });
+  await fillAdapters(cache, loadToday);
   await cache.close();
 }
 
@@ -161,6 +187,13 @@ async function writeBrowser(folder) {
   writeFileSync(path.join(folder, 'browser.json'), JSON.stringify(stored));
   const precached = await (await pages.open()).evaluate(precacheInPage, 'today');
   writeFileSync(path.join(folder, 'browser-precache.json'), JSON.stringify(precached));
+  const [tabs, app] = [await pages.open(), await pages.open()];
+  await tabs.evaluate(changeInPage);
+  for (const entry of WORKERS) await installWorker(app, entry, FILES);
+  for (const [name, page] of Object.entries({ parts: tabs, workers: app })) {
+    const all = await page.evaluate(async () => (await import('/tools.js')).readAll());
+    writeFileSync(path.join(folder, `browser-${name}.json`), JSON.stringify(all));
+  }
   await pages.close();
 }
 
@@ -168,7 +201,7 @@ const folder = process.argv[2];
 if (folder === undefined) throw new Error('say where: tests/released/VERSION/data');
 // What is there already is a release's.
 mkdirSync(folder);
-const inFiles = [writeLocal, writeMoreLocal, writeHttp, writeMoreHttp];
+const inFiles = [writeLocal, writeMoreLocal, writeJournal, writeAdapters, writeHttp, writeMoreHttp];
 for (const write of [...inFiles, writeState, writeRedis, writeNats, writeBrowser]) {
   await write(folder);
 }

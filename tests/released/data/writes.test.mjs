@@ -7,7 +7,7 @@ import { copyOf, fillUp, journalOf, newFile } from '../../js/lib/persist-files.m
 import { drawCalls, searchPersisted } from '../../js/lib/persist-search.mjs';
 import { amount, forSeeds } from '../../js/lib/random.mjs';
 import { startPages } from './lib/page.mjs';
-import { loadReleased, loadToday, RELEASES } from './lib/releases.mjs';
+import { loadReleased, loadToday, RELEASES, SINCE_THIRD } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
@@ -40,10 +40,12 @@ async function pageWithCaches() {
 }
 
 const today = await opener(loadToday);
-
+const released = new Map();
 for (const release of RELEASES) {
-  const old = await opener((entry) => loadReleased(release, entry));
+  released.set(release, await opener((entry) => loadReleased(release, entry)));
+}
 
+for (const [release, old] of released) {
   test(`${release} finds all after a close, and nothing after a clear`, async () => {
     const name = newFile();
     const cache = today(name);
@@ -70,7 +72,8 @@ for (const release of RELEASES) {
     const back = old(name);
     await back.delete('user');
     await back.close();
-    assert.ok(existsSync(journalOf(name)));
+    // A release that knows journals folds them in.
+    assert.equal(existsSync(journalOf(name)), !SINCE_THIRD.includes(release));
     const again = today(name);
     assert.deepEqual([await again.has('user'), again.size], [false, 1]);
   });

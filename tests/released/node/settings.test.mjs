@@ -35,12 +35,11 @@ function run(flags, variables = {}) {
 const WAYS = {
   flags(settings) {
     // What everybody on the machine could read is no flag.
-    const { engine_password: secret, ...open } = settings;
-    const flags = Object.entries(open).flatMap(([name, value]) => [
-      `--${name.replaceAll('_', '-')}`,
-      value,
-    ]);
-    const variables = secret === undefined ? {} : { TIDECACHE_ENGINE_PASSWORD: secret };
+    const [flags, variables] = [[], {}];
+    for (const [name, value] of Object.entries(settings)) {
+      if (name.endsWith('_password')) variables[`TIDECACHE_${name.toUpperCase()}`] = value;
+      else flags.push(`--${name.replaceAll('_', '-')}`, value);
+    }
     return run(['--check', ...flags], variables);
   },
   variables(settings) {

@@ -248,7 +248,8 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
+        tier: Wide, counting: NodeTest,
+        needs: &[Package, Programs, ENGINES, BROWSERS, Wait::Setup(Need::Frameworks)],
         from: &[PACKAGE, RUST, &["tests/released", "tests/golden"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },

@@ -79,6 +79,29 @@ export async function findInPage([folder, data]) {
   return { entries, responses: { bodies, isPurged, tagged }, errors };
 }
 
+/** Writes as two tabs, the second with a clock that is an hour behind. */
+export async function changeInPage() {
+  const { writeChanges, writeFirst } = await import('/changes.js');
+  const { TTLCache } = await import('/today/index.js');
+  const { indexedDb } = await import('/today/persist.js');
+  const open = (behindMs) =>
+    new TTLCache({
+      defaultTtl: Infinity,
+      clock: { now: () => Date.now() - behindMs },
+      persist: indexedDb('tabs', { loadTimeout: '1h' }),
+    });
+  await writeFirst(open(0));
+  await writeChanges(open(3_600_000));
+}
+
+/** Resolves with what is found of these writes. */
+export async function findChangesInPage(folder) {
+  const { readChanges } = await import('/changes.js');
+  const { TTLCache } = await import(`/${folder}/index.js`);
+  const { indexedDb } = await import(`/${folder}/persist.js`);
+  return readChanges(new TTLCache({ persist: indexedDb('tabs', { loadTimeout: '1h' }) }));
+}
+
 /** Precaches a page and a script with both entries; resolves with all that is stored then. */
 export async function precacheInPage(folder) {
   const { readAll } = await import('/tools.js');

@@ -10,6 +10,7 @@ const fromBase64 = (text) => Uint8Array.from(atob(text), (char) => char.charCode
 export function pack(value) {
   if (value instanceof Uint8Array) return { $u8: toBase64(value) };
   if (value instanceof Map) return { $map: [...value].map(([a, b]) => [pack(a), pack(b)]) };
+  if (value instanceof Set) return { $set: [...value].map(pack) };
   if (value === undefined) return { $undefined: 1 };
   if (value === Infinity) return { $inf: 1 };
   if (Array.isArray(value)) return value.map(pack);
@@ -23,6 +24,7 @@ export function unpack(value) {
   if (Array.isArray(value)) return value.map(unpack);
   if ('$u8' in value) return fromBase64(value.$u8);
   if ('$map' in value) return new Map(value.$map.map(([a, b]) => [unpack(a), unpack(b)]));
+  if ('$set' in value) return new Set(value.$set.map(unpack));
   if ('$undefined' in value) return undefined;
   if ('$inf' in value) return Infinity;
   return Object.fromEntries(value.$o.map(([name, one]) => [name, unpack(one)]));
@@ -55,7 +57,10 @@ export async function readAll() {
     const read = async (request) => {
       const response = await cache.match(request);
       const body = toBase64(new Uint8Array(await response.arrayBuffer()));
-      return { url: new URL(request.url).pathname, headers: [...response.headers], body };
+      const url = request.url.replace(location.origin, '');
+      const held = { url, headers: [...response.headers], body };
+      const requestHeaders = [...request.headers];
+      return requestHeaders.length === 0 ? held : { ...held, requestHeaders };
     };
     buckets.push({ name, held: await Promise.all((await cache.keys()).map(read)) });
   }
@@ -87,8 +92,9 @@ export async function writeAll({ databases, buckets }) {
   }
   for (const { name, held } of buckets) {
     const cache = await caches.open(name);
-    for (const { url, headers, body } of held) {
-      await cache.put(url, new Response(fromBase64(body), { headers }));
+    for (const { url, requestHeaders, headers, body } of held) {
+      const request = new Request(url, { headers: requestHeaders });
+      await cache.put(request, new Response(fromBase64(body), { headers }));
     }
   }
 }

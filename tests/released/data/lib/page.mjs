@@ -10,11 +10,12 @@ import { releasedFile } from './releases.mjs';
 
 const ORIGIN = 'http://127.0.0.1:26480';
 const TOOLS = new URL('page-tools.mjs', import.meta.url);
+const CHANGES = new URL('changes.mjs', import.meta.url);
 
 /** Returns the file of a path `/FOLDER/NAME`, or of the page's tools. */
 function fileOf(pathname) {
   const [, folder, name] = pathname.split('/');
-  if (name === undefined) return TOOLS;
+  if (name === undefined) return folder === 'changes.js' ? CHANGES : TOOLS;
   return folder === 'today' ? packageFile(name) : releasedFile(folder, name);
 }
 

@@ -5,13 +5,23 @@ import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 
 import { packageFile } from '../../../js/lib/package.mjs';
-import { packageOf, releasedProject, root, SECOND, VERSIONS } from '../../api/lib/packages.mjs';
+import {
+  packageOf,
+  releasedProject,
+  root,
+  SECOND,
+  THIRD,
+  VERSIONS,
+} from '../../api/lib/packages.mjs';
 
 /** Their folders, the oldest first. */
 export const RELEASES = VERSIONS;
 
 /** Those that have the formats and cases which 0.1.1 has added. */
 export const SINCE_SECOND = VERSIONS.slice(VERSIONS.indexOf(SECOND));
+
+/** Those that have journals, parts in IndexedDB, and precaches for each scope. */
+export const SINCE_THIRD = VERSIONS.slice(VERSIONS.indexOf(THIRD));
 
 let scratches;
 
