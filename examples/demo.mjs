@@ -1,5 +1,5 @@
 /**
- * Shows what the packed package does, as a transcript.
+ * Shows what the package does, as a transcript in the order of the README.
  *
  *     node examples/demo.mjs                            a generated day of a web shop
  *     node examples/demo.mjs --trace FILE               your own request log
@@ -13,8 +13,8 @@
 import { parseArgs } from 'node:util';
 
 import { printTable, sizesOf } from './demo/replay.mjs';
-import { playScenes } from './demo/scenes.mjs';
-import { generateShopDay, printShopDay } from './demo/shop.mjs';
+import { playLocalScenes, playResponses } from './demo/scenes.mjs';
+import { generateShopDay } from './demo/shop.mjs';
 import { readTrace } from './demo/trace.mjs';
 
 const USAGE = 'usage: node examples/demo.mjs [--trace FILE [--key COLUMN]] [--sizes N,N,...]';
@@ -38,9 +38,9 @@ function readArguments(args) {
 async function main(args) {
   const { trace, key, sizes } = readArguments(args);
   const input = trace === undefined ? generateShopDay() : await readTrace(trace, key);
-  await playScenes(input);
+  await playLocalScenes(input);
   printTable(input, sizes ?? sizesOf(input));
-  if (trace === undefined) printShopDay(input);
+  await playResponses();
 }
 
 try {

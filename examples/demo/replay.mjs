@@ -1,11 +1,12 @@
 /** A request log against each policy at several sizes: hit ratios and requests a second. */
 import { TTLCache } from '../../pkg/index.js';
+import { seeded } from './random.mjs';
 
-const POLICIES = ['lru', 'lfu', 'fifo'];
+const POLICIES = ['adaptive', 'lru', 'lfu', 'fifo'];
 /** The parts of all keys that a cache of the table holds. */
 const PARTS = [0.01, 0.05, 0.1, 0.25, 0.5];
 /** Each cell is replayed this long, and at least twice: the first run warms the engine up. */
-const CELL_MS = 250;
+const CELL_MS = 150;
 
 /** Returns how many entries each cache of the table holds; halves go to the even neighbour. */
 export function sizesOf({ names }) {
@@ -20,7 +21,8 @@ function roundHalfToEven(number) {
 
 /** Replays a log once and returns its hits. A miss is stored; nothing dies of age. */
 export function replayOnce({ ids, names }, options) {
-  const cache = new TTLCache({ defaultTtl: Infinity, ...options });
+  // `adaptive` uses chance; a fixed seed gives every replay the same hits.
+  const cache = new TTLCache({ defaultTtl: Infinity, random: seeded(1), ...options });
   const { sync } = cache;
   for (const id of ids) {
     const key = names[id];
@@ -49,9 +51,10 @@ function replay(input, options) {
 export function printTable(input, sizes) {
   const { title, ids, names } = input;
   const count = (number) => number.toLocaleString('en');
-  console.log(`\n== ${title}: ${count(ids.length)} requests, ${count(names.length)} keys ==`);
-  console.log('Each request is a get and, after a miss, a set. Million requests a second stand');
-  console.log('beside the hit ratio: one thread, by the synchronous twin, cold start included.\n');
+  console.log(`\n== Eviction policies on ${title} ==`);
+  const amount = `${count(ids.length)} requests for ${count(names.length)} keys`;
+  console.log(`${amount}; each is a get and, after a miss, a set.`);
+  console.log('Hit ratio and million requests a second: one thread, cache.sync, empty at first.\n');
   const heads = POLICIES.map((policy) => `${policy.padStart(10)}      M/s`);
   console.log(`${'entries'.padStart(9)}${'of keys'.padStart(10)}${heads.join('')}`);
   for (const maxSize of sizes) {

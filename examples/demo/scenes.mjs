@@ -2,7 +2,8 @@
  * Small scenes, each on a clock that is moved by hand: nothing here waits, and every run prints the
  * same lines.
  */
-import { CacheConflictError, TTLCache, withCache } from '../../pkg/index.js';
+import { createCache } from '../../pkg/http.js';
+import { TTLCache, withCache } from '../../pkg/index.js';
 
 /** A clock for tests and demonstrations. */
 class ManualClock {
@@ -49,80 +50,71 @@ function makeCache(options) {
 
 const shown = (value) => (value === undefined ? 'undefined' : JSON.stringify(value));
 
-/** Plays all scenes; the first one on some requests of `input`. */
-export async function playScenes(input) {
-  await hitsAndMisses(input);
-  await expiry();
+/** Plays the scenes of `TTLCache`; the last one on some requests of `input`. */
+export async function playLocalScenes(input) {
+  await sharedLoads();
+  await staleValues();
+  await cachedFunction();
   await sliding();
   await transactions();
-  await sharedLoads();
+  await hitsAndMisses(input);
 }
 
-async function hitsAndMisses(input) {
-  const { from, keys } = excerpt(input);
+async function sharedLoads() {
   begin(
-    `Hits, misses, evictions: ${input.title}, from request ${from + 1} on`,
-    `const pages = new TTLCache({ maxSize: ${ROOM}, defaultTtl: '5m' });   // lru is the default`,
+    'Stampede protection: concurrent misses share one load',
+    "await users.getOrSet('7', () => loadUser('7'));   // defaultTtl: '5m'",
   );
-  const pages = makeCache({ maxSize: ROOM, defaultTtl: '5m' });
-  for (const key of keys) {
-    const page = await pages.get(key);
-    if (page === undefined) await pages.set(key, `page ${key}`);
-    say(`get ${shorten(key)}`, page === undefined ? 'miss, then set' : 'hit');
-    clock.advance(250);
-  }
-  const { hits, misses, evictions, items, hitRate } = pages.getStats();
-  const counted = { hits, misses, evictions, items, hitRate: Number(hitRate.toFixed(3)) };
-  say('getStats', shown(counted));
-  await pages.close();
-}
-
-/** Entries of the cache of the first scene, and requests that it shows. */
-const ROOM = 5;
-const SHOWN = 16;
-
-/** Returns the first requests in a row that hold the most hits, up to a third of them. */
-function excerpt({ ids, names }) {
-  let best = { from: 0, repeats: -1 };
-  for (let from = 0; from + SHOWN <= Math.min(ids.length, 5_000); from++) {
-    const window = [...ids.subarray(from, from + SHOWN)];
-    const isRepeat = (id, at) => window.slice(Math.max(0, at - ROOM), at).includes(id);
-    const repeats = window.filter(isRepeat).length;
-    if (repeats > best.repeats && repeats <= SHOWN / 3) best = { from, repeats };
-  }
-  const { from } = best;
-  return { from, keys: [...ids.subarray(from, from + SHOWN)].map((id) => names[id]) };
-}
-
-const shorten = (key) => (key.length <= 28 ? key : `${key.slice(0, 12)}...${key.slice(-13)}`);
-
-async function expiry() {
-  begin('Expiry: the deadline decides', "const sessions = new TTLCache({ defaultTtl: '30s' });");
-  const sessions = makeCache({ defaultTtl: '30s' });
-  await sessions.set('ada', { user: 1 });
-  await sessions.set('alan', { user: 2 }, '2m');
-  say("set ada; set alan with ttl '2m'", `size ${sessions.size}`);
-  clock.advance(29_999);
-  say('get ada', shown(await sessions.get('ada')));
+  const users = makeCache({ maxSize: 10_000, defaultTtl: '5m' });
+  const getUser = () => users.getOrSet('7', async () => ({ name: 'Ada' }));
+  const report = (call, user) => say(call, `${shown(user)}, loads: ${users.getStats().loads}`);
+  const [first] = await Promise.all(Array.from({ length: 100 }, getUser));
+  report('100 times getOrSet 7 at once', first);
+  clock.advance(299_999);
+  report('just before the TTL ends', await getUser());
   clock.advance(1);
-  say('get ada', shown(await sessions.get('ada')));
-  say('get alan', shown(await sessions.get('alan')));
-  const { expiresAt } = await sessions.getEntry('alan');
-  say('getEntry alan', `dies in ${(expiresAt - clock.now()) / 1000} s`);
-  say("touch alan with ttl '1h'", shown(await sessions.touch('alan', '1h')));
-  clock.advance(120_000);
-  say('get alan', shown(await sessions.get('alan')));
-  await sessions.close();
+  report('when it has ended', await getUser());
+  await users.close();
+}
+
+async function staleValues() {
+  begin(
+    'Stale values while the source fails',
+    "await prices.getOrSet('tea', load, { ttl: '10s', staleIfError: '1h', tags: ['drinks'] });",
+  );
+  const prices = new TTLCache({ clock });
+  prices.on('error', ({ error }) => say("the event 'error'", (error.cause ?? error).message));
+  const options = { ttl: '10s', staleIfError: '1h', tags: ['drinks'] };
+  for (const [call, load] of [
+    ['getOrSet tea', async () => 499],
+    ['getOrSet tea, database down', () => Promise.reject(new Error('connection refused'))],
+    ['getOrSet tea, database back', async () => 549],
+  ]) {
+    clock.advance(15_000);
+    const { value, status } = await prices.getOrSetEntry('tea', load, options);
+    say(call, `${value}, ${status}`);
+  }
+  say('invalidateTags drinks', `${await prices.invalidateTags('drinks')} removed`);
+  await prices.close();
+}
+
+async function cachedFunction() {
+  begin('A cached function', "const search = withCache(results, searchShop, { ttl: '10s' });");
+  const results = makeCache();
+  let runs = 0;
+  const search = withCache(results, async (word) => `run ${++runs} for ${word}`, { ttl: '10s' });
+  for (const word of ['tea', 'cups', 'tea']) say(`search('${word}')`, await search(word));
+  await results.close();
 }
 
 async function sliding() {
   begin(
-    'Sliding: each use starts the life anew',
+    'Sliding expiry: each use restarts the TTL',
     "const carts = new TTLCache({ defaultTtl: '30s', sliding: true });",
   );
   const carts = makeCache({ defaultTtl: '30s', sliding: true });
   await carts.set('cart/7', ['tea']);
-  for (const wait of [20_000, 20_000, 20_000, 30_000]) {
+  for (const wait of [20_000, 20_000, 30_000]) {
     clock.advance(wait);
     say(`${wait / 1000} s later: get cart/7`, shown(await carts.get('cart/7')));
   }
@@ -153,33 +145,66 @@ async function transactions() {
     { retries: 1 },
   );
   say('committed; get tea', String(await stock.get('tea')));
-
-  const tx = stock.transaction();
-  await tx.set('tea', (await tx.get('tea')) - 1);
-  await stock.delete('tea');
-  say('tx reads tea; others delete it', `size ${stock.size}`);
-  const error = await tx.commit().catch((reason) => reason);
-  if (!(error instanceof CacheConflictError)) throw new Error('the conflict was not seen');
-  say('tx.commit', `${error.code}; get tea: ${shown(await stock.get('tea'))}`);
   await stock.close();
 }
 
-async function sharedLoads() {
+async function hitsAndMisses(input) {
+  const { from, keys } = excerpt(input);
   begin(
-    'A function whose results are cached: concurrent calls share one run',
-    "const price = withCache(prices, loadPrice, { ttl: '10s' });",
+    `Hits, misses, evictions: ${input.title}, from request ${from + 1} on`,
+    `const pages = new TTLCache({ maxSize: ${ROOM}, defaultTtl: '5m' });   // lru is the default`,
   );
-  const prices = makeCache({ defaultTtl: '1m' });
-  let runs = 0;
-  async function loadPrice(product) {
-    runs++;
-    return { product, cents: 499 };
+  const pages = makeCache({ maxSize: ROOM, defaultTtl: '5m' });
+  for (const key of keys) {
+    const page = await pages.get(key);
+    if (page === undefined) await pages.set(key, `page ${key}`);
+    say(`get ${shorten(key)}`, page === undefined ? 'miss, then set' : 'hit');
+    clock.advance(250);
   }
-  const price = withCache(prices, loadPrice, { ttl: '10s' });
-  await Promise.all(Array.from({ length: 100 }, () => price('tea')));
-  say("100 times price('tea') at once", `${runs} run`);
-  clock.advance(10_000);
-  const later = await price('tea');
-  say("10 s later: price('tea')", `${shown(later)}, ${runs} runs`);
-  await prices.close();
+  const { hits, misses, evictions, items, hitRate } = pages.getStats();
+  const counted = { hits, misses, evictions, items, hitRate: Number(hitRate.toFixed(3)) };
+  say('getStats', shown(counted));
+  await pages.close();
+}
+
+/** Entries of the cache that shows evictions, and requests that it shows. */
+const ROOM = 3;
+const SHOWN = 7;
+
+/** Returns the first requests in a row that hold the most hits, up to a third of them. */
+function excerpt({ ids, names }) {
+  let best = { from: 0, repeats: -1 };
+  for (let from = 0; from + SHOWN <= Math.min(ids.length, 5_000); from++) {
+    const window = [...ids.subarray(from, from + SHOWN)];
+    const isRepeat = (id, at) => window.slice(Math.max(0, at - ROOM), at).includes(id);
+    const repeats = window.filter(isRepeat).length;
+    if (repeats > best.repeats && repeats <= SHOWN / 3) best = { from, repeats };
+  }
+  const { from } = best;
+  return { from, keys: [...ids.subarray(from, from + SHOWN)].map((id) => names[id]) };
+}
+
+const shorten = (key) => (key.length <= 28 ? key : `${key.slice(0, 12)}...${key.slice(-13)}`);
+
+/** Plays the scene of the response cache. The origin is a function, so nothing is sent. */
+export async function playResponses() {
+  begin(
+    'An HTTP response with max-age=60 and an ETag: stored, hit, revalidated',
+    "const cachedFetch = createCache({ maxBytes: '50MB', shared: true }).fetch(fetch);",
+  );
+  const headers = { 'cache-control': 'max-age=60', etag: '"v1"' };
+  const origin = async (input, init) =>
+    new Request(input, init).headers.get('if-none-match') === headers.etag
+      ? new Response(null, { status: 304, headers })
+      : new Response('tea', { headers });
+  const cache = createCache({ maxBytes: '50MB', shared: true, clock });
+  const cachedFetch = cache.fetch(origin);
+  for (const wait of [0, 20_000, 50_000]) {
+    clock.advance(wait);
+    const response = await cachedFetch('https://shop.example/menu');
+    const call = `GET /menu: ${response.status} ${shown(await response.text())}`;
+    say(call, `Cache-Status: ${response.headers.get('cache-status')}`);
+    await cache.settled();
+  }
+  await cache.close();
 }

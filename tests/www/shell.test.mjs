@@ -135,6 +135,21 @@ test('the documentation is a link away, from below its site and from the demonst
   });
 });
 
+test('the demonstration serves every page and picture that the manual leads to', async () => {
+  await visit('', async (page) => {
+    const { origin } = new URL(page.url());
+    const paths = new Set(['/index.md']);
+    for (const path of paths) {
+      const response = await fetch(origin + path);
+      const text = await response.text();
+      assert.equal(response.status, 200, path);
+      const links = path.endsWith('.md') ? text.matchAll(/ (?:href|src)="([^":]+)"/g) : [];
+      for (const [, link] of links) paths.add(new URL(link, response.url).pathname);
+    }
+    assert.ok(paths.has('/README.md') && paths.has('/CHANGELOG.md'));
+  });
+});
+
 test('a link shows its panel, names the page and moves the focus', async () => {
   await visit('', async (page) => {
     await page.getByRole('link', { name: 'Cluster', exact: true }).press('Enter');

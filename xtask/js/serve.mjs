@@ -24,6 +24,7 @@ const documentation = path.join(root, 'target/docs');
 const manual = path.join(root, 'docs');
 
 const TYPES = {
+  '': 'text/plain; charset=utf-8',
   '.cjs': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.html': 'text/html; charset=utf-8',
@@ -38,12 +39,15 @@ const TYPES = {
   '.webmanifest': 'application/manifest+json',
 };
 
+/** Served from the repository's root: the package, examples, and what the manual links to. */
+const IN_ROOT = /^\/(?:(?:pkg|examples|docs)\/|[A-Z]+\.md$|LICENSE-[A-Z-]+$|tests\/.+\.md$)/;
+
 /** Returns the file that a URL's path means, or `undefined` outside the folders. */
 export function fileOf(pathname) {
   const wanted = path.posix.normalize(decodeURIComponent(pathname));
   if (wanted.includes('\0')) return undefined;
   const name = wanted.endsWith('/') ? `${wanted}index.html` : wanted;
-  const folders = /^\/(?:pkg|examples)\//.test(name) ? [root] : [playground, documentation, manual];
+  const folders = IN_ROOT.test(name) ? [root] : [playground, documentation, manual];
   const folder = folders.find((one) => existsSync(path.join(one, name))) ?? folders[0];
   const file = path.join(folder, name);
   // `..` cannot climb out of a normalised absolute path; this holds if that ever changes.
@@ -64,6 +68,7 @@ async function pageOf(markdown) {
 body { max-width: 52rem; margin: auto; padding: 1rem; font: 1rem/1.55 var(--sans) }
 body { color: var(--ink); background: var(--paper) } a { color: var(--sea) } img { max-width: 100% }
 pre, table { display: block; overflow: auto } pre { padding: 1rem; background: var(--card) }
+code { font-size: .85rem }
 td, th { padding: .3rem .6rem; border-bottom: 1px solid var(--line); text-align: left }
 </style><nav><a href="/index.md">All pages</a> · <a href="/">Playground</a></nav>
 <main>${marked.parse(text).replace(/<(h[2-4])>(.*)<\/\1>/g, withAnchor)}</main>`;

@@ -3,7 +3,7 @@
 /** What is measured. */
 export const CELLS = ['hit', 'mix', 'evict'] as const;
 /** Who is measured. */
-export const CONTESTANTS = ['tidecache lru', 'tidecache sieve', 'lru-cache'] as const;
+export const CONTESTANTS = ['tidecache lru', 'tidecache adaptive', 'lru-cache'] as const;
 
 /** What the worker is asked. */
 export interface BenchJob {

@@ -22,7 +22,7 @@ function make(who: Measured['who'], size: number): Contestant {
   if (who === 'lru-cache') {
     return new LRUCache<string, number>({ max: size, ttl: TTL_MS });
   }
-  const evictionPolicy = who === 'tidecache lru' ? 'lru' : 'sieve';
+  const evictionPolicy = who === 'tidecache lru' ? 'lru' : 'adaptive';
   return new TTLCache<number>({ maxSize: size, defaultTtl: TTL_MS, evictionPolicy }).sync;
 }
 
