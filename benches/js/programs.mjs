@@ -163,7 +163,7 @@ function report(rows, roundsOf, ours) {
   const table = printTable([`times as fast as ${RIVAL}`, ...ours], lines);
   const [mean, start] = [lines[0], lines.at(-2)].map((row) => row?.[1 + ours.indexOf('lru')]);
   const headline =
-    `With keys out of parsed input, \`cache.sync\` is ${mean} times as fast as lru-cache with a ` +
+    `With keys parsed from requests, \`cache.sync\` is ${mean} times as fast as lru-cache with a ` +
     `TTL; import and first use take ${(1 / start).toFixed(1)} times as long.`;
   const isWhole = rows.length === Object.keys(ROWS).length;
   return { tables: [table], cases, versions: versionsOf([RIVAL]), ...(isWhole && { headline }) };

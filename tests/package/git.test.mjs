@@ -61,7 +61,8 @@ test('who has no Rust is told so', async () => {
   await assert.rejects(prepare, /needs Rust: .*rustup/);
 });
 
-test('cargo add takes the crate from git', async () => {
+test('cargo add takes the crate from git, and the example of the README runs', async () => {
+  const [, example] = /^```rust\n([^]*?)^```$/m.exec(await readFile(inRoot('README.md'), 'utf8'));
   const app = path.join(folder, 'crate');
   await write(app, {
     'Cargo.toml': '[package]\nname = "app"\nedition = "2024"\n\n[workspace]\n',
@@ -69,6 +70,7 @@ test('cargo add takes the crate from git', async () => {
     let mut cache = tidecache::Cache::builder().max_entries(2).build().unwrap();
     cache.insert("a", 1);
     println!("{}", cache.get("a").unwrap());
+    ${example}
 }
 `,
   });

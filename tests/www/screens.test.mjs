@@ -1,9 +1,10 @@
 /**
  * Each panel at work, wide and light, narrow and dark: what axe finds, what fits, what the keyboard
- * reaches. With SCREENS=write its pictures go to docs/screens; they must hold more than an empty page.
+ * reaches. Its pictures must not be empty; SCREENS=write renews those that docs/screens has.
  */
 import assert from 'node:assert/strict';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
 import { letTimePass } from '../lib/wait.mjs';
@@ -55,10 +56,8 @@ const ACTS = {
 /** Checks a picture, and writes it if that is wanted. */
 async function keep(picture, name) {
   assert.ok(picture.length >= PICTURE_BYTES_MIN, `${name}: ${picture.length} bytes`);
-  if (isWritten) {
-    await mkdir(FOLDER, { recursive: true });
-    await writeFile(new URL(`${name}.png`, FOLDER), picture);
-  }
+  const file = new URL(`${name}.png`, FOLDER);
+  if (isWritten && existsSync(file)) await writeFile(file, picture);
 }
 
 /** Returns the text of the elements that are too narrow for it. Runs in the page. */
