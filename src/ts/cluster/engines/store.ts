@@ -45,6 +45,8 @@ export type ChangeListener = (key: string | undefined) => void;
 export interface StoreGuard {
   /** Stores a value and ends the guard; `false` if the guard is gone or the key has an entry. */
   fill(bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean>;
+  /** Whether {@link fill} would store now. */
+  isHeld(signal: CallSignal): Promise<boolean>;
   /** Ends it without a value. */
   release(signal: CallSignal): Promise<unknown>;
 }

@@ -163,7 +163,13 @@ class GatewayStore implements EngineStore {
     };
     const release = async (next: CallSignal): Promise<unknown> =>
       ticket && this.#ask('TC.UNGUARD', key, [ticket], next);
-    return { fill, release };
+    const isHeld = async (next: CallSignal): Promise<boolean> => {
+      // A guard that still exists is shared, so it has the same ticket.
+      const again = ticket && this.#ask('TC.GUARD', key, [], next, true);
+      const [now, found] = await Promise.all([again, this.read(key, next)]);
+      return found === undefined && (now as typeof ticket)?.join() === ticket?.join();
+    };
+    return { fill, isHeld, release };
   }
 
   async watch(listener: ChangeListener): Promise<void> {

@@ -172,6 +172,7 @@ export class NatsStore implements EngineStore {
           const [stored, ttl] = [this.#values.wrap(bytes, flags), ttlHeaders(ttlMs)];
           return (await session.publish(subject, stored, ttl, next, ticket)) !== undefined;
         },
+        isHeld: async (next) => (await session.last(subject, next))?.sequence === ticket,
         release: (next) => session.publish(subject, NOTHING, RELEASED, next, ticket),
       };
       return ticket === undefined ? undefined : guard;

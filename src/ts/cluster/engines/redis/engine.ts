@@ -38,7 +38,17 @@ import {
   type NodeRedisCluster,
   type NodeRedisSentinel,
 } from './node-redis.js';
-import { FILL, GUARD, PERSIST, READ, READ_ONLY, RELEASE, RENEW, REPLACE } from './scripts.js';
+import {
+  FILL,
+  GUARD,
+  IS_GUARDED,
+  PERSIST,
+  READ,
+  READ_ONLY,
+  RELEASE,
+  RENEW,
+  REPLACE,
+} from './scripts.js';
 import { SilenceCheck } from './silence.js';
 import { RedisWatch } from './watch.js';
 
@@ -199,14 +209,20 @@ class RedisStore implements EngineStore {
         const args = [ticket, stored, ttlText(ttlMs)];
         return isOne(await FILL.run(this.#link, [guard, name], args, next));
       } catch (error) {
-        // While the slot migrates, a script cannot access both keys.
-        if (!/^(?:TRYAGAIN|CROSSSLOT) /.test(messageOf(error))) {
-          throw error;
-        }
+        throwUnlessApart(error);
         return isOne(await release(next)) && this.#set(name, stored, ttlMs, true, next);
       }
     };
-    return { fill, release };
+    const isHeld: StoreGuard['isHeld'] = async (next) => {
+      try {
+        return isOne(await IS_GUARDED.run(this.#link, [guard, name], [ticket], next));
+      } catch (error) {
+        throwUnlessApart(error);
+        const isGuarded = isOne(await IS_GUARDED.run(this.#link, [guard], [ticket], next));
+        return isGuarded && (await this.#read(key, next)) === undefined;
+      }
+    };
+    return { fill, isHeld, release };
   }
 
   check(isSilent: boolean): void {
@@ -341,3 +357,10 @@ function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
 /** With `stringNumbers` integers come as text. */
 const isOne = (answer: unknown): boolean => Number(answer) === 1;
 const isSome = (answer: unknown): boolean => answer !== null;
+
+/** Throws an error unless it says that a script cannot access both keys, as while a slot moves. */
+function throwUnlessApart(error: unknown): void {
+  if (!/^(?:TRYAGAIN|CROSSSLOT) /.test(messageOf(error))) {
+    throw error;
+  }
+}

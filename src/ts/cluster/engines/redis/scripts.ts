@@ -102,6 +102,12 @@ export const FILL = new RedisScript(
   "return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
 );
 
+/** Returns 1 if a guard has this ticket and the second key, if given, does not exist; else 0. */
+export const IS_GUARDED = new RedisScript(
+  "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
+  "return (not KEYS[2] or redis.call('PTTL', KEYS[2]) == -2) and 1 or 0",
+);
+
 /** Restarts the TTL of a lease if this client still holds it. */
 export const RENEW = new RedisScript(
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
