@@ -383,7 +383,7 @@ rule('keys, values and options are checked before anything is sent', async ({ op
     cache.set('k', () => 1),
     'ERR_CACHE_SERIALIZATION',
   );
-  await rejects(cache.set('k', 1, { tags: ['t'] }), 'ERR_CACHE_UNSUPPORTED');
+  await rejects(cache.set('k', 1, { sliding: true }), 'ERR_CACHE_UNSUPPORTED');
   assert.throws(() => open({ unknown: 1 }), TypeError);
   const aborted = AbortSignal.abort(new Error('given up'));
   await assert.rejects(cache.get('k', 0, { signal: aborted }), /given up/);

@@ -244,7 +244,8 @@ function readStorage<V>({ storage = 'values', weigh }: CacheOptions<V>): Storage
   return storage;
 }
 
-function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
+/** Returns `logger`; throws a `TypeError` unless it is one or `undefined`. */
+export function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
   if (logger !== undefined && typeof (logger as typeof logger | null)?.error !== 'function') {
     throw wrongType(`logger is ${describe(logger)}; give an object with error(), such as console`);
   }

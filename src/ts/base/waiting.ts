@@ -83,3 +83,10 @@ export function within<T, L = undefined>(
     clearTimeout(timer);
   });
 }
+
+/** Resolves after `ms` milliseconds. */
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms);
+  });
+}

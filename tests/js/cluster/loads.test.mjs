@@ -150,8 +150,8 @@ test('the loader knows the key and says how to store', async (cluster) => {
     cache.getOrSet('d', ({ setOptions }) => setOptions({ tll: 1 })),
     wrong,
   );
-  const tags = ({ setOptions }) => setOptions({ tags: ['a'] });
-  await assert.rejects(cache.getOrSet('d', tags), { code: 'ERR_CACHE_UNSUPPORTED' });
+  const sliding = ({ setOptions }) => setOptions({ sliding: true });
+  await assert.rejects(cache.getOrSet('d', sliding), { code: 'ERR_CACHE_UNSUPPORTED' });
 });
 
 test('what is not to be stored is returned all the same', async (cluster) => {

@@ -177,7 +177,7 @@ test('wrong options of a call are told before anything is sent', async () => {
     () => cache.getOrSet('a', 1),
     () => cache.getOrSet('a', () => 1, { shouldCache: 1 }),
     () => cache.getOrSet('a', () => 1, { whenUnavailable: 'throw' }),
-    () => cache.getOrSet('a', () => 1, { consistency: 'one' }),
+    () => cache.getOrSet('a', () => 1, { consistency: 'two' }),
   ];
   for (const call of types) {
     await assert.rejects(call(), wrong('TypeError'), String(call));
@@ -188,14 +188,7 @@ test('wrong options of a call are told before anything is sent', async () => {
 });
 
 test('what plain nodes cannot do is refused, never ignored', async () => {
-  const options = [
-    { sliding: true },
-    { tags: ['a'] },
-    { ifAbsent: true },
-    { ifVersion: 'a' },
-    { staleWhileRevalidate: '1s' },
-    { staleIfError: '1s' },
-  ];
+  const options = [{ sliding: true }, { ifAbsent: true }, { ifVersion: 'a' }];
   for (const one of options) {
     await assert.rejects(cache.set('a', 1, one), unsupported);
     await assert.rejects(cache.setMany({ a: 1 }, one), unsupported);
@@ -204,12 +197,7 @@ test('what plain nodes cannot do is refused, never ignored', async () => {
       unsupported,
     );
   }
-  for (const one of [
-    { refreshAhead: 1 },
-    { softTimeout: 1 },
-    { cacheErrors: 1 },
-    { fresh: true },
-  ]) {
+  for (const one of [{ cacheErrors: 1 }, { fresh: true }]) {
     await assert.rejects(
       cache.getOrSet('a', () => 1, one),
       unsupported,

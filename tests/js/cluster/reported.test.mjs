@@ -238,7 +238,7 @@ test(
     const ids = ['a', 'b', 'c'];
     const nodes = [...ids.map((id) => cluster.address(id)), far.node];
     const cache = cluster.client({ nodes, replicationFactor: 3 });
-    assert.throws(() => cache.on('hit', () => {}), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
+    assert.throws(() => cache.on('remove', () => {}), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
     assert.throws(() => cache.on('node', 1), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
     const [told, failed] = [[], []];
     const { error } = console;

@@ -1,15 +1,20 @@
 /**
  * The interface between a `DistributedCache` and its storage: a quorum of nodes (`quorum.ts`), or
- * an engine such as Redis, which comes from another entry point of the package. `operations.ts` has
- * the logic that both share.
+ * an engine such as Redis, which comes from another entry point of the package. The other files of
+ * this folder have the logic that both share.
  */
 
 import { unref } from '../../base/clock.js';
 import type { Codec, Encoded } from '../../base/codec.js';
-import { describe, wrongType } from '../../base/errors.js';
 import { needFunction } from '../../base/options.js';
 import type { Duration, Key } from '../../base/types.js';
-import type { DistributedEvents, DistributedStats, NearStore, NodeHealth } from '../links/types.js';
+import type {
+  DistributedEvents,
+  DistributedStats,
+  NearStore,
+  NodeHealth,
+  SharedOptions,
+} from '../links/types.js';
 import type { CacheConfig, Reading, Writing } from './options.js';
 
 /** A key and its UTF-8 encoding. */
@@ -57,6 +62,8 @@ export interface Backend {
   nodes(): readonly NodeHealth[];
   /** Returns the backend's own counters. */
   counts(): Partial<DistributedStats>;
+  /** Returns the time in the clock of the deadlines that were read. */
+  now(): number;
   connect(): Promise<void>;
   get(key: EncodedKey, reading: Reading): Promise<FoundEntry | undefined>;
   /** Resolves with whether the entry was stored: its condition was met. */
@@ -70,6 +77,19 @@ export interface Backend {
   load(key: EncodedKey, timeoutMs: number, waits: boolean): Promise<Lookup>;
   /** Stores a loaded value. Resolves with false if the key has a newer write. */
   fill(lease: Lease, entry: EncodedEntry, ttlMs: number, timeoutMs: number): Promise<boolean>;
+  /** Resolves with whether no `set`, `delete` or `clear` has changed the key since its lease. */
+  isCurrent(lease: Lease, timeoutMs: number): Promise<boolean>;
+  /**
+   * Writes over an entry from a quorum read. Loses against every `set`, `delete` and `clear` since
+   * that read, and then resolves with false.
+   */
+  replace(
+    held: FoundEntry,
+    entry: EncodedEntry,
+    ttlMs: number,
+    kind: 'load' | 'expire' | 'marker',
+    timeoutMs: number,
+  ): Promise<boolean>;
   /** Renews a lease until the returned function is called. */
   keep(lease: Lease): () => void;
   /** Releases a lease, used or not. With `mayLapse` the backend may just let it expire. */
@@ -124,7 +144,7 @@ export interface Engine {
 }
 
 /** The options of a distributed cache on an engine. Unknown names are a `TypeError`. */
-export interface EngineOptions<V> {
+export interface EngineOptions<V> extends SharedOptions {
   /** The storage of the entries, such as `natsEngine(...)`. */
   engine: Engine;
   /** Token for the engine's gateway, or a function that returns it. */
@@ -162,10 +182,7 @@ export class NodeEvents {
   }
 
   /** Adds a listener, with `nodes` as the initial states. Returns a function that removes it. */
-  on(event: keyof DistributedEvents, listener: Listener, nodes: States): () => void {
-    if (event !== 'node') {
-      throw wrongType(`there is no event ${describe(event)}; the event is 'node'`);
-    }
+  on(listener: Listener, nodes: States): () => void {
     needFunction(listener, 'the listener');
     if (!this.isUsed) {
       this.reset(nodes);

@@ -14,10 +14,17 @@ const OPEN_MS = 10_000;
 
 /** Tracks whether the backend of a cache has stopped answering. */
 export class Breaker {
+  /** False from a failed call until the next answer, also while the breaker is closed. */
+  isAnswering = true;
+  readonly #onAnswer: () => void;
   #failures = 0;
   #answers = 0;
   #openUntil = 0;
   #probeAt = 0;
+
+  constructor(onAnswer: () => void) {
+    this.#onAnswer = onAnswer;
+  }
 
   /** Whether the breaker is open. If so, calls `probe`, at most once every `PROBE_MS`. */
   isOpen(probe: () => void): boolean {
@@ -35,6 +42,8 @@ export class Breaker {
   answered(): void {
     this.#failures = 0;
     this.#answers++;
+    this.isAnswering = true;
+    this.#onAnswer();
   }
 
   /**
@@ -49,6 +58,7 @@ export class Breaker {
       },
       (error: unknown) => {
         const now = performance.now();
+        this.isAnswering &&= !isUnavailable(error);
         if (isUnavailable(error) && answers === this.#answers && now - start >= timeoutMs / 2) {
           this.#failures++;
           this.#openUntil = now + timeoutMs + OPEN_MS;

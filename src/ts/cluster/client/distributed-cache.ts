@@ -1,42 +1,71 @@
 /** `DistributedCache`: the public client of a cluster. */
 
-import { CacheError, describe, wrongType } from '../../base/errors.js';
-import { readKeys, readPairs } from '../../base/inputs.js';
-import { isMapCallback, unlessMapIndex } from '../../base/mapped-calls.js';
-import { checkNames, needFunction } from '../../base/options.js';
+import { WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
+import { CacheError, CacheKeyError, describe, wrongType } from '../../base/errors.js';
+import { asOptions, readKeys, readPairs } from '../../base/inputs.js';
+import { readTags } from '../../base/lifetime.js';
+import type { IfUnknown, Loaded } from '../../base/load-types.js';
+import { isItemOf, isMapCallback, unlessMapIndex } from '../../base/mapped-calls.js';
+import { checkNames, needFunction, readFlag, readString } from '../../base/options.js';
+import { isA } from '../../base/platform.js';
+import { warnOfSurplus } from '../../base/surplus.js';
 import type { Duration, Entry, Key, Operations, Version } from '../../base/types.js';
-import type { IfUnknown } from '../../base/load-types.js';
+import { warnOnce } from '../../base/warning.js';
 import type {
   BatchLoader,
   CallOptions,
   DistributedEvents,
   DistributedOptions,
   DistributedStats,
+  EntryOptions,
   Loader,
   LoaderOf,
+  LoadingOptions,
   LoadOptions,
   NodeHealth,
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
-import { toHex } from '../links/wire.js';
-import { BACKEND, type BackendEngine, type EngineOptions } from './backend.js';
-import { CacheOperations, encodedKey, mapLimited } from './operations.js';
+import { BACKEND, type Backend, type BackendEngine, type EngineOptions } from './backend.js';
+import {
+  areReadOptions,
+  readCall,
+  readDefaults,
+  readLoading,
+  readReading,
+  readSetting,
+  ttlOf,
+  type Loading,
+  type Setting,
+} from './call-options.js';
+import { mapLimited } from './concurrency.js';
+import { targetOf } from './entries.js';
+import { CacheOperations } from './operations.js';
 import {
   checkSuccession,
-  readCall,
   readClusterOptions,
-  readLoading,
   readMembership,
-  readReading,
-  readWriting,
-  ttlOf,
   type CacheConfig,
 } from './options.js';
 import { Quorum } from './quorum.js';
+import { EVENTS, NO_COUNTS, Scope, type Counts } from './scope.js';
+import { markerOf, readSettings, refuseLocalOptions, type Settings } from './settings.js';
 
 /** Last argument of a load: options, a TTL, or the `Date` of the deadline. */
-type LoadHow<V> = Duration | Date | LoadOptions<V>;
+type LoadHow<V> = Duration | Date | LoadingOptions<V>;
+
+/** What a cache or a namespace is made of. */
+class Parts<V> {
+  readonly options: DistributedOptions<V> | EngineOptions<V>;
+  readonly operations: CacheOperations<V>;
+  readonly scope: Scope<V>;
+
+  constructor(options: Parts<V>['options'], operations: CacheOperations<V>, scope: Scope<V>) {
+    this.options = options;
+    this.operations = operations;
+    this.scope = scope;
+  }
+}
 
 /**
  * A cache that is replicated over several nodes, with quorum reads and writes.
@@ -71,10 +100,12 @@ type LoadHow<V> = Duration | Date | LoadOptions<V>;
  */
 export class DistributedCache<V = unknown> implements Operations<V>, AsyncDisposable {
   readonly #options: DistributedOptions<V> | EngineOptions<V>;
-  readonly #config: CacheConfig<V>;
   readonly #operations: CacheOperations<V>;
-  /** `undefined` on an engine. */
-  readonly #quorum: Quorum | undefined;
+  readonly #scope: Scope<V>;
+  readonly #config: Settings<V>;
+  /** The options of calls without any. */
+  #plainSetting: Setting | undefined;
+  #plainLoading: Loading<V> | undefined;
 
   /** The build shortens class names. A static block would keep bundlers from dropping the class. */
   static readonly name: string = 'DistributedCache';
@@ -87,22 +118,63 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that the engine does not support.
    */
   constructor(options: DistributedOptions<V> | EngineOptions<V>) {
-    this.#options = { ...options };
-    if (isOnEngine(options)) {
-      const engine = options.engine as Partial<BackendEngine> | undefined;
-      if (typeof engine?.[BACKEND] !== 'function') {
-        throw wrongType(`engine is ${describe(engine)}; give a redisEngine() or natsEngine()`);
-      }
-      const { backend, config } = engine[BACKEND](options);
-      this.#config = config;
-      this.#operations = new CacheOperations(backend, config);
-    } else {
-      const config = readClusterOptions(options);
-      this.#config = config;
-      this.#quorum = new Quorum(config);
-      this.#operations = new CacheOperations(this.#quorum, config);
+    // `namespace` passes the parts of the new object in place of options.
+    const parts = options instanceof Parts ? (options as Parts<V>) : partsOf(options);
+    this.#options = parts.options;
+    this.#operations = parts.operations;
+    this.#scope = parts.scope;
+    this.#config = parts.scope.settings;
+    if ('preSet' in this || 'postGet' in this) {
+      warnOnce('a DistributedCache does not run preSet and postGet; give it a codec instead');
+    }
+    if (!(WRAP_HOST in DistributedCache.prototype)) {
+      DistributedCache.#addInternals();
     }
   }
+
+  /** Adds what other entries of the package use, which do not import this class. */
+  static #addInternals(): void {
+    const wrapHost = function (this: DistributedCache): WrapHost {
+      const { prefix, keyPrefixes } = this.#scope.namespace;
+      return {
+        isShared: true,
+        prefix,
+        check: (options) => readLoading(this.#config, options),
+        addPrefix: (keyPrefix) => keyPrefixes.add(keyPrefix),
+      };
+    };
+    const metrics = function (this: DistributedCache): object {
+      const { root, namespace } = this.#scope;
+      const counts = this.#operations.backend.isClosed ? NO_COUNTS : this.#counts();
+      return {
+        name: this.#config.name,
+        counts,
+        of: root.forMetrics(),
+        prefix: namespace.prefix,
+        events: EVENTS,
+      };
+    };
+    const isNamespace = function (this: object): boolean {
+      return #scope in this && this.#scope.prefix !== '';
+    };
+    Object.defineProperties(DistributedCache.prototype, {
+      [WRAP_HOST]: { value: wrapHost },
+      [Symbol.for('tidecache.metrics')]: { value: metrics },
+      [Symbol.for('tidecache.namespace')]: { get: isNamespace },
+      // Not an accessor of the class, so that a subclass may have a field of this name.
+      closed: {
+        get(this: DistributedCache) {
+          return this.#operations.backend.isClosed;
+        },
+        set(this: DistributedCache, value: unknown) {
+          Object.defineProperty(this, 'closed', { value, writable: true, enumerable: true });
+        },
+      },
+    });
+  }
+
+  /** Whether {@link close} was called. */
+  declare readonly closed: boolean;
 
   /** The name of the class. Vue does not wrap objects with such a tag in a Proxy. */
   get [Symbol.toStringTag](): string {
@@ -115,8 +187,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Calls `listener` whenever this client sees a node become up, suspect or down. Opens no
-   * connection. Returns a function that removes the listener. Errors of a listener are only logged.
+   * Calls `listener` when this client sees a node become up, suspect or down, or at an event of its
+   * own calls. Opens no connection. Returns a function that removes the listener.
    */
   on<E extends keyof DistributedEvents>(
     event: E,
@@ -124,7 +196,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   ): () => void {
     const { backend } = this.#operations;
     backend.checkOpen();
-    return backend.events.on(event, listener, backend.nodes());
+    return event === 'node'
+      ? backend.events.on(listener as () => void, backend.nodes())
+      : this.#scope.on(event, listener);
   }
 
   /**
@@ -140,30 +214,43 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   async get<D>(key: Key, defaultValue?: D, options?: ReadOptions): Promise<V | D | undefined> {
     const isMapped = isMapCallback(key, defaultValue, options, DistributedCache.prototype.get);
     const reading = readReading(this.#config, isMapped ? undefined : options);
-    const value = await this.#operations.get(key, reading);
+    const value = await this.#operations.get(targetOf(this.#scope, key), reading);
     return value === undefined && !isMapped ? defaultValue : value;
   }
 
   /**
+   * Resolves with the value. Counts a hit or miss.
+   * @throws {CacheKeyError} `ERR_CACHE_KEY_NOT_FOUND`: no live entry is held.
+   */
+  async getOrThrow(key: Key): Promise<V> {
+    warnOfSurplus('getOrThrow', 1, arguments);
+    const value = await this.get(key);
+    if (value === undefined) {
+      const message = `there is no live entry for ${describe(key)}`;
+      throw new CacheKeyError('ERR_CACHE_KEY_NOT_FOUND', message, { key });
+    }
+    return value;
+  }
+
+  /**
    * Resolves with the entry and its deadline, or `undefined`. Not counted; always asks the
-   * nodes. `version` changes with every write of the key.
+   * nodes. `version` changes with every write of the key. Returns a stale entry only if
+   * `allowStale` is true.
    * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the value cannot be decoded.
    */
-  getEntry(key: Key, options?: ReadOptions): Promise<Entry<V> | undefined>;
-  async getEntry(key: Key, options?: ReadOptions, list?: unknown): Promise<Entry<V> | undefined> {
+  getEntry(
+    key: Key,
+    options?: ReadOptions & { allowStale?: boolean },
+  ): Promise<Entry<V> | undefined>;
+  async getEntry(
+    key: Key,
+    options?: ReadOptions & { allowStale?: boolean },
+    list?: unknown,
+  ): Promise<Entry<V> | undefined> {
     const given = unlessMapIndex(key, options, list, DistributedCache.prototype.getEntry);
-    const hit = await this.#operations.find(key, readReading(this.#config, given));
-    return hit === undefined
-      ? undefined
-      : {
-          key,
-          value: this.#operations.decode(key, hit),
-          createdAt: hit.createdAtMs,
-          expiresAt: hit.expiresAtMs,
-          state: 'fresh',
-          version: toHex(hit.version) as unknown as Version,
-          tags: [],
-        };
+    const reading = readReading(this.#config, given, 'allowStale');
+    const allowStale = readFlag(given?.allowStale ?? false, 'allowStale');
+    return this.#operations.entry(targetOf(this.#scope, key), reading, allowStale);
   }
 
   /**
@@ -175,54 +262,118 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option of local caches that nodes lack.
    */
   async set(key: Key, value: V, ttlOrOptions?: Duration | Date | WriteOptions): Promise<boolean> {
-    const writing = readWriting(this.#config, ttlOrOptions);
-    return await this.#operations.put(this.#operations.encode(key, value), writing);
+    warnOfSurplus('set', 3, arguments);
+    const setting = this.#setting(ttlOrOptions);
+    const target = targetOf(this.#scope, key);
+    return await this.#operations.put(
+      target,
+      this.#operations.encode(target, value, setting),
+      setting,
+    );
   }
 
   /** Whether a live entry is held. Not counted; the value is still transferred. */
   has(key: Key, options?: ReadOptions): Promise<boolean>;
   async has(key: Key, options?: ReadOptions, list?: unknown): Promise<boolean> {
     const given = unlessMapIndex(key, options, list, DistributedCache.prototype.has);
-    return (await this.#operations.find(key, readReading(this.#config, given))) !== undefined;
+    return this.#operations.has(targetOf(this.#scope, key), readReading(this.#config, given));
   }
 
   /**
-   * Removes an entry on a write quorum; resolves with whether any of those nodes held a live entry.
-   * An earlier value never reappears.
+   * Removes an entry on a write quorum; resolves with whether any of those nodes held an entry, even
+   * a stale or invalidated one. An earlier value never reappears.
    */
   delete(key: Key, options?: CallOptions): Promise<boolean>;
   async delete(key: Key, options?: CallOptions, list?: unknown): Promise<boolean> {
     const given = unlessMapIndex(key, options, list, DistributedCache.prototype.delete);
-    return this.#operations.delete(key, readCall(this.#config, given));
+    return this.#operations.delete(targetOf(this.#scope, key), readCall(this.#config, given));
   }
 
   /**
    * Removes all entries written before the call, by any client. Needs more nodes than a write: at
-   * most N - W of all nodes may be missing.
+   * most N - W of all nodes may be missing. A namespace only invalidates its own entries.
    */
   async clear(options?: CallOptions): Promise<void> {
-    await this.#operations.clear(readCall(this.#config, options));
+    const call = readCall(this.#config, options);
+    await (this.#scope.prefix === ''
+      ? this.#operations.clear(call)
+      : this.#operations.invalidate(this.#config.ownMarkers, false, call));
+  }
+
+  /**
+   * Makes all entries with one of these tags a miss, for all clients and in all namespaces. Takes
+   * two round trips for any number of entries. Resolves with how many of the tags were in use.
+   */
+  async invalidateTags(...tags: string[]): Promise<number> {
+    return this.#operations.invalidate(readTags(tags).map(markerOf), true, readCall(this.#config));
+  }
+
+  /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
+  async expire(key: Key): Promise<boolean> {
+    warnOfSurplus('expire', 1, arguments);
+    return this.#operations.expire(targetOf(this.#scope, key));
+  }
+
+  /**
+   * Returns a part of this cache with its own keys, statistics and `clear`, whose entries have these
+   * `defaults`. All clients that use the name share it. The connections are those of this cache.
+   */
+  namespace<W extends V = V>(
+    name: string,
+    defaults?: Duration | (EntryOptions & Pick<WriteOptions, 'ifAbsent'>),
+  ): DistributedCache<W> {
+    const scope = this.#scope.child(readString(name, 'name'), readDefaults(this.#config, defaults));
+    return new DistributedCache<W>(new Parts(this.#options, this.#operations, scope) as never);
   }
 
   /**
    * Extends the TTL of an entry to `ttl` from now, at most to `maxTtl` after it was written.
    * Resolves with whether there is an entry. Nodes never shorten a TTL.
    */
-  async touch(key: Key, ttl?: Duration | Date, options?: CallOptions): Promise<boolean> {
+  async touch(
+    key: Key,
+    ttl?: Duration | Date | { ttl?: Duration },
+    options?: CallOptions,
+  ): Promise<boolean> {
     const isMapped = isMapCallback(key, ttl, options, DistributedCache.prototype.touch);
     const call = readCall(this.#config, isMapped ? undefined : options);
-    return this.#operations.touch(key, ttlOf(this.#config, isMapped ? undefined : ttl), call);
+    const given = asOptions(isMapped ? undefined : ttl);
+    checkNames(given, ['ttl']);
+    // An invalid Date has to be refused, and not to count as empty options.
+    const span = ttlOf(this.#config, isA(ttl, 'Date') ? ttl : given.ttl);
+    return this.#operations.touch(targetOf(this.#scope, key), span, call);
   }
 
   /**
    * Resolves with a value or `undefined` for each key, in the order of the keys. Up to 64 reads run
    * at once, batched in one frame per node. Rejects if any read fails.
    */
-  async getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>> {
+  getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>>;
+  /**
+   * Resolves with a value or `defaultValue` for each key. Without a third argument, `{}` and an
+   * object with `consistency`, `timeout` or `signal` are the options.
+   */
+  getMany<D>(keys: Iterable<Key>, defaultValue: D, options?: ReadOptions): Promise<Map<Key, V | D>>;
+  // The released signature is also the last, which `ReturnType` and `Parameters` see.
+  getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>>;
+  async getMany(
+    keys: Iterable<Key>,
+    second?: unknown,
+    third?: ReadOptions,
+  ): Promise<Map<Key, unknown>> {
+    const [defaultValue, options] = isItemOf(keys, second, third)
+      ? []
+      : third === undefined && areReadOptions(second)
+        ? [undefined, second]
+        : [second, third];
     const wanted = readKeys(keys);
     const reading = readReading(this.#config, options);
-    const values = await mapLimited(wanted, (key) => this.#operations.get(key, reading));
-    return new Map(wanted.map((key, at) => [key, values[at]]));
+    const values = await mapLimited(wanted, (key) =>
+      this.#operations.get(targetOf(this.#scope, key), reading),
+    );
+    return new Map(
+      wanted.map((key, at) => [key, values[at] === undefined ? defaultValue : values[at]]),
+    );
   }
 
   /**
@@ -233,22 +384,29 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
     ttlOrOptions?: Duration | Date | WriteOptions,
   ): Promise<void> {
-    const writing = readWriting(this.#config, ttlOrOptions);
-    const encoded = readPairs(entries).map(([key, value]) => this.#operations.encode(key, value));
-    await mapLimited(encoded, (entry) => this.#operations.put(entry, writing));
+    warnOfSurplus('setMany', 2, arguments);
+    const setting = this.#setting(ttlOrOptions);
+    const encoded = readPairs(entries).map(([key, value]) => {
+      const target = targetOf(this.#scope, key);
+      return [target, this.#operations.encode(target, value, setting)] as const;
+    });
+    await mapLimited(encoded, ([target, value]) => this.#operations.put(target, value, setting));
   }
 
-  /** Removes several entries; resolves with how many live ones were held. */
+  /** Removes several entries; resolves with how many were held. */
   async deleteMany(keys: Iterable<Key>, options?: CallOptions): Promise<number> {
     const wanted = readKeys(keys);
     const call = readCall(this.#config, options);
-    const held = await mapLimited(wanted, (key) => this.#operations.delete(key, call));
+    const held = await mapLimited(wanted, (key) =>
+      this.#operations.delete(targetOf(this.#scope, key), call),
+    );
     return held.filter(Boolean).length;
   }
 
   /**
    * Resolves with the cached value, or runs `loader` and stores its result. The TTL starts when it
-   * is stored, and ends at most `maxTtl` after the load began. Counts a hit or miss.
+   * is stored, and ends at most `maxTtl` after the load began. Counts a hit or miss. Stale entries
+   * are served as by `TTLCache`.
    *
    * A key is loaded once in the whole cluster: concurrent callers wait for that value, for at most
    * a minute. If the key is written, deleted or cleared while the loader runs, the result is
@@ -263,21 +421,40 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     this: IfUnknown<V>,
     key: Key,
     loader: LoaderOf<V, R>,
-    options?: Duration | Date | LoadOptions<R & {}>,
+    options?: LoadHow<R & {}>,
   ): Promise<R>;
-  getOrSet(key: Key, loader: Loader<V>, options?: Duration | Date | LoadOptions<V>): Promise<V>;
+  getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V>;
   /** The same, with a loader that may find nothing. */
   getOrSet(
     key: Key,
     loader: LoaderOf<V, V | undefined>,
-    options?: Duration | Date | LoadOptions<V>,
+    options?: LoadHow<V>,
   ): Promise<V | undefined>;
   // `ReturnType` and `Parameters` see only the last signature, so the released one stays last.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
   async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
-    needFunction(loader, 'the loader');
-    return this.#operations.load(key, loader, readLoading(this.#config, options));
+    warnOfSurplus('getOrSet', 3, arguments);
+    const loading = this.#loading(loader, options);
+    return (await this.#operations.loads.one(this.#scope, key, loader, loading)).value;
+  }
+
+  /** The same as {@link getOrSet}, with the source of the value. */
+  getOrSetEntry<R extends V>(
+    this: IfUnknown<V>,
+    key: Key,
+    loader: LoaderOf<V, R>,
+    options?: LoadHow<R & {}>,
+  ): Promise<Loaded<R>>;
+  getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>>;
+  getOrSetEntry(
+    key: Key,
+    loader: LoaderOf<V, V | undefined>,
+    options?: LoadHow<V>,
+  ): Promise<Loaded<V | undefined>>;
+  async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
+    warnOfSurplus('getOrSetEntry', 3, arguments);
+    return this.#operations.loads.one(this.#scope, key, loader, this.#loading(loader, options));
   }
 
   /**
@@ -301,8 +478,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     loader: BatchLoader<V>,
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>> {
-    needFunction(loader, 'the loader');
-    return this.#operations.loadMany(readKeys(keys), loader, readLoading(this.#config, options));
+    warnOfSurplus('getOrSetMany', 3, arguments);
+    const loading = this.#loading(loader, options);
+    return this.#operations.loads.many(this.#scope, readKeys(keys), loader, loading);
   }
 
   /**
@@ -310,11 +488,20 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * whether it was stored. Engines only: plain nodes cannot compare and set.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`.
    */
-  async compareAndSet(key: Key, expectedVersion: Version, value: V): Promise<boolean> {
+  async compareAndSet(
+    key: Key,
+    expectedVersion: Version,
+    value: V,
+    ttlOrOptions?: Duration | Date | WriteOptions,
+  ): Promise<boolean> {
     if (this.#config.canCompare !== true) {
       throw new CacheError('ERR_CACHE_UNSUPPORTED', 'compareAndSet needs an engine; use set');
     }
-    return this.set(key, value, { ifVersion: expectedVersion });
+    const given: WriteOptions = asOptions(ttlOrOptions);
+    const isOne = (given.ifVersion ?? expectedVersion) === expectedVersion;
+    // An empty text matches no version, whereas `undefined` would be no condition.
+    const ifVersion = (isOne ? expectedVersion : undefined) ?? ('' as unknown as Version);
+    return this.set(key, value, { ...given, ifVersion });
   }
 
   /**
@@ -322,7 +509,17 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_CLOSED`.
    */
   getStats(): DistributedStats {
-    return this.#operations.stats();
+    const counts = this.#counts();
+    for (const [name, before] of Object.entries(this.#scope.namespace.atReset)) {
+      counts[name as keyof Counts] -= before;
+    }
+    const { hits, misses } = counts;
+    return Object.freeze({ ...counts, hitRate: hits === 0 ? 0 : hits / (hits + misses) });
+  }
+
+  /** Sets the counters to zero. @throws {CacheError} `ERR_CACHE_CLOSED` */
+  resetStats(): void {
+    this.#scope.namespace.atReset = this.#counts();
   }
 
   /**
@@ -331,7 +528,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an engine places keys by itself.
    */
   async replicas(key: Key): Promise<readonly string[]> {
-    return this.#nodesOnly().replicas(encodedKey(key));
+    return this.#nodesOnly().replicas(this.#scope.keyOf(key));
   }
 
   /**
@@ -362,10 +559,12 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /**
    * Closes the links. Pending and later calls reject with `ERR_CACHE_CLOSED`.
-   * The near cache is emptied, not closed.
+   * The near cache is emptied, not closed. A namespace is closed only with its cache.
    */
   async close(): Promise<void> {
-    await this.#operations.close();
+    if (this.#scope.prefix === '') {
+      await this.#operations.close();
+    }
   }
 
   /** The same as {@link close}, for `await using`. */
@@ -373,12 +572,56 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     await this.close();
   }
 
+  #setting(given: Duration | Date | WriteOptions | undefined): Setting {
+    return given === undefined
+      ? (this.#plainSetting ??= readSetting(this.#config))
+      : readSetting(this.#config, given);
+  }
+
+  #loading(loader: unknown, given: LoadHow<V> | undefined): Loading<V> {
+    needFunction(loader, 'the loader');
+    return given === undefined
+      ? (this.#plainLoading ??= readLoading(this.#config))
+      : readLoading(this.#config, given);
+  }
+
+  /** The backend's counters belong to the whole cache. */
+  #counts(): Counts {
+    const ofBackend = this.#operations.backend.counts();
+    return { ...this.#scope.namespace.counts, ...(this.#scope.prefix === '' && ofBackend) };
+  }
+
   #nodesOnly(): Quorum {
-    if (this.#quorum === undefined) {
+    const { backend } = this.#operations;
+    if (!(backend instanceof Quorum)) {
       throw new CacheError('ERR_CACHE_UNSUPPORTED', 'this method needs nodes, not an engine');
     }
-    return this.#quorum;
+    return backend;
   }
+}
+
+/** Checks the options of a cache. The engine comes last, since it then belongs to this cache. */
+function partsOf<V>(options: DistributedOptions<V> | EngineOptions<V>): Parts<V> {
+  refuseLocalOptions(options);
+  const settingsOf = readSettings(Object(options) as typeof options);
+  const { backend, config } = backendOf(options);
+  const settings = settingsOf(config, backend);
+  return new Parts({ ...options }, new CacheOperations(backend, settings), new Scope(settings));
+}
+
+function backendOf<V>(options: DistributedOptions<V> | EngineOptions<V>): {
+  backend: Backend;
+  config: CacheConfig<V>;
+} {
+  if (!isOnEngine(options)) {
+    const config = readClusterOptions(options);
+    return { backend: new Quorum(config), config };
+  }
+  const engine = options.engine as Partial<BackendEngine> | undefined;
+  if (typeof engine?.[BACKEND] !== 'function') {
+    throw wrongType(`engine is ${describe(engine)}; give a redisEngine() or natsEngine()`);
+  }
+  return engine[BACKEND](options);
 }
 
 function isOnEngine<V>(

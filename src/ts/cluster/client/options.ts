@@ -1,31 +1,14 @@
-/** Checks the options of a distributed cache and of its calls. */
+/** Checks the options by which a distributed cache reaches its nodes or its engine. */
 
 import type { Codec } from '../../base/codec.js';
-import { CacheError, describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
-import {
-  asOptions,
-  checkSignal,
-  milliseconds,
-  plainToken,
-  readInteger,
-  spanOf,
-} from '../../base/inputs.js';
-import { checkFunction, checkNames, readFlag } from '../../base/options.js';
+import { describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
+import { milliseconds, plainToken, readInteger } from '../../base/inputs.js';
+import { checkNames, readFlag } from '../../base/options.js';
 import { findWebSocket } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
-import { checkAborted } from '../../base/waiting.js';
-import { READ_ALL, READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
 import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
-import type {
-  CallOptions,
-  DistributedOptions,
-  LoadOptions,
-  NearStore,
-  ReadOptions,
-  WriteOptions,
-} from '../links/types.js';
+import type { DistributedOptions, NearStore, SharedOptions } from '../links/types.js';
 import type { Token } from '../links/wire.js';
-import type { Round } from './round.js';
 
 /** How many replicas there are, and how many have to answer. */
 interface Quorums {
@@ -43,6 +26,7 @@ export interface Membership extends Quorums {
 /** The checked options that nodes and engines have in common; durations in milliseconds. */
 export interface CacheConfig<V> {
   readonly defaultTtl: number;
+  readonly minTtl: number;
   readonly maxTtl: number;
   readonly timeout: number;
   /** Whether writes can have a condition. */
@@ -58,6 +42,18 @@ export interface ClusterConfig<V> extends CacheConfig<V> {
   readonly hedge: boolean;
   readonly token: Token;
 }
+
+/** The options that are the same on all backends; `settings.ts` checks them. */
+export const SHARED_NAMES: readonly (keyof SharedOptions)[] = [
+  'staleWhileRevalidate',
+  'staleIfError',
+  'jitter',
+  'waitUntil',
+  'name',
+  'logger',
+  'enabled',
+  'reservedPrefix',
+];
 
 const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
   'nodes',
@@ -82,7 +78,7 @@ const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range, or quorums that do not overlap.
  */
 export function readClusterOptions<V>(options: DistributedOptions<V>): ClusterConfig<V> {
-  checkNames(options, NAMES);
+  checkNames(options, [...NAMES, ...SHARED_NAMES]);
   const { maxTtl = '24h', epoch = 1, hedge = true, readRepair = 'blocking' } = options;
   if (![false, 'blocking', 'async'].includes(readRepair)) {
     throw wrongType(`readRepair is ${describe(readRepair)}; give 'blocking', 'async' or false`);
@@ -109,7 +105,7 @@ export function readCacheOptions<V>(
     throw wrongType(`codec is ${kindOf(codec)}; give { encode, decode }`);
   }
   const ttl = readTtl(defaultTtl, 'defaultTtl', maxTtl);
-  return { defaultTtl: ttl, maxTtl, timeout: finite(timeout, 'timeout'), near, codec };
+  return { defaultTtl: ttl, minTtl: 1, maxTtl, timeout: finite(timeout, 'timeout'), near, codec };
 }
 
 /** Returns the nodes of an epoch and the quorums that `options` ask for. */
@@ -144,7 +140,7 @@ export function checkSuccession(before: Membership, next: Membership): void {
 }
 
 /** Returns a TTL in whole milliseconds, which is at most `maxTtl`. */
-function readTtl(ttl: Duration, name: string, maxTtl: number): number {
+export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
   const ms = milliseconds(ttl, name);
   if (ms > maxTtl) {
     throw outOfRange(
@@ -156,7 +152,7 @@ function readTtl(ttl: Duration, name: string, maxTtl: number): number {
 }
 
 /** Returns a finite duration in milliseconds. */
-function finite(span: Duration, name: string): number {
+export function finite(span: Duration, name: string): number {
   const ms = milliseconds(span, name);
   if (ms === Infinity) {
     throw outOfRange(`${name} is Infinity; give a finite duration`);
@@ -211,150 +207,4 @@ export interface Writing extends Call {
   readonly ttl: number;
   readonly ifAbsent?: boolean | undefined;
   readonly ifVersion?: string | undefined;
-}
-
-/** A checked load. */
-export interface Loading<V> {
-  readonly ttl: number;
-  /** `Infinity`: none. */
-  readonly timeout: number;
-  readonly signal: AbortSignal | undefined;
-  readonly shouldCache: ((value: V) => boolean) | undefined;
-  /** Whether to load without a lease if the nodes or the engine cannot be reached. */
-  readonly loadsWhenUnavailable: boolean;
-  /** Set only by `getOrSetMany`. */
-  readonly round?: Round<V>;
-}
-
-/** Options of local caches that neither nodes nor engines support. */
-const UNSUPPORTED = [
-  'sliding',
-  'tags',
-  'staleWhileRevalidate',
-  'staleIfError',
-  'refreshAhead',
-  'softTimeout',
-  'cacheErrors',
-  'fresh',
-];
-
-/** Options that only engines support. */
-const CONDITIONS = ['ifAbsent', 'ifVersion'];
-
-const READS = new Map([
-  ['one', READ_ONE],
-  ['quorum', READ_QUORUM],
-  ['all', READ_ALL],
-]);
-
-/** Returns the checked options of a call that neither reads a value nor writes one. */
-export function readCall(config: CacheConfig<unknown>, options: CallOptions = {}): Call {
-  checkNames(options, ['timeout', 'signal']);
-  return callOf(config, options);
-}
-
-/** Returns the checked options of a read. */
-export function readReading(config: CacheConfig<unknown>, options?: ReadOptions): Reading {
-  if (options === undefined) {
-    return { timeout: config.timeout, signal: undefined, consistency: READ_QUORUM };
-  }
-  checkNames(options, ['consistency', 'timeout', 'signal']);
-  const { consistency = 'quorum' } = options;
-  const kind = READS.get(consistency);
-  if (kind === undefined) {
-    throw wrongType(`consistency is ${describe(consistency)}; give 'one', 'quorum' or 'all'`);
-  }
-  const { timeout, signal } = callOf(config, options);
-  return { timeout, signal, consistency: kind };
-}
-
-/**
- * Returns the checked options of a write.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
- */
-export function readWriting(
-  config: CacheConfig<unknown>,
-  given?: Duration | Date | WriteOptions,
-): Writing {
-  if (given === undefined) {
-    return { timeout: config.timeout, signal: undefined, ttl: config.defaultTtl };
-  }
-  const options: WriteOptions = asOptions(given);
-  checkSupported(options, config.canCompare === true);
-  checkNames(options, ['ttl', 'timeout', 'signal', ...CONDITIONS]);
-  const { ifAbsent, ifVersion } = options;
-  return {
-    ...callOf(config, options),
-    ttl: ttlOf(config, options.ttl),
-    ifAbsent: ifAbsent === undefined ? undefined : readFlag(ifAbsent, 'ifAbsent'),
-    ifVersion: ifVersion as string | undefined,
-  };
-}
-
-/**
- * Returns the checked options of a load.
- * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
- */
-export function readLoading<V>(
-  config: CacheConfig<unknown>,
-  given?: Duration | Date | LoadOptions<V>,
-): Loading<V> {
-  const options: LoadOptions<V> = asOptions(given);
-  checkSupported(options);
-  checkNames(options, ['ttl', 'timeout', 'shouldCache', 'signal', 'whenUnavailable']);
-  checkFunction(options.shouldCache, 'shouldCache');
-  const { timeout, signal, whenUnavailable = 'fail' } = options;
-  if (whenUnavailable !== 'fail' && whenUnavailable !== 'load') {
-    throw wrongType(`whenUnavailable is ${describe(whenUnavailable)}; give 'fail' or 'load'`);
-  }
-  return {
-    ttl: ttlOf(config, options.ttl),
-    timeout: timeout === undefined ? Infinity : milliseconds(timeout, 'timeout'),
-    signal: readSignal(signal),
-    shouldCache: options.shouldCache?.bind(options),
-    loadsWhenUnavailable: whenUnavailable === 'load',
-  };
-}
-
-/** Returns the TTL that a loader asks for. */
-export function readLoaderTtl(
-  config: CacheConfig<unknown>,
-  given: Duration | Date | { ttl?: Duration },
-): number | undefined {
-  const options: { ttl?: Duration } = asOptions(given);
-  checkSupported(options);
-  checkNames(options, ['ttl']);
-  return options.ttl === undefined ? undefined : ttlOf(config, options.ttl);
-}
-
-/** Returns a TTL in milliseconds, the default one unless another is given. */
-export function ttlOf(
-  { defaultTtl, maxTtl }: CacheConfig<unknown>,
-  ttl: Duration | Date | undefined,
-): number {
-  return ttl === undefined ? defaultTtl : readTtl(spanOf(ttl), 'ttl', maxTtl);
-}
-
-function callOf(config: CacheConfig<unknown>, { timeout, signal }: CallOptions): Call {
-  return {
-    timeout: timeout === undefined ? config.timeout : finite(timeout, 'timeout'),
-    signal: readSignal(signal),
-  };
-}
-
-function readSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
-  checkSignal(signal);
-  checkAborted(signal);
-  return signal;
-}
-
-function checkSupported(options: object, canCompare = false): void {
-  const lacking = canCompare ? UNSUPPORTED : [...UNSUPPORTED, ...CONDITIONS];
-  const name = lacking.find(
-    (one) => (Object(options) as Record<string, unknown>)[one] !== undefined,
-  );
-  if (name !== undefined) {
-    const where = CONDITIONS.includes(name) ? 'writes to an engine' : 'local caches';
-    throw new CacheError('ERR_CACHE_UNSUPPORTED', `only ${where} support the option '${name}'`);
-  }
 }

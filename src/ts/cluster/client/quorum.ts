@@ -22,7 +22,6 @@ import { clientSource, openPool } from './client-source.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
 import {
   Coordinator,
-  type HeldEntry,
   type NodeEntry,
   type NodeLease,
   type NodeRequest,
@@ -154,7 +153,7 @@ export class Quorum implements Backend {
 
   /** Writes over an entry from a quorum read. Resolves with false if the key has a newer write. */
   async replace(
-    held: HeldEntry,
+    held: NodeEntry,
     entry: EncodedEntry,
     ttlMs: number,
     kind: ReplaceKind,

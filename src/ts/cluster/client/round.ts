@@ -9,9 +9,7 @@ import { KeyedQueue } from '../../base/single-flight.js';
 import { checkAborted } from '../../base/waiting.js';
 import type { LoaderContext } from '../links/types.js';
 import { isUnavailable } from './breaker.js';
-
-/** The concurrency of `getMany` and similar methods. It is below a node's initial window. */
-export const CALLS_MAX = 64;
+import { CALLS_MAX } from './concurrency.js';
 
 /** One attempt to read or load some keys. */
 export class Round<V> extends Batch<V, LoaderContext<V>> {

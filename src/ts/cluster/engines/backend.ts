@@ -26,10 +26,10 @@ import {
   type Lease,
   type Lookup,
 } from '../client/backend.js';
-import { readCacheOptions, type Reading, type Writing } from '../client/options.js';
+import { readCacheOptions, SHARED_NAMES, type Reading, type Writing } from '../client/options.js';
 import { CacheConnectionError, closedError } from '../links/errors.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
-import type { Token } from '../links/wire.js';
+import { toHex, type Token } from '../links/wire.js';
 import { EngineCalls } from './calls.js';
 import { pause } from './opening.js';
 import {
@@ -45,6 +45,8 @@ import {
 interface EngineLease extends Lease {
   readonly key: Key;
   guard?: StoreGuard | undefined;
+  /** The check of that guard, which outlasts it. */
+  isHeld?: StoreGuard['isHeld'] | undefined;
   /** Resolves when no renewal is under way. */
   held?: Promise<StoreLease | undefined> | undefined;
 }
@@ -120,14 +122,18 @@ export function makeEngine(
       if (foreign !== undefined) {
         throw unsupportedBy(name, `the option '${foreign}'; leave it out`);
       }
-      checkNames(options, NAMES);
+      checkNames(options, [...NAMES, ...SHARED_NAMES]);
       if (options.token !== undefined && setToken === undefined) {
         throw unsupportedBy(name, "the cache's option 'token'; use the engine's credentials");
       }
       if (options.near !== undefined && !limits.watch) {
         throw unsupportedBy(name, "the option 'near', because it does not report changes");
       }
-      const config = { ...readCacheOptions(options, Infinity), canCompare: true };
+      const config = {
+        ...readCacheOptions(options, Infinity),
+        minTtl: limits.minTtlMs,
+        canCompare: true,
+      };
       if (isTaken) {
         throw wrongType('this engine already has a cache; make one engine for each cache');
       }
@@ -189,6 +195,10 @@ class EngineBackend implements Backend {
   counts(): Partial<DistributedStats> {
     this.checkOpen();
     return {};
+  }
+
+  now(): number {
+    return Date.now();
   }
 
   async connect(): Promise<void> {
@@ -273,6 +283,23 @@ class EngineBackend implements Backend {
     return isStored;
   }
 
+  async isCurrent({ key, isHeld }: EngineLease, timeoutMs: number): Promise<boolean> {
+    // An engine that is full or read-only has refused the guard, and shows no removal.
+    return isHeld === undefined
+      ? (await this.#read(key, timeoutMs)) === undefined
+      : this.#call(timeoutMs, isHeld);
+  }
+
+  replace(
+    held: FoundEntry,
+    entry: EncodedEntry,
+    ttl: number,
+    _kind: unknown,
+    timeout: number,
+  ): Promise<boolean> {
+    return this.put(entry, { ttl, timeout, signal: undefined, ifVersion: toHex(held.version) });
+  }
+
   keep(lease: EngineLease): () => void {
     let isRenewing = false;
     const renew = async (held: StoreLease | undefined): Promise<StoreLease | undefined> => {
@@ -339,6 +366,7 @@ class EngineBackend implements Backend {
     const [guard, read] = await Promise.allSettled([guarding, this.#read(key, timeoutMs)]);
     // Without a guard the loaded value is returned to the callers but not stored.
     lease.guard = guard.status === 'fulfilled' ? guard.value : undefined;
+    lease.isHeld = lease.guard?.isHeld;
     if (read.status === 'fulfilled' && read.value === undefined) {
       this.#leases.set(key, lease);
       return lease;

@@ -3,7 +3,15 @@
 import type { BatchLoaderOf } from '../../base/batch.js';
 import type { Codec } from '../../base/codec.js';
 import type { WebSocketConstructor } from '../../base/platform.js';
-import type { Duration, Entry, Key, Version } from '../../base/types.js';
+import type {
+  CacheEvents,
+  CacheOptions,
+  Duration,
+  Entry,
+  Key,
+  SetOptions,
+  Version,
+} from '../../base/types.js';
 
 /**
  * How many replicas a read asks: `one` (fast, may be outdated), a `quorum` (never older than a
@@ -68,8 +76,30 @@ export interface NearStore<V> {
   clear(): Promise<void>;
 }
 
+/** Options of a distributed cache that are the same on nodes and on engines. */
+export interface SharedOptions extends Pick<
+  CacheOptions<unknown>,
+  'staleWhileRevalidate' | 'staleIfError' | 'jitter' | 'waitUntil' | 'name'
+> {
+  /**
+   * Whether the cache is used. With `false` every read is a miss and nothing is sent, not even a
+   * removal. Concurrent loads are still shared. @defaultValue `true`
+   */
+  enabled?: boolean;
+  /**
+   * Receives the errors of listeners and of loads behind stale values, if the event `error` has no
+   * listener. @defaultValue `console`
+   */
+  logger?: { error(error: unknown): void };
+  /**
+   * Prefix of the keys that tags, namespaces and refreshes need, for a token that allows only keys
+   * with that prefix. All clients must give the same. @defaultValue `''`
+   */
+  reservedPrefix?: string;
+}
+
 /** Options of a distributed cache. An unknown name is a `TypeError`. */
-export interface DistributedOptions<V> {
+export interface DistributedOptions<V> extends SharedOptions {
   /** The nodes of this epoch, 1 to 32. */
   nodes: readonly (NodeAddress | NodeOptions)[];
   /** Number of this set of nodes. Nodes in another epoch refuse the client. @defaultValue `1` */
@@ -128,10 +158,14 @@ export interface ReadOptions extends CallOptions {
   consistency?: Consistency;
 }
 
+/** The TTL, the stale windows and the tags of an entry. */
+export type EntryOptions = Pick<
+  SetOptions,
+  'ttl' | 'tags' | 'staleWhileRevalidate' | 'staleIfError'
+>;
+
 /** Options of one write. */
-export interface WriteOptions extends CallOptions {
-  /** TTL of the entry. @defaultValue the cache's `defaultTtl` */
-  ttl?: Duration;
+export interface WriteOptions extends CallOptions, EntryOptions {
   /** On engines only, stores only if no entry is held under the key. */
   ifAbsent?: boolean;
   /** On engines only, stores only if the entry has this version, from `getEntry`. */
@@ -144,12 +178,12 @@ export interface LoaderContext<V> {
   readonly key: Key;
   /** Aborts when no caller waits any more, or at the `timeout`. */
   readonly signal: AbortSignal;
-  /** The stale entry, in caches that have one: here always `undefined`. */
+  /** The entry when the load began, fresh or stale. */
   readonly stale: Entry<V> | undefined;
-  /** Whether the load runs in the background: here always `false`. */
+  /** Whether the load began in the background, with no caller waiting. */
   readonly background: boolean;
-  /** Sets the TTL with which the value is stored. */
-  setOptions(options: { ttl?: Duration }): void;
+  /** Sets options for storing the value; they take precedence over those of the call. */
+  setOptions(options: EntryOptions): void;
   /** Keeps the value from being stored. */
   skip(): void;
 }
@@ -164,25 +198,40 @@ export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
 export type BatchLoader<V, R = V> = BatchLoaderOf<R, LoaderContext<V>>;
 
 /** Options of a load. */
-export interface LoadOptions<V> {
-  /** TTL of the value. @defaultValue the cache's `defaultTtl` */
-  ttl?: Duration;
+export interface LoadOptions<V> extends EntryOptions {
+  /** After this part of the TTL, 0 ≤ x < 1, a hit starts a load in the background. */
+  refreshAhead?: number;
   /**
-   * Longest duration of the loader, after which the load fails with `ERR_CACHE_LOAD_TIMEOUT`.
+   * Longest duration of the loader, after which the load fails with `ERR_CACHE_LOAD_TIMEOUT`. With
+   * stale windows, tags, a namespace or `refreshAhead` it includes the wait for another client.
    * @defaultValue `Infinity`
    */
   timeout?: Duration;
+  /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
+  softTimeout?: Duration;
+  /** How many replicas are asked; with `'one'` a near copy may answer. @defaultValue `'quorum'` */
+  consistency?: Consistency;
   /** Whether the value is stored; it is returned in either case. @defaultValue always */
   shouldCache?(value: V): boolean;
   /**
    * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
    * all the same, once per key and client at a time, and its value is not stored. After three
-   * timeouts it runs at once, until the cache answers a probe.
+   * timeouts it runs at once, until the cache answers a probe. With `near` and the consistency
+   * `'one'`, the value is kept locally during the outage, for at most a minute.
    * @defaultValue `'fail'`
    */
   whenUnavailable?: 'fail' | 'load';
   /** Ends the waiting of this call; the load continues for other callers. */
   signal?: AbortSignal;
+}
+
+/** Options of a load whose TTL may depend on the value. */
+export interface LoadingOptions<V> extends Omit<LoadOptions<V>, 'ttl'> {
+  /**
+   * TTL of the value, or a function of the value that returns a TTL or the `Date` of the deadline.
+   * @defaultValue the cache's `defaultTtl`
+   */
+  ttl?: Duration | ((value: V) => Duration | Date | undefined);
 }
 
 /** The state of a node as this client sees it. */
@@ -195,13 +244,15 @@ export interface NodeHealth {
   readonly rttMs: number;
 }
 
-/** The events of a distributed cache. */
-export interface DistributedEvents {
+/** The events of a distributed cache: those of its nodes, and of this client's own calls. */
+export interface DistributedEvents extends Pick<CacheEvents, 'hit' | 'miss' | 'refresh' | 'error'> {
+  /** This client has stored a value. */
+  set: { readonly key: Key };
   /** The state of a node has changed. Frozen. */
   node: Pick<NodeHealth, 'id' | 'state'>;
 }
 
-/** Counters of a client since it was made. Frozen. */
+/** Counters of a client since it was made or since `resetStats`. Frozen. */
 export interface DistributedStats {
   /** Reads that found an entry, near copies included. */
   readonly hits: number;
@@ -209,6 +260,8 @@ export interface DistributedStats {
   readonly misses: number;
   /** `hits / (hits + misses)`, 0 before the first read. */
   readonly hitRate: number;
+  /** Stale entries that `getOrSet` served, at once (these are hits too) or instead of an error. */
+  readonly staleHits: number;
   /** Reads that a near copy answered. */
   readonly nearHits: number;
   /** Reads and loads that joined another of the same key. */

@@ -7,9 +7,17 @@
 import { describe, wrongType } from '../../base/errors.js';
 import { nodeBuiltin } from '../../base/platform.js';
 import type { Metrics } from '../cache/scope.js';
-import type { Counts } from '../store/namespaces.js';
+import type { Counts as LocalCounts } from '../store/namespaces.js';
 
-/** A cache with metrics: a `TTLCache` or one of its namespaces. */
+/** The counters of either kind of cache. Each exports those that it has. */
+type Counts = Partial<
+  Record<
+    keyof LocalCounts | 'nearHits' | 'unstored' | 'repairs' | 'hints' | 'hedges' | 'failovers',
+    number
+  >
+>;
+
+/** A cache with metrics: a `TTLCache`, a `DistributedCache` or one of their namespaces. */
 export interface Measured {
   /** Returns the counters. */
   getStats(): object;
@@ -54,6 +62,12 @@ const METRICS = Object.entries({
   items: ['Gauge', 'items', '{entry}', 'Entries.'],
   weight: ['Gauge', 'weight', '1', 'Total weight.'],
   wasmBytes: ['Gauge', 'wasm_bytes', 'By', 'WebAssembly memory.'],
+  nearHits: ['Counter', 'near_hits', '{read}', 'Reads that a near copy answered.'],
+  unstored: ['Counter', 'unstored', '{load}', 'Loaded values that were not stored.'],
+  repairs: ['Counter', 'repairs', '{write}', 'Repairs of replicas that were behind.'],
+  hints: ['Counter', 'hints', '{write}', 'Writes kept for replicas that missed them.'],
+  hedges: ['Counter', 'hedges', '{read}', 'Reads repeated because a replica was slow.'],
+  failovers: ['Counter', 'failovers', '{read}', 'Reads repeated because a replica was silent.'],
 } satisfies Record<keyof Counts, Metric>) as [keyof Counts, Metric][];
 
 const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
@@ -78,9 +92,9 @@ export function metricsText(...caches: readonly Measured[]): string {
     const full = `tidecache_${name}${isGauge ? '' : '_total'}`;
     const head = `# HELP ${full} ${help}\n# TYPE ${full} ${kind.toLowerCase()}\n`;
     const lines = [...rows]
-      .filter(([, { hasGauges }]) => !isGauge || hasGauges)
-      .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]}\n`);
-    return head + lines.join('');
+      .filter(([, { hasGauges, counts }]) => counter in counts && (!isGauge || hasGauges))
+      .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]!}\n`);
+    return lines.length === 0 && rows.size > 0 ? '' : head + lines.join('');
   }).join('');
 }
 
@@ -101,15 +115,16 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
   if (typeof api?.metrics?.getMeter !== 'function') {
     throw wrongType(`the API is ${describe(api)}; give the package @opentelemetry/api`);
   }
-  const { name, of } = metricsOf(cache);
+  const { name, of, counts: own } = metricsOf(cache);
   const shown = nameOf(instrumented, name, of);
   const meter = api.metrics.getMeter('tidecache') as Meter;
-  const ends = METRICS.map(([counter, [kind, name, unit, description]]) => {
+  const metrics = METRICS.filter(([counter]) => counter in own);
+  const ends = metrics.map(([counter, [kind, name, unit, description]]) => {
     const instrument = meter[`createObservable${kind}`](`tidecache.${name}`, { description, unit });
     const observe: Observe = (result) => {
       for (const { namespace, counts, hasGauges } of rowsOf(cache)) {
         if (kind === 'Counter' || hasGauges) {
-          result.observe(counts[counter], { cache: shown, namespace });
+          result.observe(counts[counter]!, { cache: shown, namespace });
         }
       }
     };
@@ -140,11 +155,11 @@ export function publish(
   cache: Measured,
   channels = nodeBuiltin('diagnostics_channel') as Channels | undefined,
 ): () => void {
-  const { name } = metricsOf(cache);
+  const { name, events = EVENTS } = metricsOf(cache);
   if (typeof channels?.channel !== 'function') {
     throw wrongType('there is no diagnostics channel here; give node:diagnostics_channel');
   }
-  const offs = EVENTS.map((event) => {
+  const offs = events.map((event) => {
     const channel = channels.channel(`tidecache:${event}`);
     return cache.on(event as 'hit', (payload) => {
       if (channel.hasSubscribers) {
@@ -206,11 +221,13 @@ function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   }));
 }
 
-function metricsOf(cache: Measured): Metrics {
+function metricsOf(cache: Measured): Metrics & { readonly events?: readonly string[] } {
   const of = Object(cache) as Record<symbol, (() => Metrics) | undefined>;
   const read = of[Symbol.for('tidecache.metrics')];
   if (typeof read !== 'function') {
-    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package`);
+    throw wrongType(
+      `the cache is ${describe(cache)}; give a TTLCache of this package, or a DistributedCache`,
+    );
   }
   return read.call(cache);
 }

@@ -1,0 +1,133 @@
+/** How the concurrent calls of one client are merged, ordered and limited. */
+
+import { endFlight, Flight } from '../../base/single-flight.js';
+import type { Key } from '../../base/types.js';
+
+/** The concurrency of `getMany` and similar methods. It is below a node's initial window. */
+export const CALLS_MAX = 64;
+
+/**
+ * Merges concurrent calls that have the same name.
+ *
+ * Only reads that begin in the same turn are merged: a read that joined an earlier request could
+ * miss a write acknowledged in between. Frames are sent when the turn is over. If a lease is valid
+ * for one call only, other calls have to wait until that call settles.
+ */
+export class SharedCalls<T> {
+  readonly #open = new Map<string, Flight<T>>();
+  /** The calls of this turn, if calls stay open longer. */
+  readonly #unsent: Map<string, Flight<T>>;
+
+  constructor(endsWithTurn: boolean) {
+    this.#unsent = endsWithTurn ? this.#open : new Map<string, Flight<T>>();
+  }
+
+  has(name: string): boolean {
+    return this.#open.has(name);
+  }
+
+  /** Whether a call of this name is open that began in an earlier turn. */
+  isSent(name: string): boolean {
+    return this.#open.has(name) && !this.#unsent.has(name);
+  }
+
+  /** Returns the call of this name, begun by `begin` if there is none to join. */
+  join(name: string, begin: () => Promise<T>): { call: Flight<T>; isFirst: boolean } {
+    const open = this.#open.get(name);
+    if (open !== undefined) {
+      return { call: open, isFirst: false };
+    }
+    const call = new Flight<T>();
+    call.result = begin();
+    if (this.#unsent.size === 0) {
+      queueMicrotask(() => {
+        this.#unsent.clear();
+      });
+    }
+    this.#unsent.set(name, call);
+    if (this.#open !== this.#unsent) {
+      const end = (): boolean => this.#open.delete(name);
+      call.result.then(end, end);
+      this.#open.set(name, call);
+    }
+    return { call, isFirst: true };
+  }
+}
+
+/**
+ * Sends the calls for a key in their order, although some writes first wait for a read, such as
+ * that of a marker. A call waits until earlier writes are sent, not until they are answered.
+ */
+export class SendOrder {
+  readonly #unsent = new Map<Key, Promise<unknown>>();
+  /** The same without touches, which need not read one after the other. */
+  readonly #unsentValues = new Map<Key, Promise<unknown>>();
+  readonly #isOff: boolean;
+
+  /** With `isOff` nothing is ordered: in edge workers no request may wait for another. */
+  constructor(isOff: boolean) {
+    this.#isOff = isOff;
+  }
+
+  /** Resolves when the earlier writes of a key are sent; `undefined` if they are. */
+  sent(key: Key, isTouch = false): Promise<unknown> | undefined {
+    return this.#unsent.size === 0
+      ? undefined
+      : (isTouch ? this.#unsentValues : this.#unsent).get(key);
+  }
+
+  /** Calls `send` when the earlier writes of all keys are sent. */
+  afterAll<T>(send: () => Promise<T>): Promise<T> {
+    return this.#unsent.size === 0 ? send() : Promise.all(this.#unsent.values()).then(send);
+  }
+
+  /** Calls `send` with the result of `needed`, if there is one, and after earlier writes. */
+  write<N, T>(
+    key: Key,
+    needed: Promise<N> | undefined,
+    send: (needed?: N) => Promise<T>,
+    isTouch = false,
+  ): Promise<T> {
+    const before = this.sent(key);
+    if (before === undefined && needed === undefined) {
+      return send();
+    }
+    const sending = Promise.all([needed, before]).then(([result]) => [send(result)] as const);
+    if (!this.#isOff) {
+      const sent: Promise<void> = Promise.allSettled([sending, before]).then(() => {
+        endFlight(this.#unsent, key, sent);
+        endFlight(this.#unsentValues, key, sent);
+      });
+      this.#unsent.set(key, sent);
+      if (!isTouch) {
+        this.#unsentValues.set(key, sent);
+      }
+    }
+    return sending.then(([answer]) => answer);
+  }
+}
+
+/**
+ * Resolves with the results of `call` for all items, in their order. The first {@link CALLS_MAX}
+ * calls begin in this turn; after a failure none begins.
+ */
+export async function mapLimited<T, R>(
+  items: readonly T[],
+  call: (item: T) => Promise<R>,
+): Promise<R[]> {
+  const results: R[] = [];
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < items.length) {
+      const at = next++;
+      try {
+        results[at] = await call(items[at]!);
+      } catch (error) {
+        next = items.length;
+        throw error;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(CALLS_MAX, items.length) }, work));
+  return results;
+}

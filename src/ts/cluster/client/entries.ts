@@ -1,0 +1,209 @@
+/**
+ * Entries on their way to and from the backend: codec, envelope, tags and near copies. Loads and
+ * the other operations share these steps.
+ */
+
+import { decode, encode, STRUCTURED, TEXT, type Encoded } from '../../base/codec.js';
+import { checkPair } from '../../base/inputs.js';
+import { jittered, windowOf, type Lifetime } from '../../base/lifetime.js';
+import { needsRefresh, type CheckedLoad } from '../../base/load-rules.js';
+import type { Entry, Key, Version } from '../../base/types.js';
+import { abortable } from '../../base/waiting.js';
+import { tooLarge } from '../links/errors.js';
+import { toHex } from '../links/wire.js';
+import type { Backend, EncodedKey, FoundEntry } from './backend.js';
+import { Breaker } from './breaker.js';
+import { SendOrder, SharedCalls } from './concurrency.js';
+import { envelopeBytes, TAIL_MS_MAX, unwrap, type Held, type Spans } from './envelope.js';
+import { Markers, type MarkerReads } from './markers.js';
+import { NearCopies } from './near.js';
+import type { Reading } from './options.js';
+import type { Scope } from './scope.js';
+import { tagsOf, type Settings } from './settings.js';
+
+/** A key of a call. */
+export interface Target<V> {
+  readonly scope: Scope<V>;
+  readonly key: Key;
+  /** The key in the backend. */
+  readonly stored: EncodedKey;
+  /** Whether the call has been counted as one that joined another. */
+  isCoalesced: boolean;
+}
+
+/** An entry whose tags were checked. */
+export interface Checked<V> {
+  readonly held: Held;
+  /** False if one of its tags was invalidated. */
+  readonly isValid: boolean;
+  /** Its value, if that was decoded for a near copy. */
+  readonly copy: V | undefined;
+}
+
+/** Returns the target of a key, or throws. */
+export function targetOf<V>(scope: Scope<V>, key: Key): Target<V> {
+  return { scope, key, stored: scope.keyOf(key), isCoalesced: false };
+}
+
+/** Counts once that a call has joined another. */
+export function coalesce<V>(target: Target<V>): void {
+  if (!target.isCoalesced) {
+    target.isCoalesced = true;
+    target.scope.count('coalesced');
+  }
+}
+
+/** The entries of one client. */
+export class Entries<V> {
+  readonly backend: Backend;
+  readonly markers: Markers;
+  readonly near: NearCopies<V> | undefined;
+  readonly order: SendOrder;
+  readonly breaker = new Breaker(() => this.near?.dropUnstored());
+  readonly #settings: Settings<V>;
+  readonly #reads = new SharedCalls<FoundEntry | undefined>(true);
+
+  constructor(backend: Backend, settings: Settings<V>) {
+    this.backend = backend;
+    this.#settings = settings;
+    if (settings.near !== undefined && settings.enabled) {
+      this.near = new NearCopies(settings.near);
+      backend.onChange(this.near.drop);
+    }
+    this.markers = new Markers(backend, settings, this.near);
+    this.order = new SendOrder(settings.isolatesRequests);
+  }
+
+  /** Reads a key; calls for it in the same turn share the read. */
+  read(key: EncodedKey, reading: Reading, target?: Target<V>): Promise<FoundEntry | undefined> {
+    const name = `${reading.consistency} ${reading.timeout} ${key.key}`;
+    const { call, isFirst } = this.#reads.join(name, () => this.backend.get(key, reading));
+    if (!isFirst && target !== undefined) {
+      coalesce(target);
+    }
+    return call.join(reading.signal);
+  }
+
+  /**
+   * Reads an entry and checks its tags. The markers `expected` are read in the same round trip. With
+   * `copies`, a fresh entry may leave a near copy.
+   */
+  async look(
+    target: Target<V>,
+    reading: Reading,
+    expected = target.scope.settings.ownMarkers,
+    copies = false,
+  ): Promise<Checked<V> | undefined> {
+    const { key, stored } = target;
+    if (!this.#settings.enabled) {
+      this.backend.checkOpen();
+      return undefined;
+    }
+    const copyMsOf = copies ? this.near && this.backend.watchRead(stored, reading) : undefined;
+    const ahead = this.markers.readAhead(expected, reading);
+    let found: FoundEntry | undefined;
+    let copyMs: number;
+    try {
+      found = await this.read(stored, reading, target);
+    } finally {
+      copyMs = copyMsOf?.(found) ?? 0;
+    }
+    this.breaker.answered();
+    if (found === undefined) {
+      return undefined;
+    }
+    const held = unwrap(key, found, this.backend);
+    let copy: V | undefined;
+    // Each use of the copy checks its tags.
+    if (copyMs > 0 && this.isFresh(held)) {
+      copy = this.decode(key, held);
+      this.near?.keep(stored.key, copy, held, copyMs);
+    }
+    return this.check(held, reading, ahead, copy);
+  }
+
+  /** Checks the tags of an entry; at once if it has none. */
+  check(
+    held: Held,
+    reading: Reading,
+    ahead?: MarkerReads,
+    copy?: V,
+  ): Checked<V> | Promise<Checked<V>> {
+    if (held.tokens.size === 0) {
+      return { held, isValid: true, copy };
+    }
+    const current = this.markers.areCurrent(held.tokens, reading, ahead);
+    return abortable(current, reading.signal).then((isValid) => ({ held, isValid, copy }));
+  }
+
+  /** Resolves with the near copy of a fresh entry that `load` need not refresh, if there may be one. */
+  copy({ stored }: Target<V>, load?: CheckedLoad<V>): Promise<V | undefined> | undefined {
+    const { near, backend } = this;
+    if (near === undefined || !backend.hasValidCopy(stored) || near.unstored.has(stored.key)) {
+      return undefined;
+    }
+    const envelope = near.envelopes.get(stored.key);
+    if (envelope === undefined) {
+      return load?.refreshAhead === undefined ? near.get(stored.key) : undefined;
+    }
+    const now = backend.now();
+    const isDue = load === undefined ? envelope.fresh <= now : needsRefresh(envelope, load, now);
+    return !isDue && this.markers.areCopied(envelope.tokens) ? near.get(stored.key) : undefined;
+  }
+
+  /** Whether an entry is within its TTL. Without an envelope, the backend has decided that. */
+  isFresh(held: Held): boolean {
+    return !held.hasEnvelope || held.fresh > this.backend.now();
+  }
+
+  /** Whether an entry is neither stale nor invalidated. */
+  isLive(entry: Checked<V> | undefined): boolean {
+    return entry?.isValid === true && this.isFresh(entry.held);
+  }
+
+  /** Returns the value of an entry. */
+  decode(key: Key, held: Held): V {
+    return decode(key, held.value, this.#settings.codec);
+  }
+
+  /** Returns an entry as users get it. */
+  entryOf(key: Key, held: Held): Entry<V> {
+    return {
+      key,
+      value: this.decode(key, held),
+      createdAt: held.found.createdAtMs,
+      expiresAt: held.fresh,
+      state: this.isFresh(held) ? 'fresh' : 'stale',
+      version: toHex(held.found.version) as unknown as Version,
+      tags: tagsOf(held.tokens.keys()),
+    };
+  }
+
+  /** Returns a value as it is sent, or throws. With `markers` it has to fit into an envelope. */
+  encode(key: Key, value: V, markers: readonly string[] | undefined): Encoded {
+    checkPair(key, value);
+    const { bytes, flags } = encode(key, value, this.#settings.codec);
+    const room = this.backend.valueBytesMax - (markers === undefined ? 0 : envelopeBytes(markers));
+    if (bytes.length > room) {
+      throw tooLarge(key, bytes.length, room);
+    }
+    // Copies the bytes, because the caller or its codec may change them before they are sent.
+    const isOurs = flags === TEXT || flags === STRUCTURED;
+    return { flags, bytes: isOurs ? bytes : new Uint8Array(bytes) };
+  }
+
+  /** Returns a TTL after jitter, which does not take it below what the backend accepts. */
+  jittered(ttl: number): number {
+    const least = Math.min(ttl, this.#settings.minTtl);
+    return Math.max(least, Math.round(jittered(this.#settings, ttl)));
+  }
+
+  /** Returns the durations of an envelope. */
+  spansOf(ttl: number, windows: Pick<Lifetime, 'whileRevalidate' | 'ifError'>): Spans {
+    const { lifeMax, minTtl } = this.#settings;
+    const { whileRevalidate, ifError } = windows;
+    const window = Math.min(Math.ceil(windowOf(windows)), TAIL_MS_MAX, lifeMax - ttl);
+    const tail = ttl === Infinity ? 0 : Math.max(0, window, minTtl - ttl);
+    return { ttl, whileRevalidate, ifError, tail };
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * A distributed cache or one of its namespaces: its keys, defaults, counters and listeners.
+ *
+ * A namespace is a key prefix and one more tag. Its `clear` deletes the marker of that tag.
+ */
+
+import { CacheError, CacheKeyError, describe, wrongKey, wrongType } from '../../base/errors.js';
+import { defaultsOf, type Lifetime } from '../../base/lifetime.js';
+import { needFunction } from '../../base/options.js';
+import { isError } from '../../base/platform.js';
+import type { Key } from '../../base/types.js';
+import { LogLimiter } from '../../base/warning.js';
+import type { DistributedEvents, DistributedStats } from '../links/types.js';
+import type { EncodedKey } from './backend.js';
+import { TAG_BYTES_MAX } from './envelope.js';
+import { checkText, encodedKey, type Settings } from './settings.js';
+
+/** The counters of a client. */
+export type Counts = { -readonly [C in Exclude<keyof DistributedStats, 'hitRate'>]: number };
+
+/** The events of a client's own calls. */
+export type CallEvent = Exclude<keyof DistributedEvents, 'node'>;
+
+/** Their names. */
+export const EVENTS: readonly CallEvent[] = ['hit', 'miss', 'set', 'refresh', 'error'];
+
+/** Counters that are all zero. */
+export const NO_COUNTS: Readonly<Counts> = {
+  hits: 0,
+  misses: 0,
+  staleHits: 0,
+  nearHits: 0,
+  coalesced: 0,
+  unstored: 0,
+  loads: 0,
+  loadErrors: 0,
+  repairs: 0,
+  hints: 0,
+  hedges: 0,
+  failovers: 0,
+};
+
+/** Views of further namespaces count by themselves, so that one for each user costs no memory. */
+const NAMESPACES_MAX = 1000;
+
+/** What all views of one namespace share. */
+interface Namespace {
+  /** Its names, each followed by a colon, as events and metrics show them. */
+  readonly prefix: string;
+  readonly counts: Counts;
+  atReset: Readonly<Counts>;
+  /** The option `keyPrefix` of wrapped functions that have `key`. */
+  readonly keyPrefixes: Set<string>;
+}
+
+interface Listener {
+  /** The key prefix of its namespace. */
+  readonly prefix: string;
+  readonly call: (payload: never) => unknown;
+}
+
+/** The internals of one `DistributedCache` object. */
+export class Scope<V> {
+  readonly settings: Settings<V>;
+  readonly root: Scope<V>;
+  /** The start of its keys in the backend. */
+  readonly prefix: string;
+  readonly namespace: Namespace;
+  /** The namespaces of the whole cache, by their key prefixes. */
+  readonly #namespaces: Map<string, Namespace>;
+  readonly #loadLog: LogLimiter;
+  readonly #path: readonly string[];
+  readonly #listeners: Map<CallEvent, Set<Listener>>;
+  #forMetrics: object | undefined;
+
+  constructor(settings: Settings<V>, root?: Scope<V>, path: readonly string[] = []) {
+    this.settings = settings;
+    this.root = root ?? this;
+    this.#path = path;
+    this.#loadLog = root === undefined ? new LogLimiter() : root.#loadLog;
+    this.prefix = root === undefined ? '' : `${settings.stem}k${JSON.stringify(path)}`;
+    this.#namespaces = root === undefined ? new Map<string, Namespace>() : root.#namespaces;
+    this.#listeners = root === undefined ? new Map<CallEvent, Set<Listener>>() : root.#listeners;
+    this.namespace = this.#namespaces.get(this.prefix) ?? {
+      prefix: [...path, ''].join(':'),
+      counts: { ...NO_COUNTS },
+      atReset: NO_COUNTS,
+      keyPrefixes: new Set(),
+    };
+    if (root !== undefined && this.#namespaces.size < NAMESPACES_MAX) {
+      this.#namespaces.set(this.prefix, this.namespace);
+    }
+  }
+
+  /** Returns a namespace in this one, whose entries have this lifetime by default. */
+  child(name: string, lifetime: Lifetime): Scope<V> {
+    const path = [...this.#path, name];
+    const text = JSON.stringify(path);
+    checkText(text, 'the path of the namespace', TAG_BYTES_MAX);
+    const settings = { ...this.settings, ...defaultsOf(lifetime), ownMarkers: [`n${text}`] };
+    return new Scope(settings, this.root, path);
+  }
+
+  /** Returns the key in the backend, or throws. */
+  keyOf(key: Key): EncodedKey {
+    if (typeof key !== 'string') {
+      throw wrongKey(key);
+    }
+    if (this.prefix === '' && key.startsWith(this.settings.stem)) {
+      const message = `the key ${describe(key)} begins like those of tags and namespaces; give another`;
+      throw new CacheKeyError('ERR_CACHE_INVALID_KEY', message, { key });
+    }
+    return encodedKey(this.prefix + key);
+  }
+
+  /** Returns the namespaces as `tidecache/metrics` lists them; always the same object. */
+  forMetrics(): object {
+    return (this.#forMetrics ??= {
+      namespaces: { all: () => [...this.#namespaces.values()] },
+      displayKey: (prefix: string) => prefix,
+    });
+  }
+
+  /** Counts for this namespace and for the whole cache. */
+  count(counter: keyof Counts): void {
+    this.namespace.counts[counter]++;
+    if (this.root !== this) {
+      this.root.namespace.counts[counter]++;
+    }
+  }
+
+  /** Counts and emits a hit, or without `state` a miss. */
+  noteRead(key: Key, state?: 'fresh' | 'stale'): void {
+    if (state === undefined) {
+      this.count('misses');
+      this.emit('miss', { key });
+    } else {
+      this.count('hits');
+      this.emit('hit', { key, state });
+    }
+  }
+
+  /** Adds a listener; returns a function that removes it. */
+  on(event: CallEvent, call: (payload: never) => unknown): () => void {
+    if (!EVENTS.includes(event)) {
+      throw wrongType(
+        `there is no event ${describe(event)}; a client sees only its nodes and its own calls: ` +
+          `'node', '${EVENTS.join("', '")}'`,
+      );
+    }
+    needFunction(call, 'the listener');
+    const listener = { prefix: this.prefix, call };
+    const listeners = this.#listeners.get(event) ?? new Set();
+    this.#listeners.set(event, listeners.add(listener));
+    return () => {
+      listeners.delete(listener);
+    };
+  }
+
+  /** Calls the listeners of this namespace and of the cache; returns whether there was one. */
+  emit<E extends CallEvent>(event: E, payload: DistributedEvents[E] & { key: Key }): boolean {
+    const listeners = this.#listeners.get(event);
+    if (listeners === undefined) {
+      return false;
+    }
+    const own = [...listeners].filter(({ prefix }) => prefix === '' || prefix === this.prefix);
+    for (const { prefix, call } of own) {
+      const key = prefix === '' ? this.namespace.prefix + payload.key : payload.key;
+      (async () => call({ ...payload, key } as never))().catch((cause: unknown) => {
+        const error = this.#errorOf(`a listener of '${event}' failed`, cause, payload.key);
+        if (event === 'error' || !this.emit('error', { error, key: payload.key })) {
+          this.#log(error);
+        }
+      });
+    }
+    return own.length > 0;
+  }
+
+  /** Emits `error` for a failed load that no caller gets. Without a listener it is logged. */
+  reportLoad(cause: unknown, key: Key): void {
+    const error = this.#errorOf('the loader failed', cause, key);
+    const suffix = this.emit('error', { error, key }) ? undefined : this.#loadLog.admit();
+    if (suffix !== undefined) {
+      this.#log(this.#errorOf('the loader failed', cause, key, suffix));
+    }
+  }
+
+  #errorOf(what: string, cause: unknown, ownKey: Key, suffix = ''): CacheError {
+    const key = this.namespace.prefix + ownKey;
+    const why = isError(cause) ? String(cause) : describe(cause);
+    const message = `${this.settings.name}: ${what} for ${describe(key)}: ${why}${suffix}`;
+    return new CacheError('ERR_CACHE_CALLBACK', message, { cause, key });
+  }
+
+  #log(error: unknown): void {
+    try {
+      (this.settings.logger ?? console).error(error);
+    } catch {
+      // Both the logger and the console may throw.
+    }
+  }
+}

@@ -1,0 +1,161 @@
+/** The options that a distributed cache shares with `TTLCache`, and the names that it reserves. */
+
+import { hasLoneSurrogate } from '../../base/bytes-io.js';
+import { encodeKey } from '../../base/codec.js';
+import { describe, outOfRange, wrongType } from '../../base/errors.js';
+import { readWindow } from '../../base/inputs.js';
+import type { Defaults } from '../../base/lifetime.js';
+import {
+  checkFunction,
+  readFlag,
+  readFraction,
+  readLogger,
+  readString,
+} from '../../base/options.js';
+import type { Config } from '../../base/options.js';
+import type { CacheOptions, Key } from '../../base/types.js';
+import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
+import type { SharedOptions } from '../links/types.js';
+import type { Backend, EncodedKey } from './backend.js';
+import { openPool } from './client-source.js';
+import { TAG_BYTES_MAX, TAGS_MAX } from './envelope.js';
+import type { CacheConfig } from './options.js';
+
+/** All checked options of a cache, with the defaults of a namespace. */
+export interface Settings<V>
+  extends
+    CacheConfig<V>,
+    Defaults,
+    Pick<Config<V>, 'jitter' | 'random' | 'waitUntil' | 'name' | 'logger' | 'enabled'> {
+  /** The start of all keys that the cache makes for itself. */
+  readonly stem: string;
+  /** The marker of the namespace, if this is one. */
+  readonly ownMarkers: readonly string[];
+  /** The longest life of an entry with a tail. Nodes count `maxTtl` from a version that is dated back. */
+  readonly lifeMax: number;
+  /** In edge workers: whether no call may wait for work that another request began. */
+  readonly isolatesRequests: boolean;
+}
+
+/** Leaves room in a key for the longest tag. */
+const RESERVED_PREFIX_BYTES_MAX = 256;
+
+const CAPACITY = 'the servers limit their memory and evict; set that there';
+const REMOVALS = 'a client does not see what the servers remove';
+
+/** The options of `TTLCache` that a distributed cache lacks, with the reason. */
+const LOCAL_ONLY: Record<
+  Exclude<keyof CacheOptions<unknown>, keyof SharedOptions | 'defaultTtl'>,
+  string
+> = {
+  maxSize: CAPACITY,
+  maxWeight: CAPACITY,
+  weigh: CAPACITY,
+  evictionPolicy: CAPACITY,
+  cleanupInterval: 'the servers remove expired entries',
+  onEvicted: REMOVALS,
+  notifyOn: REMOVALS,
+  sliding: 'each read would be a write; call touch',
+  clone: 'values are always sent as copies',
+  clock: "deadlines follow the servers' clocks",
+  random: 'clients must not draw the same numbers',
+  storage: 'the servers hold the entries',
+  persist: 'the servers hold the entries; let them persist',
+  channel: 'all clients share the entries already',
+};
+
+/** Throws a `TypeError` that gives the reason if an option is for local caches only. */
+export function refuseLocalOptions(options: object): void {
+  for (const [name, why] of Object.entries(LOCAL_ONLY)) {
+    if (Object.hasOwn(Object(options) as object, name)) {
+      throw wrongType(
+        `there is no option '${name}' in a distributed cache, so leave it out: ${why}`,
+      );
+    }
+  }
+}
+
+/** Checks the shared options. Returns a function that adds those of the backend. */
+export function readSettings(
+  options: SharedOptions,
+): <V>(config: CacheConfig<V>, backend: Backend) => Settings<V> {
+  const { jitter = 0, name = 'cache', enabled = true, reservedPrefix = '' } = options;
+  checkFunction(options.waitUntil, 'waitUntil');
+  checkText(
+    readString(reservedPrefix, 'reservedPrefix'),
+    'reservedPrefix',
+    RESERVED_PREFIX_BYTES_MAX,
+  );
+  const shared = {
+    staleWhileRevalidate: readWindow(options.staleWhileRevalidate, 'staleWhileRevalidate') ?? 0,
+    staleIfError: readWindow(options.staleIfError, 'staleIfError') ?? 0,
+    jitter: readFraction(jitter, 'jitter'),
+    waitUntil: options.waitUntil?.bind(options),
+    name: readString(name, 'name'),
+    logger: readLogger(options.logger),
+    enabled: readFlag(enabled, 'enabled'),
+    stem: `${reservedPrefix}\uFFFFtidecache:`,
+  };
+  return (config, backend) => ({
+    ...config,
+    ...shared,
+    sliding: false,
+    ifAbsent: false,
+    tags: [],
+    ownMarkers: [],
+    clock: undefined,
+    random: Math.random,
+    lifeMax: Math.floor((config.maxTtl * 7) / 8),
+    isolatesRequests: openPool !== undefined && backend.sharesLoaders !== true,
+  });
+}
+
+/** Returns a key as backends take it, or throws. */
+export function encodedKey(key: Key): EncodedKey {
+  return { key, keyBytes: encodeKey(key, KEY_BYTES_MAX) };
+}
+
+/** Returns the name of a tag's marker, or throws. */
+export function markerOf(tag: string): string {
+  checkText(tag, 'a tag', TAG_BYTES_MAX);
+  return `t${tag}`;
+}
+
+/** Returns the names of the markers of an entry with these tags, or throws. */
+export function markersOf(
+  { ownMarkers }: Settings<unknown>,
+  tags: readonly string[],
+): readonly string[] {
+  const most = TAGS_MAX - ownMarkers.length;
+  if (tags.length > most) {
+    throw outOfRange(`the entry has ${tags.length} tags; give at most ${most}`);
+  }
+  return tags.length === 0 ? ownMarkers : [...ownMarkers, ...tags.map(markerOf)];
+}
+
+/** Returns the tags among the names of markers. */
+export function tagsOf(markers: Iterable<string>): string[] {
+  return [...markers].filter((name) => name.startsWith('t')).map((name) => name.slice(1));
+}
+
+/**
+ * Returns the key of the lease (`l`) or failure note (`f`) of a refresh. It has the FNV-1a hash of
+ * the entry's key, so that the longest key fits. Keys with one hash only take turns.
+ */
+export function refreshKey(stem: string, kind: 'l' | 'f', { keyBytes }: EncodedKey): EncodedKey {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of keyBytes) {
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  }
+  return encodedKey(stem + kind + hash.toString(16).padStart(16, '0'));
+}
+
+/** Throws unless a text can be sent in at most `bytesMax` bytes of UTF-8. */
+export function checkText(text: string, what: string, bytesMax: number): void {
+  if (hasLoneSurrogate(text)) {
+    throw wrongType(`${what} is ${describe(text)}, with half a surrogate pair; escape it`);
+  }
+  if (3 * text.length > bytesMax && new TextEncoder().encode(text).length > bytesMax) {
+    throw outOfRange(`${what} is ${describe(text)}; give at most ${bytesMax} bytes, or a hash`);
+  }
+}
