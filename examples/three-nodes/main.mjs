@@ -77,6 +77,24 @@ async function write(cache, key, value) {
   say(`set ${key} to ${shown(value)}`, shown(done), heldBy(ids));
 }
 
+/** A second client gets a stale value while the source fails, until its tag is invalidated. */
+async function shareLoads(cache) {
+  const other = connect();
+  const how = { tags: ['prices'], staleIfError: '1h' };
+  const down = () => Promise.reject(new Error('the database is down'));
+  const ask = async (what, loader) => {
+    const { value, status } = await other.getOrSetEntry('tea', loader, how);
+    say(what, shown(value), `${status}, on a second client`);
+  };
+  other.on('error', () => undefined);
+  await cache.set('tea', 4, how);
+  say('set tea to 4, expire it', shown(await cache.expire('tea')), "tag 'prices', staleIfError 1h");
+  await ask('getOrSet tea, source down', down);
+  say('invalidateTags prices', shown(await cache.invalidateTags('prices')));
+  await ask('getOrSet tea', () => 5);
+  await other.close();
+}
+
 async function main() {
   await Promise.all(['a', 'b', 'c'].map((id) => nodes.start(id)));
   const cache = connect();
@@ -90,6 +108,7 @@ async function main() {
   for (const [id, url] of Object.entries(nodes.addresses)) say(`node ${id} listens`, url);
   await write(cache, 'ada', { visits: 1 });
   await read(cache, 'ada');
+  await shareLoads(cache);
 
   begin('One is killed: two of three still answer', 'kill -9 c');
   await nodes.kill('c');
