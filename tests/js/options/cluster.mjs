@@ -4,6 +4,7 @@ import * as ws from 'ws';
 import { reservePorts } from '../../lib/ports.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
+import { consoleErrors } from '../lib/tools.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
@@ -52,7 +53,55 @@ const lifeOf = async (cache) => {
   return Math.round((expiresAt - createdAt) / 1_000);
 };
 
+const down = () => Promise.reject(new Error('down'));
+
+/** The story of a client's option on warm nodes, which store loaded values and markers. */
+const warmClient = (value, use, base = {}) =>
+  among(async (cluster, option) => {
+    await cluster.warm();
+    const seen = [];
+    const given = typeof value === 'function' ? value(seen) : value;
+    return use(cluster.client({ ...base, ...option(given) }), seen, cluster);
+  });
+
+/** Resolves with the state and the tags of `k` after its TTL was ended. */
+async function expired(cache) {
+  const { tags } = await cache.getEntry('k');
+  await cache.expire('k');
+  return [tags, (await cache.getEntry('k', { allowStale: true }))?.state];
+}
+
+/** Lets a load fail behind a stale value. */
+async function failBehindStale(cache, seen) {
+  await cache.set('k', 'v', { staleWhileRevalidate: '1h' });
+  await cache.expire('k');
+  const logged = await consoleErrors(async () => {
+    await cache.getOrSet('k', down);
+    await elapse(50);
+  });
+  return [logged.map(String), seen.length];
+}
+
+const SHARED = {
+  staleWhileRevalidate: warmClient('1h', (cache) => cache.set('k', 'v').then(() => expired(cache))),
+  staleIfError: warmClient('1h', (cache) => cache.set('k', 'v').then(() => expired(cache))),
+  jitter: client(0.9, async (cache) => {
+    const lives = new Set();
+    for (let at = 0; at < 8; at++) lives.add(await lifeOf(cache));
+    return lives.size > 1;
+  }),
+  waitUntil: warmClient((seen) => (work) => seen.push(work), failBehindStale),
+  logger: warmClient((seen) => ({ error: (error) => seen.push(error) }), failBehindStale),
+  name: warmClient('users', failBehindStale),
+  enabled: client(false, (cache) => cache.set('k', 'v')),
+  reservedPrefix: warmClient('mine:', async (cache, _, cluster) => {
+    await cache.set('k', 'v', { tags: ['t'] });
+    return cluster.client().invalidateTags('t');
+  }),
+};
+
 const CLIENT = {
+  ...SHARED,
   epoch: client(2, (cache) => cache.get('k')),
   defaultTtl: client('10s', lifeOf),
   replicationFactor: client(1, async (cache) => (await cache.replicas('k')).length),
@@ -140,16 +189,30 @@ const reads = (use) => ({
   ...calls(use),
   consistency: among((cluster, option) => use(withoutOne(cluster), option('all'))),
 });
+
+/** What an entry takes: `use(cache, options)` stores `k`, and `view(cache)` has it. */
+function entries(use, view = (cache) => cache) {
+  const story = (value, end) =>
+    among(async (cluster, option) => {
+      // Nodes that have just started store nothing that was loaded.
+      await cluster.warm();
+      const cache = cluster.client();
+      await use(cache, option(value));
+      return end(view(cache));
+    });
+  return {
+    ttl: story('10s', async (cache) => {
+      const { createdAt, expiresAt } = await cache.getEntry('k');
+      return Math.round((expiresAt - createdAt) / 1_000);
+    }),
+    tags: story(['t'], expired),
+    staleWhileRevalidate: story('1h', expired),
+    staleIfError: story('1h', expired),
+  };
+}
 const writes = (use) => ({
   ...calls(use),
-  ttl: among(async (cluster, option) => {
-    // Nodes that have just started store nothing that was loaded.
-    await cluster.warm();
-    const cache = cluster.client();
-    await use(cache, option('10s'));
-    const { createdAt, expiresAt } = await cache.getEntry('k');
-    return Math.round((expiresAt - createdAt) / 1_000);
-  }),
+  ...entries(use),
   // Nodes cannot compare, and say so.
   ifAbsent: among((cluster, option) => use(cluster.client(), option(true))),
   ifVersion: among((cluster, option) => use(cluster.client(), option('1'))),
@@ -157,7 +220,24 @@ const writes = (use) => ({
 
 /** What a load takes: `ask(cache, options, loader)` asks for the key `k`. */
 const loads = (ask) => ({
-  ttl: writes(ask).ttl,
+  ...entries(ask),
+  consistency: reads(ask).consistency,
+  refreshAhead: among(async (cluster, option) => {
+    await cluster.warm();
+    const cache = cluster.client();
+    await cache.set('k', 'old');
+    await elapse(50);
+    await ask(cache, option(0));
+    await elapse(50);
+    return cache.get('k');
+  }),
+  softTimeout: among(async (cluster, option) => {
+    await cluster.warm();
+    const cache = cluster.client({ staleIfError: '1h' });
+    await cache.set('k', 'old');
+    await cache.expire('k');
+    return ask(cache, option(10), () => elapse(200).then(() => 'new'));
+  }),
   signal: calls(ask).signal,
   timeout: among((cluster, option) => {
     const slow = () => elapse(200);
@@ -178,7 +258,28 @@ const loads = (ask) => ({
 
 const METHODS = {
   'DistributedCache.get': reads((cache, options) => cache.get('k', 'none', options)),
-  'DistributedCache.getEntry': reads((cache, options) => cache.getEntry('k', options)),
+  'DistributedCache.getEntry': {
+    ...reads((cache, options) => cache.getEntry('k', options)),
+    allowStale: among(async (cluster, option) => {
+      const cache = cluster.client({ staleIfError: '1h' });
+      await cache.set('k', 'v', 10);
+      await elapse(50);
+      return (await cache.getEntry('k', option(true)))?.state;
+    }),
+  },
+  'DistributedCache.compareAndSet': Object.fromEntries(
+    Object.keys(writes()).map((name) => [name, 'it needs an engine, and passes them to set']),
+  ),
+  'DistributedCache.namespace': {
+    ...entries(
+      (cache, options) => cache.namespace('n', options).set('k', 'v'),
+      (cache) => cache.namespace('n'),
+    ),
+    ifAbsent: writes((cache, options) => cache.namespace('n', options).set('k', 'v')).ifAbsent,
+  },
+  'DistributedCache.getOrSetEntry': loads((cache, options, loader = () => 'v') =>
+    cache.getOrSetEntry('k', loader, options),
+  ),
   'DistributedCache.has': reads((cache, options) => cache.has('k', options)),
   'DistributedCache.getMany': reads((cache, options) => cache.getMany(['k'], options)),
   'DistributedCache.set': writes((cache, options) => cache.set('k', 'v', options)),
@@ -186,7 +287,12 @@ const METHODS = {
   'DistributedCache.delete': calls((cache, options) => cache.delete('k', options)),
   'DistributedCache.deleteMany': calls((cache, options) => cache.deleteMany(['k'], options)),
   'DistributedCache.clear': calls((cache, options) => cache.clear(options)),
-  'DistributedCache.touch': calls((cache, options) => cache.touch('k', '1m', options)),
+  'DistributedCache.touch': {
+    ...calls((cache, options) => cache.touch('k', '1m', options)),
+    ttl: entries((cache, options) =>
+      cache.set('k', 'v', '1s').then(() => cache.touch('k', options)),
+    ).ttl,
+  },
   'DistributedCache.connect': {
     signal: among((cluster, option) => cluster.client().connect(option(enough()))),
   },
@@ -197,19 +303,11 @@ const METHODS = {
     const found = await cache.getOrSetMany(['k'], async () => ({ k: await loader() }), options);
     return found.get('k');
   }),
-  'LoaderContext.setOptions': {
-    ttl: writes((cache, options) =>
-      cache.getOrSet('k', ({ setOptions }) => {
-        setOptions(options);
-        return 'v';
-      }),
-    ).ttl,
-  },
-  'Operations.set': Object.fromEntries(
-    ['ttl', 'sliding', 'tags', 'staleWhileRevalidate', 'staleIfError', 'ifAbsent', 'ifVersion'].map(
-      (name) => [name, 'it is what all caches have in common'],
-    ),
-  ),
+  'LoaderContext.setOptions': entries(async (cache, options) => {
+    const load = () => cache.getOrSet('k', ({ setOptions }) => (setOptions(options), 'v'));
+    // The first load of a client that adds tags is stored as a miss.
+    await load().then(load);
+  }),
 };
 
 /** The story of a node's option: `use(client, node)` ends it. */

@@ -15,6 +15,8 @@ const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES };
 
 /** Options of errors, which programs do not make. */
 const isError = (name) => /^Cache\w*Error$/.test(name);
+/** An interface whose methods have their stories with the two classes. */
+const isCommon = (name) => name.startsWith('CommonCache.');
 const named = (pairs) =>
   pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();
 
@@ -22,6 +24,9 @@ for (const [entry, table] of Object.entries(TABLES)) {
   test(`each option of tidecache/${entry} has a story, and each story its option`, () => {
     const declared = [...declaredOptions(packageFile(`${entry}.d.cts`))];
     const told = Object.entries(table).map(([name, stories]) => [name, Object.keys(stories)]);
-    assert.deepEqual(named(told), named(declared.filter(([name]) => !isError(name))));
+    assert.deepEqual(
+      named(told),
+      named(declared.filter(([name]) => !isError(name) && !isCommon(name))),
+    );
   });
 }
