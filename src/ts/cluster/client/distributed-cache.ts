@@ -355,6 +355,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    */
   getMany<D>(keys: Iterable<Key>, defaultValue: D, options?: ReadOptions): Promise<Map<Key, V | D>>;
   // The released signature is also the last, which `ReturnType` and `Parameters` see.
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
   getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>>;
   async getMany(
     keys: Iterable<Key>,

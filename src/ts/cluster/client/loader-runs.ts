@@ -152,7 +152,7 @@ export class LoaderRun<V> extends Flight<V> {
     const end = (): void => {
       this.#leave(true);
     };
-    const aborted = new Promise<never>((_, reject: (reason: unknown) => void) => {
+    const aborted = new Promise<never>((_, reject) => {
       this.onEnd = (reason) => {
         this.isAborted = true;
         this.#isDetached ||= !request.isPlain;
@@ -160,7 +160,7 @@ export class LoaderRun<V> extends Flight<V> {
           this.#fail();
         }
         end();
-        reject(reason);
+        reject(reason as Error);
       };
     });
     this.result = Promise.race([this.#load(background), aborted]);
