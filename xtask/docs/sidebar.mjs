@@ -9,7 +9,7 @@ const GROUPS = {
   Guides: 'guides/server guides/memoize guides/browser guides/service-worker guides/*',
   'One process': 'semantics loading policies persistence bytes monitoring errors',
   HTTP: 'http conformance adapters',
-  'Shared caches': 'cluster redis nats node',
+  'Shared caches': 'cluster shared redis nats node',
   Rust: 'rust rust-cluster',
   'Moving from': 'from-lru-cache from-keyv from-workbox from-*',
   Facts: 'runtimes benchmarks compatibility design *',
