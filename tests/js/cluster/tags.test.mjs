@@ -241,3 +241,12 @@ test('in an outage a loaded value is kept for its TTL, or until this client chan
   }
   assert.equal(await cache.getOrSet('k', () => 'own', { whenUnavailable: 'load' }), 'own');
 });
+
+test('a second close waits for the first', async ({ open }) => {
+  let isDisposed = false;
+  const dispose = () => elapse(100).then(() => (isDisposed = true));
+  const address = { request: assert.fail, [Symbol.asyncDispose]: dispose };
+  const cache = open({ nodes: [{ id: 'a', address }] });
+  await Promise.race([cache.close(), cache.close()]);
+  assert.ok(isDisposed);
+});

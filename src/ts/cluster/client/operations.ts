@@ -31,6 +31,7 @@ export class CacheOperations<V> {
   readonly #settings: Settings<V>;
   readonly #entries: Entries<V>;
   readonly #runs: LoaderRuns<V>;
+  #closing: Promise<void> | undefined;
 
   constructor(backend: Backend, settings: Settings<V>) {
     this.backend = backend;
@@ -219,10 +220,10 @@ export class CacheOperations<V> {
     if (!this.backend.isClosed) {
       this.#entries.near?.dropUnstored();
       this.#entries.near?.drop();
-      const closing = this.backend.close();
+      this.#closing = this.backend.close();
       this.#runs.close(closedError());
-      await closing;
     }
+    await this.#closing;
   }
 
   /** Whether anything is sent. Throws if the cache is closed. */
