@@ -6,10 +6,10 @@
  *     node benches/js/main.mjs --quick            fewer sizes, and shorter
  *     node benches/js/main.mjs --full             also the cases that no page shows; hours
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
- *                                                 growth, size; and those that are left out
+ *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground
- *         --browser           the programs of `sync` in headless Chromium too
+ *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
  *         --sizes A,B         other numbers of entries in `peers`
@@ -17,13 +17,14 @@
  *         --against A,B       libraries in `peers`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              with the other options: writes the tables of the parts that ran
- *
- * With `TIDECACHE_BENCH_BEFORE=FOLDER` in the environment, `sync` and `browser` also measure the
- * build in that folder.
+ *         --before PATH       `loading`, `sync` and `browser` also measure this build: a folder or
+ *                             a tarball, such as tests/released/0.2.0/tidecache.tgz; by default
+ *                             `TIDECACHE_BENCH_BEFORE` of the environment
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
  */
+import { execFileSync } from 'node:child_process';
 import { access, cp, mkdir, rm } from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
@@ -38,6 +39,7 @@ import { runGrowth } from './growth.mjs';
 import { runHttp } from './http.mjs';
 import { runWorker } from './http-worker.mjs';
 import { Journal } from './journal.mjs';
+import { runLoading } from './loading.mjs';
 import { runLru } from './lru.mjs';
 import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
@@ -56,6 +58,7 @@ import { SYNC } from './sync-contestants.mjs';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 
 const PARTS = {
+  loading: runLoading,
   size: runSize,
   startup: runStartup,
   native: runNative,
@@ -114,6 +117,7 @@ async function readArguments(args) {
     },
     sizes: text,
     json: text,
+    before: text,
   };
   const { values } = parseArgs({ args, options });
   const usual = Object.keys(PARTS).filter((part) => !ASKED_FOR.includes(part));
@@ -141,6 +145,8 @@ async function readArguments(args) {
     against: values.against.split(','),
     sizes: values.sizes?.split(',').map(Number),
     json: values.json,
+    before: values.before ?? process.env.TIDECACHE_BENCH_BEFORE,
+    hasBrowser: values.browser || isForPages,
   };
 }
 
@@ -160,6 +166,15 @@ async function copyPackage() {
   return folder;
 }
 
+/** Resolves with the folder of another build. A tarball is unpacked below `folder`. */
+async function unpacked(build, folder) {
+  if (!build.endsWith('.tgz')) return path.resolve(build);
+  const into = path.join(folder, 'before');
+  await mkdir(into);
+  execFileSync('tar', ['-xzf', build, '-C', into, '--strip-components=1']);
+  return into;
+}
+
 /** Shows how far a run is, on terminals only. */
 function onProgress(text) {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
@@ -169,6 +184,7 @@ async function main(args) {
   const { parts, json, docs, ...options } = await readArguments(args);
   const folder = await copyPackage();
   try {
+    options.before &&= await unpacked(options.before, folder);
     const machine = describeMachine(folder, args);
     printMachine(machine);
     const journal = new Journal(json, machine);

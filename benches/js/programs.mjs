@@ -1,6 +1,6 @@
 /**
  * What programs do with a cache, against lru-cache with a TTL: the parts `sync` and `browser`.
- * `TIDECACHE_BENCH_BEFORE` names the folder of another build, which then runs in the same rounds.
+ * `--before` names another build, which then runs in the same rounds.
  */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
@@ -24,7 +24,6 @@ const OURS = {
   adaptive: ['index.js', 'adaptive'],
   'tidecache/lru': ['lru.js'],
 };
-const BEFORE = process.env.TIDECACHE_BENCH_BEFORE;
 
 const KEYS = {
   id: [1_000, 10_000, 100_000],
@@ -92,12 +91,12 @@ function start({ entry, policy, size }) {
 /** Runs the programs of the first three rows in pages of Chromium. */
 export async function runBrowser(options) {
   printHead('browser', `${ABOUT} By the clock, in Chromium.`);
-  const chromium = await openChromium(options.folder, BEFORE);
+  const chromium = await openChromium(options.folder, options.before);
   try {
     const report = await runRows(Object.entries(ROWS).slice(0, 3), {
       ...options,
       part: 'browser',
-      urlOf: (folder, file) => `/${folder === BEFORE ? 'before' : 'package'}/${file}`,
+      urlOf: (folder, file) => `/${folder === options.before ? 'before' : 'package'}/${file}`,
       rival: '/lru-cache.js',
       run: chromium.measure,
     });
@@ -107,10 +106,10 @@ export async function runBrowser(options) {
   }
 }
 
-async function runRows(allRows, { folder, pattern, urlOf, rival, run, ...options }) {
+async function runRows(allRows, { folder, before, pattern, urlOf, rival, run, ...options }) {
   const caches = { [RIVAL]: { entry: rival } };
   for (const [name, [file, policy]] of Object.entries(OURS)) {
-    if (BEFORE !== undefined) caches[`${name} before`] = { entry: urlOf(BEFORE, file), policy };
+    if (before !== undefined) caches[`${name} before`] = { entry: urlOf(before, file), policy };
     caches[name] = { entry: urlOf(folder, file), policy };
   }
   const rows = allRows
