@@ -115,6 +115,10 @@ const UNITS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
+/** Recent texts. Programs pass the same few at each call, and parsing costs as much as a hit. */
+const parsed = /* @__PURE__ */ new Map<string, number>();
+const PARSED_MAX = 64;
+
 /**
  * Converts a duration from text to milliseconds, for example from an environment variable.
  *
@@ -133,7 +137,7 @@ export function duration(text: string): number {
  * @throws {RangeError} if it is NaN or not more than 0.
  */
 export function milliseconds(span: Duration, name: string): number {
-  const ms = typeof span === 'number' ? span : readText(span, name);
+  const ms = typeof span === 'number' ? span : (parsed.get(span) ?? readText(span, name));
   if (!(ms > 0)) {
     throw outOfRange(
       `${name} is ${describe(span)}; give more than 0: milliseconds, '30s', or Infinity for never`,
@@ -154,5 +158,10 @@ function readText(text: string, name: string): number {
       `${name} is ${describe(text)}; give milliseconds, or '500ms', '30s', '5m', '2h', '7d'`,
     );
   }
-  return Number(match[1]) * UNITS[match[2]!]!;
+  const ms = Number(match[1]) * UNITS[match[2]!]!;
+  if (parsed.size === PARSED_MAX) {
+    parsed.clear();
+  }
+  parsed.set(text, ms);
+  return ms;
 }
