@@ -5,6 +5,7 @@
 
 import { describe, wrongType } from './errors.js';
 import { checkPair } from './inputs.js';
+import { isA } from './platform.js';
 import type { Key } from './types.js';
 import { onAbort, reasonOf } from './waiting.js';
 
@@ -80,28 +81,43 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
       },
       of(key) {
         if (!contexts.has(key)) {
-          throw wrongType(`${describe(key)} is not being loaded; give one of the loader's keys`);
+          throw notBeingLoaded(key);
         }
         return contexts.get(key)!;
       },
     });
-    return readFound(given);
+    const found = new Map<Key, V | undefined>();
+    forEachFound(given, (value, key) => found.set(key, value));
+    return found;
   }
 }
 
-/** Returns a loader's result as a Map. Throws if it has no values by key, such as a Response. */
-function readFound<V>(given: Found<V>): Map<Key, V | undefined> {
+/** Returns the error for a loader that asks for the context of another key than its own. */
+export function notBeingLoaded(key: Key): TypeError {
+  return wrongType(`${describe(key)} is not being loaded; give one of the loader's keys`);
+}
+
+/** Visits the values in a loader's result. Throws if it has none by key, such as a Response. */
+export function forEachFound<V>(
+  given: Found<V>,
+  visit: (value: V | undefined, key: Key) => void,
+): void {
+  if (isA(given, 'Map')) {
+    given.forEach((value, key) => {
+      checkPair(key, null);
+      visit(value as V, key as Key);
+    });
+    return;
+  }
   const isRecord = Object.prototype.toString.call(given) === '[object Object]';
   const isList = Symbol.iterator in Object(given);
-  const found = new Map<Key, V | undefined>();
   for (const pair of isList ? (given as unknown[]) : isRecord ? Object.entries(given) : [given]) {
     if (!Array.isArray(pair) || pair.length !== 2) {
       throw wrongType(`the loader gave ${describe(pair)}; give values by key: a Map or an object`);
     }
     checkPair(pair[0], null);
-    found.set(...(pair as [Key, V]));
+    visit(pair[1] as V, pair[0] as Key);
   }
-  return found;
 }
 
 /** Returns a signal that aborts when all `signals` have. */

@@ -68,7 +68,7 @@ export function readLifetime(defaults: Defaults, given: SetHow | undefined): Lif
 
 /** Returns a TTL in milliseconds; a `Date` is the deadline. */
 export function readTtl({ clock }: Defaults, ttl: Duration | Date): number {
-  return milliseconds(spanOf(ttl, clock), 'ttl');
+  return milliseconds(typeof ttl === 'object' ? spanOf(ttl, clock) : ttl, 'ttl');
 }
 
 /** Returns the defaults without `ifAbsent`, which applies only to `set`. */
@@ -100,7 +100,7 @@ export function lifetimeOf(
   const whileRevalidate =
     readWindow(revalidate, 'staleWhileRevalidate') ?? defaults.staleWhileRevalidate;
   const ifError = readWindow(error, 'staleIfError') ?? defaults.staleIfError;
-  const window = windowOf({ whileRevalidate, ifError });
+  const window = Math.max(whileRevalidate, ifError);
   return {
     ttl: ttl === undefined ? defaults.defaultTtl : readTtl(defaults, ttl),
     sliding: readFlag(sliding, 'sliding'),
@@ -121,7 +121,7 @@ export function windowOf(of: Pick<Lifetime, 'whileRevalidate' | 'ifError'> | und
   return of === undefined ? 0 : Math.max(of.whileRevalidate, of.ifError);
 }
 
-/** Returns the tags in `before` and `tags`, each once. */
+/** Returns a new list of the tags in `before` and `tags`, each once. Freeze it to hand it out. */
 export function readTags(
   tags: readonly string[],
   before: readonly string[] = [],
@@ -134,7 +134,8 @@ export function readTags(
       throw wrongType(`a tag is ${describe(tag)}; give strings`);
     }
   }
-  return Object.freeze([...new Set([...before, ...(tags as readonly string[])])]);
+  const all = before.length === 0 ? (tags as readonly string[]).slice() : before.concat(tags);
+  return all.length < 2 ? all : [...new Set(all)];
 }
 
 /** Returns `ttl` after jitter, at least a millisecond. `Infinity` has no jitter. */

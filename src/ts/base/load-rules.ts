@@ -13,6 +13,8 @@ import type { SetOptions } from './types.js';
 export interface CheckedLoad<V> {
   readonly given: LoadingOptions<V>;
   readonly lifetime: Lifetime;
+  /** The TTL as it was given. A function or a `Date` is read when the value is stored. */
+  readonly ttl: LoadingOptions<V>['ttl'] | Date;
   readonly refreshAhead: number | undefined;
   readonly timeout: number;
   readonly softTimeout: number;
@@ -51,7 +53,7 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): C
   checkNames(given, names);
   // A function is called later, with the loaded value.
   const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
-  const { timeout = Infinity, softTimeout = Infinity, fresh = false, signal } = given;
+  const { timeout, softTimeout, fresh = false, signal } = given;
   const { refreshAhead, cacheErrors = false, shouldCache } = given;
   checkSignal(signal);
   checkFunction(shouldCache, 'shouldCache');
@@ -60,11 +62,12 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): C
   }
   return {
     given,
+    ttl: given.ttl,
     lifetime: lifetimeOf(unconditional(config), known as SetOptions, !fresh),
     refreshAhead:
       refreshAhead === undefined ? undefined : readFraction(refreshAhead, 'refreshAhead'),
-    timeout: milliseconds(timeout, 'timeout'),
-    softTimeout: milliseconds(softTimeout, 'softTimeout'),
+    timeout: timeout === undefined ? Infinity : milliseconds(timeout, 'timeout'),
+    softTimeout: softTimeout === undefined ? Infinity : milliseconds(softTimeout, 'softTimeout'),
     fresh: readFlag(fresh, 'fresh'),
     signal,
     whileRevalidate: readWindow(given.staleWhileRevalidate, 'staleWhileRevalidate') ?? Infinity,

@@ -48,8 +48,10 @@ import { Namespaces, NO_COUNTS, statsSince } from '../store/namespaces.js';
 import { Subscriptions } from '../store/subscriptions.js';
 import type { BatchLoader, IfUnknown, Loaded, Loader } from '../../base/load-types.js';
 import type { LoaderOf, LoadHow, LoadOptions } from '../../base/load-types.js';
-import { Loads } from './loads.js';
+import { loadMany } from './load-many.js';
+import { loadOne, plainHit, valueOf } from './loads.js';
 import { Scope, type Metrics, type StoreView } from './scope.js';
+import { withContext } from './shared-load.js';
 import { runTransaction, StoreTransaction } from './transaction.js';
 
 /** How many entries `console.log` shows of a cache: as many as Node shows of a Map. */
@@ -60,6 +62,8 @@ const shown = new Set<unknown>();
 /** The hooks of a class that does not override them. */
 let plainPreSet: unknown;
 let plainPostGet: unknown;
+/** `getOrSet` where no subclass or spy has replaced it. */
+export let plainGetOrSet: unknown;
 
 const NOT_SYNC = 'this iterator is asynchronous; iterate with for await, or use cache.sync';
 
@@ -84,13 +88,13 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   readonly #root: LazyStore<V>;
   /** The store, after the first `get`. Reading it here is faster than through `#root`. */
   #view: StoreView<V> | undefined;
-  #loads: Loads<V> | undefined;
 
   static {
     named(this, 'TTLCache');
     scopeOf = (cache) => cache.#scope;
     plainPreSet = this.prototype.preSet;
     plainPostGet = this.prototype.postGet;
+    plainGetOrSet = this.prototype.getOrSet;
     // For `tidecache/metrics`, which does not import this class.
     const metrics = function (this: TTLCache): Metrics {
       const { config, namespace, root } = this.#scope;
@@ -373,9 +377,21 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   // TypeScript's `ReturnType` uses the last signature, so the oldest one stays last.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
-  async getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
-    warnOfSurplus('getOrSet', 3, arguments);
-    return (await (this.#loads ??= new Loads(this.#scope)).run(key, loader, options)).value;
+  getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
+    // Not `async`, which would wrap the Promise of each load in another.
+    try {
+      if (arguments.length > 3) {
+        warnOfSurplus('getOrSet', 3, arguments);
+      }
+      const load = this.#scope.checkLoad(loader, options);
+      const hit = plainHit(this.#scope, key, load);
+      return hit === undefined
+        ? loadOne(this.#scope, key, withContext(loader), load, valueOf)
+        : Promise.resolve(hit);
+    } catch (error) {
+      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors
+      return Promise.reject(error);
+    }
   }
 
   /** The same as {@link getOrSet}, with the source of the value. */
@@ -395,7 +411,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<Loaded<V>>;
   async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
     warnOfSurplus('getOrSetEntry', 3, arguments);
-    return (this.#loads ??= new Loads(this.#scope)).run(key, loader, options);
+    const load = this.#scope.checkLoad(loader, options);
+    return loadOne(this.#scope, key, withContext(loader), load, (loaded) => loaded);
   }
 
   /**
@@ -423,7 +440,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>> {
     warnOfSurplus('getOrSetMany', 3, arguments);
-    return (this.#loads ??= new Loads(this.#scope)).runMany(readKeys(keys), loader, options);
+    return loadMany(this.#scope, readKeys(keys), loader, this.#scope.checkLoad(loader, options));
   }
 
   /**

@@ -7,7 +7,9 @@
 
 import { named, wrongKey } from '../../base/errors.js';
 import { checkPair } from '../../base/inputs.js';
-import type { Config } from '../../base/options.js';
+import { readLoad, type CheckedLoad } from '../../base/load-rules.js';
+import type { LoadHow } from '../../base/load-types.js';
+import { needFunction, type Config } from '../../base/options.js';
 import { warnAfterKey, warnOfSurplus } from '../../base/surplus.js';
 import type { Entry, SetHow, SyncCache } from '../../base/types.js';
 import type { Callbacks } from '../store/callbacks.js';
@@ -49,6 +51,8 @@ export class Scope<V> {
   /** Set by the constructor of `TTLCache`. */
   hooks!: Hooks<V>;
   #view: NamespaceStore<V> | undefined;
+  /** The options of a load without any. */
+  #plainLoad: CheckedLoad<V> | undefined;
 
   constructor(root: LazyStore<V>, namespace = root.callbacks.topLevel, config = root.config) {
     this.root = root;
@@ -61,7 +65,16 @@ export class Scope<V> {
     if (typeof key !== 'string') {
       throw wrongKey(key);
     }
-    return this.namespace.prefix + key;
+    const { prefix } = this.namespace;
+    return prefix === '' ? key : prefix + key;
+  }
+
+  /** Checks the loader and the options of a call, and returns the options. */
+  checkLoad(loader: unknown, how: LoadHow<V> | undefined): CheckedLoad<V> {
+    needFunction(loader, 'the loader');
+    return how === undefined
+      ? (this.#plainLoad ??= readLoad(this.config, {}))
+      : readLoad(this.config, how);
   }
 
   /** Returns the part of the store that belongs to this cache or namespace. */
@@ -92,7 +105,7 @@ export class Scope<V> {
         return watch.deletes === deletes && this.view(store).set(key, stored, how);
       });
     } finally {
-      store.table.watches.end(this.keyOf(key));
+      store.table.watches.end(watch);
     }
   }
 
@@ -118,7 +131,7 @@ export class Scope<V> {
           }
         }
       } finally {
-        store.table.watches.end(this.keyOf(key));
+        store.table.watches.end(watch);
       }
     });
   }

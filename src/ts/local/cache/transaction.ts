@@ -260,8 +260,8 @@ export class StoreTransaction<V> implements Transaction<V> {
     if (this.#ended === undefined) {
       this.#ended = how;
       this.#clearTimer?.();
-      for (const key of this.#reads.keys()) {
-        this.#store?.table.watches.end(this.#scope.keyOf(key));
+      for (const { watch } of this.#reads.values()) {
+        this.#store?.table.watches.end(watch);
       }
     }
   }

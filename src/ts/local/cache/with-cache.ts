@@ -14,10 +14,10 @@ import { isMapCallback, mayUseExtraArguments } from '../../base/mapped-calls.js'
 import { checkFunction, needFunction, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
-import { scopeOf, TTLCache } from './cache.js';
+import { plainGetOrSet, scopeOf, TTLCache } from './cache.js';
+import { loadOne, plainHit, valueOf } from './loads.js';
 import type {
   CachedDecorator,
-  LoadHow,
   LoadingOptions,
   Method,
   WrapHow,
@@ -53,28 +53,23 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   const { host, load, prefix, ownArgs, keyOf } = readWrap(cache, fn, options);
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
-  const start = options.key === undefined ? prefix : '';
+  const resultOf = resultsOf(cache, fn, load);
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
-    const loader = async (): Promise<V> => fn.apply(this, args) as V;
-    const ownKey = keyOf(args);
+    const key = keyOf(args);
     if (!methods.has(this, wrapped)) {
-      // No concatenation with '', so that the cache can reject a key that is not a string.
-      const key = start === '' ? ownKey : start + ownKey;
-      return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
+      return resultOf(key, this, args);
     }
     if (host.isShared) {
       warnOnce(`the results of ${fn.name || 'a method'} are lost at a restart; give it a key`);
     }
+    const ownKey = `${prefix}@${instanceId(this)}${key.slice(prefix.length)}`;
     // `invalidate` removes the results of all instances by this tag.
-    const tags = [...(load.tags ?? []), host.prefix + start + ownKey];
-    const key = `${start}@${instanceId(this)}${ownKey}`;
-    return cache.getOrSet(key, loader, { ...(load as LoadingOptions<V>), tags }) as Promise<R>;
+    return resultOf(ownKey, this, args, host.prefix + key);
   }
   wrappers.set(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
-    const ownKey = keyOf(ownArgs(given, invalidate));
-    const key = start === '' ? ownKey : start + ownKey;
+    const key = keyOf(ownArgs(given, invalidate));
     const others = methods.usesThis ? cache.invalidateTags(host.prefix + key) : 0;
     const [isHeld, count] = await Promise.all([cache.delete(key), others]);
     return isHeld || count !== 0;
@@ -100,12 +95,12 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
   const options: WrapOptions<A, R> = asOptions(how);
   const wrap = <This>(method: Method<This, A, R>, name: string | symbol): Method<This, A, R> => {
     const { load, prefix, ownArgs, keyOf } = readWrap(cache, method, options, name);
+    const resultOf = resultsOf(cache, method, load);
     const own: Method<This, A, R> = async function (...given) {
       const args = ownArgs(given, own);
       const ownKey = keyOf(args, this);
       const key = options.key === undefined ? `${prefix}@${instanceId(this)}${ownKey}` : ownKey;
-      const loader = async (): Promise<V> => (await method.apply(this, args)) as V;
-      return cache.getOrSet(key, loader, load as LoadHow<V>) as Promise<R>;
+      return resultOf(key, this, args);
     };
     // Its prototype is the method, so it has the method's name and the properties that other
     // decorators have set.
@@ -122,6 +117,40 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
       ? wrap(method, context.name)
       : { ...descriptor, value: wrap(descriptor?.value as never, context) };
   return decorate as CachedDecorator<A, V, R>;
+}
+
+/**
+ * Returns a function that gets the result of a call of `fn` from `cache`, or stores it there, with
+ * a further `tag` if one is given. For a `TTLCache` the options are checked only once.
+ */
+function resultsOf<This, A extends unknown[], V, R>(
+  cache: CommonCache<V>,
+  fn: (this: This, ...args: A) => R | PromiseLike<R>,
+  options: LoadingOptions<R>,
+): (key: string, self: This, args: A, tag?: string) => R | Promise<R> {
+  const loaderOf = (self: This, args: A) => () => fn.apply(self, args);
+  const byGetOrSet = (key: string, self: This, args: A, tag?: string): Promise<R> => {
+    const how = tag === undefined ? options : { ...options, tags: [...(options.tags ?? []), tag] };
+    return (cache as unknown as CommonCache<R>).getOrSet(key, loaderOf(self, args), how);
+  };
+  if (!(cache instanceof TTLCache)) {
+    return byGetOrSet;
+  }
+  const scope = scopeOf(cache as TTLCache<R>);
+  const checked = readLoad(scope.config, options);
+  return (key, self, args, tag) => {
+    if (cache.getOrSet !== plainGetOrSet) {
+      return byGetOrSet(key, self, args, tag);
+    }
+    const hit = plainHit(scope, key, checked);
+    if (hit !== undefined) {
+      return hit;
+    }
+    // The program may have changed its list of tags; the other options are copies.
+    return tag === undefined && options.tags === undefined
+      ? loadOne(scope, key, loaderOf(self, args), checked, valueOf)
+      : byGetOrSet(key, self, args, tag);
+  };
 }
 
 /**
@@ -154,7 +183,10 @@ interface Wrap<A extends unknown[], R> {
   /** Prefix of default keys. */
   readonly prefix: string;
   readonly ownArgs: ReturnType<typeof withoutAdded<A, R>>;
-  /** Returns the key for arguments. The cache rejects it if it is not a string. */
+  /**
+   * Returns the key for arguments, which the cache rejects if it is not a string. The default key
+   * of a decorated method still lacks the prefix and the instance.
+   */
   keyOf(args: A, self?: unknown): string;
 }
 
@@ -182,15 +214,17 @@ function readWrap<A extends unknown[], R>(
   if (key !== undefined && keyPrefix) {
     host.addPrefix(keyPrefix);
   }
+  const prefix = keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`;
+  const customKey = (args: A, self: unknown = options): string => {
+    const ownKey = key!.apply(self, args);
+    return typeof ownKey === 'string' ? (keyPrefix ?? '') + ownKey : ownKey;
+  };
   return {
     host,
     load,
-    prefix: keyPrefix ?? `${String(method ?? fn.name)}#${++wraps}`,
+    prefix,
     ownArgs: withoutAdded(fn, options),
-    keyOf(args, self = options) {
-      const ownKey = key === undefined ? defaultKey(args) : key.apply(self, args);
-      return key !== undefined && typeof ownKey === 'string' ? (keyPrefix ?? '') + ownKey : ownKey;
-    },
+    keyOf: key === undefined ? defaultKeys(method === undefined ? prefix : '') : customKey,
   };
 }
 
@@ -215,12 +249,33 @@ function wrapHostOf(cache: object): WrapHost {
   return host;
 }
 
+/** Strings below this length get a prepared start of their key. */
+const SHORT = 128;
+
 /**
- * Returns the default key for arguments. Each value is written with its type and its length or an
+ * Returns a function that makes `prefix` + {@link listKey} of arguments. For a single id it joins
+ * three prepared parts and not seven, which saves a fifth of a hit.
+ */
+function defaultKeys(prefix: string): (args: readonly unknown[]) => string {
+  const startOfNumber = [prefix, '[n'].join('');
+  const startsByLength: string[] = [];
+  return (args) => {
+    const id = args.length === 1 ? args[0] : undefined;
+    if (typeof id === 'string' && id.length < SHORT) {
+      return (startsByLength[id.length] ??= [prefix, '[s', id.length, ':'].join('')) + id + ']';
+    }
+    return typeof id === 'number' && id > 0
+      ? `${startOfNumber}${id};]`
+      : prefix + listKey(args, []);
+  };
+}
+
+/**
+ * Returns the default key for a value. Each value is written with its type and its length or an
  * end mark, so that different values never give the same key. `above` has the enclosing objects.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: functions, symbols, class instances, cycles.
  */
-function defaultKey(value: unknown, above: readonly object[] = []): string {
+function defaultKey(value: unknown, above: readonly object[]): string {
   switch (typeof value) {
     case 'string':
       return `s${value.length}:${value}`;
@@ -240,6 +295,14 @@ function defaultKey(value: unknown, above: readonly object[] = []): string {
   }
 }
 
+function listKey(list: readonly unknown[], above: readonly object[]): string {
+  let key = '[';
+  for (let at = 0; at < list.length; at++) {
+    key += at in list ? defaultKey(list[at], above) : '_';
+  }
+  return key + ']';
+}
+
 function objectKey(value: object, above: readonly object[]): string {
   if (above.includes(value)) {
     throw unsupported('the arguments contain a cycle');
@@ -247,7 +310,7 @@ function objectKey(value: object, above: readonly object[]): string {
   const path = [...above, value];
   const inner = (part: unknown): string => defaultKey(part, path);
   if (Array.isArray(value)) {
-    return `[${Array.from(value, (_, at) => (at in value ? inner(value[at]) : '_')).join('')}]`;
+    return listKey(value, path);
   }
   const prototype = Object.getPrototypeOf(value) as object | null;
   // The prototype of plain objects, also of another realm.

@@ -109,7 +109,7 @@ export class Callbacks<V> {
    * events a timer delivers the rest.
    */
   run(callsMax = CALLS_MAX): void {
-    if (this.#running) {
+    if (this.#running || this.queue.length === 0) {
       return;
     }
     this.#running = true;

@@ -101,7 +101,7 @@ export class EntryTable<V> implements Swept {
     let size = this.slots.core.act(ALIVE, 0, now);
     if (this.extras.hasStale) {
       this.extras.all.forEach((extra, slot) => {
-        const isStale = extra !== undefined && !(extra.fresh > now);
+        const isStale = extra !== undefined && !this.isFresh(slot, now);
         size -= isStale && this.slots.deadlineOf(slot) > now ? 1 : 0;
       });
     }
@@ -132,7 +132,9 @@ export class EntryTable<V> implements Swept {
 
   /** Returns when the TTL of the entry in `slot` ends; stale windows may follow. */
   freshUntil(slot: number): number {
-    return this.extras.of(slot)?.fresh ?? this.slots.deadlineOf(slot);
+    const { extras } = this;
+    const isOwn = extras.hasStale && extras.all[slot] !== undefined;
+    return isOwn ? extras.fresh[slot]! : this.slots.deadlineOf(slot);
   }
 
   isFresh(slot: number, now: number): boolean {
@@ -141,7 +143,7 @@ export class EntryTable<V> implements Swept {
 
   /** Returns the stored value in `slot`, not a copy; `undefined` for an error. */
   stored(slot: number): V {
-    const isError = this.extras.of(slot)?.fresh === -Infinity;
+    const isError = this.extras.hasStale && this.freshUntil(slot) === -Infinity;
     return isError ? (undefined as V) : this.slots.valueAt(slot);
   }
 
@@ -222,7 +224,7 @@ export class EntryTable<V> implements Swept {
     if (extras.isUsed || lifetime.needsExtra) {
       extras.renew(placed);
       if (lifetime.needsExtra) {
-        this.addExtra(placed, extraOf(lifetime, lifetime.sliding ? span : 0, now + span));
+        this.addExtra(placed, extraOf(lifetime, lifetime.sliding ? span : 0), now + span);
       }
     }
     if (callbacks.hasListeners) {
@@ -287,9 +289,10 @@ export class EntryTable<V> implements Swept {
   ): boolean {
     const extra = this.extras.of(slot);
     const kept = { ...lifetime, window: windowOf(extra), needsExtra: false };
-    const isPut = this.put(key, value, slot, kept, this.freshUntil(slot) - now, weight, now);
+    const fresh = this.freshUntil(slot);
+    const isPut = this.put(key, value, slot, kept, fresh - now, weight, now);
     if (extra !== undefined && isPut) {
-      this.addExtra(slot, extra);
+      this.addExtra(slot, extra, fresh);
     }
     return isPut;
   }
@@ -317,17 +320,17 @@ export class EntryTable<V> implements Swept {
       }
       this.created[slot] = now;
       this.callbacks.namespaces?.note(key, slot);
-      this.addExtra(slot, extraOf(PLAIN, 0, -Infinity, until, error));
+      this.addExtra(slot, extraOf(PLAIN, 0, until, error), -Infinity);
     } else {
       const before = this.extras.of(slot) ?? PLAIN;
-      this.addExtra(slot, extraOf(before, before.slide, this.freshUntil(slot), until, error));
+      this.addExtra(slot, extraOf(before, before.slide, until, error), this.freshUntil(slot));
       this.#setDeadline(slot, Math.max(this.slots.deadlineOf(slot), until));
     }
     this.sweeper.arm();
   }
 
-  addExtra(slot: number, extra: Extra): void {
-    this.extras.put(slot, extra);
+  addExtra(slot: number, extra: Extra, fresh: number): void {
+    this.extras.put(slot, extra, fresh);
     if (this.isPlain) {
       this.#updateIsPlain();
     }
@@ -337,7 +340,7 @@ export class EntryTable<V> implements Swept {
   rearm(slot: number, deadline: number): void {
     const extra = this.extras.of(slot);
     if (extra !== undefined) {
-      extra.fresh = deadline;
+      this.extras.fresh[slot] = deadline;
     }
     this.#setDeadline(slot, deadline + windowOf(extra));
     this.callbacks.subscriptions?.note(this.slots.keyAt(slot));
@@ -453,11 +456,9 @@ export class EntryTable<V> implements Swept {
 interface Extra {
   /** The TTL that each use restarts; 0: none. */
   slide: number;
-  /** When its TTL ends. The deadline in its record is later, at the end of its stale windows. */
-  fresh: number;
-  /** How long after `fresh` it may be served while a value is loaded; 0: not at all. */
+  /** How long after its TTL it may be served while a value is loaded; 0: not at all. */
   readonly whileRevalidate: number;
-  /** How long after `fresh` it may be served when a load fails; 0: not at all. */
+  /** How long after its TTL it may be served when a load fails; 0: not at all. */
   readonly ifError: number;
   readonly tags: readonly string[];
   /** No loader is called before this time, because the last one failed with {@link error}. */
@@ -472,10 +473,12 @@ export interface FoundEntry<V> extends Omit<Extra, 'slide' | 'tags'> {
   readonly value: V | undefined;
   /** When it was set. */
   readonly created: number;
+  /** When its TTL ends. */
+  readonly fresh: number;
 }
 
-/** The additional fields of an entry that has none, except `fresh`. */
-export const PLAIN: Readonly<Omit<Extra, 'fresh'>> = {
+/** The additional fields of an entry that has none. */
+export const PLAIN: Readonly<Extra> = {
   slide: 0,
   whileRevalidate: 0,
   ifError: 0,
@@ -488,11 +491,10 @@ export const PLAIN: Readonly<Omit<Extra, 'fresh'>> = {
 function extraOf(
   { whileRevalidate, ifError, tags }: Pick<Extra, 'whileRevalidate' | 'ifError' | 'tags'>,
   slide: number,
-  fresh: number,
   until = 0,
   error?: unknown,
 ): Extra {
-  return { slide, fresh, whileRevalidate, ifError, tags, until, error };
+  return { slide, whileRevalidate, ifError, tags, until, error };
 }
 
 /** The additional fields and versions of a cache's entries, by slot. */
@@ -507,6 +509,11 @@ class Extras {
   affectsHits = false;
   /** A sparse array. */
   all: (Extra | undefined)[] = [];
+  /**
+   * When the TTL of each entry in {@link all} ends; the deadline in its record is at the end of its
+   * stale windows. As a field of the entry it would cost each hit two more reads from memory.
+   */
+  fresh: number[] = [];
   #tagged: Map<string, Set<number>> | undefined;
   /** `undefined` until a version was read. */
   #versions: (number | undefined)[] | undefined;
@@ -517,10 +524,11 @@ class Extras {
     return this.isUsed ? this.all[slot] : undefined;
   }
 
-  put(slot: number, extra: Extra): void {
+  put(slot: number, extra: Extra, fresh: number): void {
     this.drop(slot);
     this.isUsed = true;
     this.all[slot] = extra;
+    this.fresh[slot] = fresh;
     this.hasStale ||= extra.until !== 0 || windowOf(extra) !== 0;
     this.hasSliding ||= extra.slide !== 0;
     this.affectsHits = this.hasStale || this.hasSliding;
@@ -545,6 +553,7 @@ class Extras {
 
   clear(): void {
     this.all = [];
+    this.fresh = [];
     this.#tagged?.clear();
     this.#versions &&= [];
   }

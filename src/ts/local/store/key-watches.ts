@@ -10,14 +10,15 @@ type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => voi
 
 /** The changes of a key since the watch began. */
 export interface KeyWatch {
+  readonly key: string;
+  /** The newest load of the key, while it runs. */
+  load: unknown;
   /** How often the key was written. */
   writes: number;
   /** How often the key was deleted or the cache cleared, whether or not the key was held. */
   deletes: number;
   /** How many transactions and loads watch it. */
   watchers: number;
-  /** The invalidated tags of the cache. */
-  readonly tags: TagLog;
 }
 
 /** How many invalidated tags are remembered. Beyond that, all others count as invalidated. */
@@ -40,7 +41,7 @@ export class KeyWatches {
   /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
   hasPrefixes = false;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
-  readonly #watched = new Map<string, KeyWatch>();
+  #watched = new Map<string, KeyWatch>();
   readonly #taps = new Set<ChangeListener>();
 
   /** Adds a listener for all changes; returns a function that removes it. */
@@ -60,10 +61,10 @@ export class KeyWatches {
   }
 
   /** Returns the counters of `key`, which are updated until the matching call of {@link end}. */
-  begin(key: string): Readonly<KeyWatch> {
+  begin(key: string): KeyWatch {
     let watched = this.#watched.get(key);
     if (watched === undefined) {
-      watched = { writes: 0, deletes: 0, watchers: 0, tags: this.#tags };
+      watched = { key, load: undefined, writes: 0, deletes: 0, watchers: 0 };
       this.#watched.set(key, watched);
       this.count++;
     }
@@ -72,12 +73,39 @@ export class KeyWatches {
   }
 
   /** Ends one {@link begin}. */
-  end(key: string): void {
-    const watched = this.#watched.get(key);
-    if (watched !== undefined && --watched.watchers === 0) {
-      this.#watched.delete(key);
+  end(watch: KeyWatch): void {
+    if (--watch.watchers === 0) {
+      if (this.#watched.size === 1) {
+        // V8 reallocates a Map that shrinks, and for an old Map that leads to full collections.
+        this.#watched = new Map();
+      } else {
+        this.#watched.delete(watch.key);
+      }
       this.count--;
     }
+  }
+
+  /** Returns the {@link KeyWatch.load} of a key. */
+  loadOf(key: string): unknown {
+    return this.#watched.get(key)?.load;
+  }
+
+  /** How often tags were invalidated. */
+  get invalidations(): number {
+    return this.#tags.count;
+  }
+
+  /** Whether one of `tags` may have been invalidated since {@link invalidations} was `since`. */
+  isInvalidated(tags: readonly string[], since: number): boolean {
+    const { count, last, others } = this.#tags;
+    if (count !== since) {
+      for (const tag of tags) {
+        if ((last.get(tag) ?? others) > since) {
+          return true;
+        }
+      }
+    }
+    return false;
   }
 
   /** Notes that `key` was written. */
@@ -86,7 +114,9 @@ export class KeyWatches {
     if (watched !== undefined) {
       watched.writes++;
     }
-    this.#notify('set', key, isLoaded);
+    if (this.#taps.size !== 0) {
+      this.#notify('set', key, isLoaded);
+    }
   }
 
   /** Notes that `key` was deleted, whether or not it was held. */

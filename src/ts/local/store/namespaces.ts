@@ -124,8 +124,6 @@ export class Namespaces {
 export class Namespace {
   /** Prefix of its keys in the store; `''` for a cache. */
   readonly prefix: string;
-  /** Loads in progress, by key. */
-  readonly flights = new Map<string, unknown>();
   /** The queues that run `preSet` and `postGet` of each key in the order of the calls. */
   readonly sets = new KeyedQueue();
   readonly gets = new KeyedQueue();

@@ -165,6 +165,7 @@ export class Store<V> implements SyncCache<V> {
       this.noteHit(key, slot, now, state);
     }
     const offset = table.offset();
+    const tags = table.extras.of(slot)?.tags;
     return this.finish({
       key,
       value,
@@ -172,7 +173,7 @@ export class Store<V> implements SyncCache<V> {
       expiresAt: table.freshUntil(slot) - offset,
       state,
       version: table.extras.versionOf(slot),
-      tags: table.extras.of(slot)?.tags ?? [],
+      tags: tags?.length ? Object.freeze(tags) : [],
     });
   }
 
@@ -223,6 +224,19 @@ export class Store<V> implements SyncCache<V> {
         }
       }
     }
+  }
+
+  /** Returns the value of a fresh entry and counts the hit, also in `counts`. Counts no miss. */
+  hit(key: string, counts: { hits: number }): V | undefined {
+    const { table, slots } = this;
+    const now = table.hitTime();
+    const slot = slots.index.find(key);
+    if (slot === undefined || !table.isFresh(slot, now)) {
+      return undefined;
+    }
+    counts.hits++;
+    this.noteHit(key, slot, now);
+    return this.finish(table.valueOf(slot));
   }
 
   /** Removes an entry and returns its value. Counts a hit or miss. */
@@ -314,7 +328,8 @@ export class Store<V> implements SyncCache<V> {
   /** Checks and copies a value that will be stored. Changes nothing. */
   prepare(key: string, value: V, lifetime: Lifetime): Prepared<V> {
     checkPair(key, value);
-    const [weight, span] = [this.weigh(key, value), jittered(this.config, lifetime.ttl)];
+    const weight = this.weigh(key, value);
+    const span = jittered(this.config, lifetime.ttl);
     const stored = this.copy(key, value);
     if (stored === undefined) {
       throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; give a copy`);
@@ -433,7 +448,8 @@ export class Store<V> implements SyncCache<V> {
   /** Counts a hit, records the use, and restarts the TTL of a sliding entry. */
   noteHit(key: string, slot: number, now: number, state: 'fresh' | 'stale' = 'fresh'): void {
     this.hits++;
-    const slide = this.table.extras.of(slot)?.slide ?? 0;
+    const { extras } = this.table;
+    const slide = extras.hasSliding ? (extras.of(slot)?.slide ?? 0) : 0;
     if (slide !== 0 && state === 'fresh') {
       this.table.rearm(slot, now + slide);
     }

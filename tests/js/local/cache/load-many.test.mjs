@@ -206,3 +206,27 @@ test('all values are returned even if the cache holds fewer', async () => {
   assert.deepEqual([...(await cache.getOrSetMany(keys, upper))], upper(keys));
   assert.deepEqual(statsOf(cache, 'loads', 'items'), [1, 10]);
 });
+
+test('a call has one timer and one Promise for waitUntil, for any number of keys', async (t) => {
+  const waitUntil = t.mock.fn();
+  const { cache, clock } = setUp({ staleWhileRevalidate: '1h', cleanupInterval: false, waitUntil });
+  const timers = t.mock.method(globalThis, 'setTimeout');
+  await cache.getOrSetMany(['a', 'b', 'c'], upper, { timeout: '1h' });
+  assert.equal(timers.mock.callCount(), 1);
+  clock.advance(100);
+  await cache.getOrSetMany(['a', 'b', 'c'], () => ({ c: 3, a: 1 }));
+  assert.equal(waitUntil.mock.callCount(), 1);
+  await waitUntil.mock.calls[0].arguments[0];
+  assert.deepEqual(Object.fromEntries(await cache.items()), { a: 1, c: 3 });
+});
+
+test('preSet of one key may wait for a later key of the batch', async () => {
+  class Linked extends TTLCache {
+    async preSet(key, value) {
+      return key === 'user' ? `${value} of ${await this.getOrSet('team', assert.fail)}` : value;
+    }
+  }
+  const { cache } = setUp({}, Linked);
+  await cache.getOrSetMany(['user', 'team'], upper);
+  assert.equal(await cache.get('user'), 'USER of TEAM');
+});

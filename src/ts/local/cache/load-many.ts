@@ -1,0 +1,244 @@
+/**
+ * `getOrSetMany`. Each key follows the rules of `getOrSet`, with a load of its own that other calls
+ * may join. The loads that one call starts share one call of its loader, one Promise and one timer.
+ */
+
+import { forEachFound, notBeingLoaded } from '../../base/batch.js';
+import type { CheckedLoad } from '../../base/load-rules.js';
+import type { BatchLoader, LoaderContext } from '../../base/load-types.js';
+import type { Key } from '../../base/types.js';
+import { checkAborted, onAbort } from '../../base/waiting.js';
+import type { Store } from '../store/store.js';
+import { Call, plainHit, Waiter, type Batcher } from './loads.js';
+import type { Scope } from './scope.js';
+import { withSignal, type Failure, type SharedLoad } from './shared-load.js';
+
+/** Resolves with the values of several keys. */
+export async function loadMany<V>(
+  scope: Scope<V>,
+  keys: readonly Key[],
+  loader: BatchLoader<V>,
+  options: CheckedLoad<V>,
+): Promise<Map<Key, V | undefined>> {
+  checkAborted(options.signal);
+  const store = scope.root.atOnce() ?? (await scope.root.ready());
+  const call = new BatchCall(scope, store, options, loader);
+  await (scope.hooks.areOverridden() ? call.runWithHooks(keys) : call.run(keys));
+  return call.values;
+}
+
+/** One call of `getOrSetMany`. */
+class BatchCall<V> implements Batcher<V> {
+  readonly values = new Map<Key, V | undefined>();
+  refreshes: Waiter<V>[] | undefined;
+  readonly #call: Call<V>;
+  readonly #loader: BatchLoader<V>;
+  /** The batch that takes new loads, until the loader is called. */
+  #batch: LoadBatch<V> | undefined;
+  /** In a class with hooks: resolves when the loader need not wait for more keys. */
+  #ready: Promise<void> | undefined;
+  #setReady: (() => void) | undefined;
+
+  constructor(scope: Scope<V>, store: Store<V>, options: CheckedLoad<V>, loader: BatchLoader<V>) {
+    this.#call = new Call(scope, store, options, this);
+    this.#loader = loader;
+  }
+
+  /** Fills {@link values}. */
+  async run(keys: readonly Key[]): Promise<void> {
+    const waiters: Waiter<V>[] = [];
+    let failure: Failure | undefined;
+    this.refreshes = [];
+    for (const key of keys) {
+      try {
+        if (!this.values.has(key)) {
+          this.values.set(key, this.#find(key, waiters));
+        }
+      } catch (error) {
+        // A key with a kept error does not keep the others from being loaded.
+        failure ??= { error };
+        this.values.set(key, undefined);
+      }
+    }
+    const all = Promise.all(groupsOf(waiters).map((group) => this.#collect(group)));
+    // The call may reject before it awaits them.
+    all.catch(() => undefined);
+    if (this.refreshes.length !== 0) {
+      this.#call.waitInBackground(this.refreshes);
+    }
+    if (failure !== undefined) {
+      throw failure.error;
+    }
+    await all;
+  }
+
+  /** The same in a class with hooks, where each key takes its own time. */
+  async runWithHooks(keys: readonly Key[]): Promise<void> {
+    this.#ready = new Promise((resolve) => (this.#setReady = resolve));
+    const distinct = [...new Set(keys)];
+    const findings = distinct.map((key) => this.#call.findWithHooks(key));
+    const collect = async (key: Key, at: number): Promise<void> => {
+      this.values.set(key, undefined);
+      const found = await findings[at]!;
+      await (found instanceof Waiter ? this.#collect([found]) : this.values.set(key, found.value));
+    };
+    void Promise.allSettled(findings).then(this.dispatch.bind(this));
+    await Promise.all(distinct.map(collect));
+  }
+
+  add(load: SharedLoad<V>): boolean {
+    const isFirst = this.#batch === undefined;
+    const batch = (this.#batch ??= new LoadBatch());
+    const done = (batch.done ??= this.#load(batch));
+    batch.loads.push(load);
+    // The hook of one key may wait for the load of another, so with hooks each ends on its own.
+    load.done = this.#ready === undefined ? done : done.then(() => batch.storing.get(load));
+    return isFirst;
+  }
+
+  dispatch(): void {
+    this.#setReady?.();
+  }
+
+  /** Returns the value of a key, or adds to `waiters`. */
+  #find(key: Key, waiters: Waiter<V>[]): V | undefined {
+    const hit = plainHit(this.#call.scope, key, this.#call.options);
+    if (hit !== undefined) {
+      return hit;
+    }
+    const found = this.#call.find(key);
+    if (found instanceof Waiter) {
+      waiters.push(found);
+      return undefined;
+    }
+    return found.value;
+  }
+
+  /** Waits for a group and reads all its results. Rejects with the first error. */
+  async #collect(waiters: readonly Waiter<V>[]): Promise<void> {
+    await this.#call.wait(waiters);
+    let failure: Failure | undefined;
+    for (const waiter of waiters) {
+      try {
+        this.values.set(waiter.load.key, this.#call.resultOf(waiter).value);
+      } catch (error) {
+        failure ??= { error };
+      }
+    }
+    if (failure !== undefined) {
+      throw failure.error;
+    }
+  }
+
+  async #load(batch: LoadBatch<V>): Promise<void> {
+    await this.#ready;
+    this.#batch = undefined;
+    if (this.#ready !== undefined) {
+      batch.sortBy([...this.values.keys()]);
+    }
+    await batch.run(this.#loader);
+  }
+}
+
+/** Divides waiters into groups that can wait together. */
+function groupsOf<V>(waiters: Waiter<V>[]): Waiter<V>[][] {
+  const done = waiters[0]?.load.done;
+  if (waiters.every(({ isSoft, load }) => !isSoft && load.done === done)) {
+    return done === undefined ? [] : [waiters];
+  }
+  const soft = new Map<Promise<unknown>, Waiter<V>[]>();
+  const others = new Map<Promise<unknown>, Waiter<V>[]>();
+  for (const waiter of waiters) {
+    const groups = waiter.isSoft ? soft : others;
+    const group = groups.get(waiter.load.done);
+    if (group === undefined) {
+      groups.set(waiter.load.done, [waiter]);
+    } else {
+      group.push(waiter);
+    }
+  }
+  return [...soft.values(), ...others.values()];
+}
+
+/** The loads that get their values from one call of a loader. */
+class LoadBatch<V> {
+  /** In the order of the keys that the loader gets. */
+  loads: SharedLoad<V>[] = [];
+  /** Resolves after {@link run}. */
+  done: Promise<void> | undefined;
+  /** The loads whose values wait for a hook, and their ends. */
+  readonly storing = new Map<SharedLoad<V>, Promise<void>>();
+  #byKey: Map<string, SharedLoad<V>> | undefined;
+  #signal: AbortSignal | undefined;
+
+  /** The loader's signal, created at its first use. */
+  get signal(): AbortSignal {
+    return (this.#signal ??= allAborted(this.loads));
+  }
+
+  /** Puts the loads into the order of `keys`. */
+  sortBy(keys: readonly Key[]): void {
+    this.loads = keys.flatMap((key) => this.#find(key) ?? []);
+  }
+
+  /** Calls the loader, and ends all loads but those in {@link storing}. Never rejects. */
+  async run(loader: BatchLoader<V>): Promise<void> {
+    const { loads } = this;
+    try {
+      const found = await loader(
+        loads.map(({ key }) => key),
+        withSignal(this, { of: (key: Key) => this.#contextOf(key) }),
+      );
+      let next = 0;
+      forEachFound(found, (value, key) => {
+        // Values in the order of the keys need no search.
+        const load = loads[next]?.key === key ? loads[next++] : this.#find(key);
+        if (load !== undefined) {
+          load.value = value;
+        }
+      });
+    } catch (error) {
+      for (const load of loads) {
+        load.fail(error);
+      }
+      return;
+    }
+    for (const load of loads) {
+      const storing = load.finish();
+      if (storing !== undefined) {
+        this.storing.set(load, storing);
+      }
+    }
+  }
+
+  #contextOf(key: Key): LoaderContext<V> {
+    const load = this.#find(key);
+    if (load === undefined) {
+      throw notBeingLoaded(key);
+    }
+    return load.context();
+  }
+
+  #find(key: string): SharedLoad<V> | undefined {
+    return (this.#byKey ??= new Map(this.loads.map((load) => [load.key, load]))).get(key);
+  }
+}
+
+/** Returns a signal that aborts when the callers of all loads have left. */
+function allAborted<V>(loads: readonly SharedLoad<V>[]): AbortSignal {
+  const controller = new AbortController();
+  // Callers leave in the order of the keys, so usually only the last load needs a signal.
+  let at = loads.length - 1;
+  const watch = (): void => {
+    while (loads[at]?.aborted !== undefined) {
+      at--;
+    }
+    if (at < 0) {
+      controller.abort(loads[0]!.aborted!.error);
+    } else {
+      onAbort(loads[at]!.signal, watch);
+    }
+  };
+  watch();
+  return controller.signal;
+}

@@ -1,0 +1,313 @@
+/**
+ * The load of one key, which its callers share. Its value is not stored if all callers have left,
+ * or if meanwhile the key was written, deleted or expired, or one of its tags was invalidated.
+ *
+ * The outcome is in fields and not in a Promise, so that the loads of a batch can share one.
+ */
+
+import { CacheLoadError } from '../../base/errors.js';
+import { asOptions, milliseconds } from '../../base/inputs.js';
+import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, type Lifetime } from '../../base/lifetime.js';
+import type { CheckedLoad } from '../../base/load-rules.js';
+import type { Loader, LoaderContext } from '../../base/load-types.js';
+import { checkNames } from '../../base/options.js';
+import type { Entry, SetOptions } from '../../base/types.js';
+import type { KeyWatch } from '../store/key-watches.js';
+import type { Store } from '../store/store.js';
+import type { Scope } from './scope.js';
+
+/** The call that has started a load. */
+export interface Starter<V> {
+  readonly scope: Scope<V>;
+  readonly store: Store<V>;
+  readonly options: CheckedLoad<V>;
+  /** Returns how long its loads may be joined; `undefined`: without limit. */
+  joinLimit(): JoinLimit | undefined;
+  /** Called when another call joins one of its loads. */
+  noteJoin(): void;
+  /** Called when one of its loads has failed or was given up. */
+  noteFailure(): void;
+}
+
+/** When a load began by `Date.now`, and for how many milliseconds callers may join it. */
+export interface JoinLimit {
+  readonly begun: number;
+  readonly ms: number;
+}
+
+/** The facts about a load of a key that has an entry. */
+interface Refresh<V> {
+  /** `undefined` if the entry is a kept error. */
+  readonly stale: Entry<V> | undefined;
+  readonly background: boolean;
+  /** When the load began, by the cache's clock. */
+  readonly begun: number;
+}
+
+/** Computes the value of a load. */
+export type Compute<V> = (load: SharedLoad<V>) => V | PromiseLike<V>;
+
+/** Returns a function that calls a program's loader with its context. */
+export function withContext<V>(loader: Loader<V>): Compute<V> {
+  return (load) => loader(load.context());
+}
+
+/** A thrown value, which may be `undefined`. */
+export interface Failure {
+  readonly error: unknown;
+}
+
+/** A load in progress. It ends by {@link finish}, {@link fail} or the last {@link leave}. */
+export class SharedLoad<V> {
+  readonly starter: Starter<V>;
+  readonly key: string;
+  /** Resolves when {@link value} or {@link failure} is final. It never rejects. */
+  done!: Promise<unknown>;
+  value: V | undefined;
+  failure: Failure | undefined;
+  /** How many callers have joined and not left. */
+  waiting = 0;
+  /** Why the last caller has left. */
+  aborted: Failure | undefined;
+  readonly #refresh: Refresh<V> | undefined;
+  readonly #limit: JoinLimit | undefined;
+  readonly #watch: KeyWatch;
+  /** The changes of the key and the invalidations of tags before the load. */
+  readonly #changes: number;
+  readonly #invalidations: number;
+  /** The starter's options for storing, with those of `setOptions`. */
+  #storing: Pick<CheckedLoad<V>, 'lifetime' | 'ttl'>;
+  #isSkipped = false;
+  #isEnded = false;
+  #controller: AbortController | undefined;
+
+  /** Takes the place of an earlier load of the key, whose callers still get its value. */
+  constructor(starter: Starter<V>, key: string, refresh: Refresh<V> | undefined) {
+    const { watches } = starter.store.table;
+    const watch = watches.begin(starter.scope.keyOf(key));
+    const before = watch.load as SharedLoad<V> | undefined;
+    const limit = starter.joinLimit();
+    // If every load outlasted its timeout, none would be stored. So the next one gets more time.
+    const more = before !== undefined && before.#isLate() ? before.#limit!.ms : 0;
+    this.starter = starter;
+    this.key = key;
+    this.#refresh = refresh;
+    this.#limit = limit && more !== 0 ? { begun: limit.begun, ms: limit.ms + more } : limit;
+    this.#watch = watch;
+    this.#changes = watch.writes + watch.deletes;
+    this.#invalidations = watches.invalidations;
+    this.#storing = starter.options;
+    watch.load = this;
+  }
+
+  /** The key with the prefix of its namespace. */
+  get storeKey(): string {
+    return this.#watch.key;
+  }
+
+  /** The loader's signal, created at its first use. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.aborted !== undefined) {
+      this.#controller.abort(this.aborted.error);
+    }
+    return this.#controller.signal;
+  }
+
+  /** Whether a call with these tags may join. */
+  canJoin(tags: readonly string[]): boolean {
+    return this.#isCurrent(tags) && !this.#isLate();
+  }
+
+  /** Whether the key was not changed since the load began. */
+  isUntouched(): boolean {
+    return this.#watch.writes + this.#watch.deletes === this.#changes;
+  }
+
+  /** Computes the value of this key alone, and ends the load. */
+  async run(compute: Compute<V>): Promise<void> {
+    // The load has to be set up first, because the loader may ask for the same key.
+    await RESOLVED;
+    try {
+      this.value = await compute(this);
+    } catch (error) {
+      this.fail(error);
+      return;
+    }
+    return this.finish();
+  }
+
+  /** Returns an argument for the loader. Its members may be destructured or spread. */
+  context(): LoaderContext<V> {
+    return withSignal(this, {
+      key: this.key,
+      stale: this.#refresh?.stale,
+      background: this.#refresh?.background ?? false,
+      setOptions: (options: SetOptions) => {
+        this.#setOptions(asOptions(options));
+      },
+      skip: () => {
+        this.#isSkipped = true;
+      },
+    });
+  }
+
+  /** Stores {@link value} and ends the load. Returns a Promise only if a hook has to run. */
+  finish(): Promise<void> | undefined {
+    const { value } = this;
+    const { scope, options } = this.starter;
+    try {
+      // `undefined` is a miss: it is returned and not stored.
+      if (value !== undefined && !this.#isSkipped && (options.given.shouldCache?.(value) ?? true)) {
+        if (scope.hooks.areOverridden()) {
+          return this.#finishWithHook(value);
+        }
+        this.#store(value);
+      }
+    } catch (error) {
+      this.failure = { error };
+    }
+    this.#end(false);
+    return undefined;
+  }
+
+  /** Ends the load with an error of its loader. */
+  fail(error: unknown): void {
+    this.failure = { error };
+    this.#keepError(error);
+    this.#end(true);
+  }
+
+  /** Removes a caller. The last one ends the load and aborts its signal with `reason`. */
+  leave(reason: unknown): void {
+    if (--this.waiting === 0) {
+      if (reason instanceof CacheLoadError) {
+        this.#keepError(reason);
+      }
+      this.#end(true);
+      this.aborted = { error: reason };
+      this.#controller?.abort(reason);
+    }
+  }
+
+  #setOptions(options: SetOptions): void {
+    checkNames(options, SET_NAMES);
+    // The options so far are the defaults of the new ones.
+    const { lifetime, ttl } = this.#storing;
+    const { ifAbsent, ifVersion, isLoaded } = lifetime;
+    const defaults = { ...defaultsOf(lifetime), clock: this.starter.scope.config.clock };
+    const all = { ifAbsent, ifVersion, ...options } as SetOptions;
+    this.#storing = { lifetime: lifetimeOf(defaults, all, isLoaded), ttl: options.ttl ?? ttl };
+  }
+
+  async #finishWithHook(value: V): Promise<void> {
+    const { namespace, hooks } = this.starter.scope;
+    try {
+      this.#store(await namespace.sets.run(this.key, () => hooks.preSet(this.key, value)));
+    } catch (error) {
+      this.failure = { error };
+    }
+    this.#end(false);
+  }
+
+  #store(value: V): void {
+    if (this.#isCurrent(this.#storing.lifetime.tags)) {
+      const { store } = this.starter;
+      const prepared = store.prepare(this.storeKey, value, this.#finalLifetime());
+      const now = store.table.exactNow();
+      if (store.put(prepared, now) && this.#refresh?.stale !== undefined) {
+        const durationMs = now - this.#refresh.begun;
+        store.callbacks.emit('refresh', { key: this.storeKey, durationMs });
+      }
+    }
+  }
+
+  /** Returns the lifetime with a TTL that is known only now: that of a function or a `Date`. */
+  #finalLifetime(): Lifetime {
+    const { lifetime, ttl } = this.#storing;
+    const late =
+      typeof ttl === 'function' ? ttl(this.value!) : typeof ttl === 'object' ? ttl : undefined;
+    if (late === undefined) {
+      return lifetime;
+    }
+    // The deadline may have passed already.
+    const positive = typeof late === 'number' ? Math.max(late, Number.MIN_VALUE) : late;
+    return { ...lifetime, ttl: readTtl(this.starter.scope.config, positive) };
+  }
+
+  /** Keeps an error if the call has `cacheErrors`. */
+  #keepError(error: unknown): void {
+    const { store, options } = this.starter;
+    const { cacheErrors = false } = options.given;
+    try {
+      const span = typeof cacheErrors === 'function' ? cacheErrors(error) : cacheErrors;
+      if (span !== false && this.#isCurrent([])) {
+        store.fail(this.storeKey, error, milliseconds(span, 'cacheErrors'));
+      }
+    } catch (cause) {
+      store.callbacks.reportLoad(cause, this.storeKey);
+    }
+  }
+
+  #end(hasFailed: boolean): void {
+    const { store } = this.starter;
+    if (!this.#isEnded) {
+      this.#isEnded = true;
+      if (this.#watch.load === this) {
+        this.#watch.load = undefined;
+      }
+      store.table.watches.end(this.#watch);
+      if (hasFailed) {
+        this.starter.noteFailure();
+      }
+    }
+    store.callbacks.run();
+  }
+
+  /**
+   * Whether the value may be stored: this is still the load of its key, the key was not changed,
+   * and none of the starter's tags and of `tags` was invalidated.
+   */
+  #isCurrent(tags: readonly string[]): boolean {
+    const { store, options } = this.starter;
+    const { watches } = store.table;
+    return (
+      this.#watch.load === this &&
+      this.isUntouched() &&
+      !watches.isInvalidated(options.lifetime.tags, this.#invalidations) &&
+      !watches.isInvalidated(tags, this.#invalidations)
+    );
+  }
+
+  /**
+   * Whether it has run longer than its timeout. That happens if the platform has cancelled the
+   * request that started it: then its timers never fire.
+   */
+  #isLate(): boolean {
+    return this.#limit !== undefined && Date.now() - this.#limit.begun >= this.#limit.ms;
+  }
+}
+
+const RESOLVED = /* @__PURE__ */ Promise.resolve();
+
+interface HasSignal {
+  readonly signal: AbortSignal;
+}
+
+const OWNER = /* @__PURE__ */ Symbol();
+const SIGNAL = {
+  enumerable: true,
+  configurable: true,
+  get(this: { [OWNER]: HasSignal }): AbortSignal {
+    return this[OWNER].signal;
+  },
+};
+
+/**
+ * Adds `get signal() { return owner.signal; }` to a loader's context. All contexts share the
+ * getter, because V8 keeps a new one, and so its load, until the next full collection.
+ */
+export function withSignal<C>(owner: HasSignal, context: C): C & HasSignal {
+  Object.defineProperty(context, OWNER, { value: owner });
+  return Object.defineProperty(context, 'signal', SIGNAL) as C & HasSignal;
+}

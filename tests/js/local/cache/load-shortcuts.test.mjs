@@ -1,0 +1,91 @@
+/** What programs can observe of the shortcuts that make loading fast. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load } from '../../lib/package.mjs';
+import { turn } from '../../lib/tools.mjs';
+
+const { TTLCache, withCache } = await load();
+
+test('a context keeps its signal when it is spread, inherited or wrapped', async () => {
+  const cache = new TTLCache();
+  const check = (context) => {
+    assert.equal(context.signal.aborted, false);
+    for (const other of [{ ...context }, Object.create(context), new Proxy(context, {})]) {
+      assert.equal(other.signal, context.signal);
+    }
+    return {};
+  };
+  await cache.getOrSet('a', check);
+  await cache.getOrSetMany(['b'], (_, context) => check(context) && check(context.of('b')));
+});
+
+test('a signal that is first read after all callers have left has aborted', async () => {
+  const cache = new TTLCache();
+  const caller = new AbortController();
+  const reasons = [];
+  const note = ({ signal }) => reasons.push(signal.reason);
+  const calls = [
+    cache.getOrSet('a', note, { signal: caller.signal }),
+    cache.getOrSetMany(['b', 'c'], (_, context) => note(context), { signal: caller.signal }),
+  ];
+  caller.abort('enough');
+  await Promise.allSettled(calls);
+  assert.deepEqual(reasons, ['enough', 'enough']);
+});
+
+test('a hit still rejects for bad arguments and an aborted signal', async () => {
+  const cache = new TTLCache();
+  const caller = new AbortController();
+  const wrapped = withCache(cache, String, { key: (key) => key, signal: caller.signal });
+  await wrapped('a');
+  await assert.rejects(wrapped(7), { code: 'ERR_CACHE_INVALID_KEY' });
+  await assert.rejects(cache.getOrSet('a', 'no function'), TypeError);
+  await assert.rejects(cache.getOrSet('a', String, { ttl: '0s' }), RangeError);
+  caller.abort();
+  await assert.rejects(wrapped('a'), { name: 'AbortError' });
+  await assert.rejects(cache.getOrSet('a', String, { signal: caller.signal }), {
+    name: 'AbortError',
+  });
+  assert.equal(cache.getStats().hits, 0);
+});
+
+test('a wrapped function calls a getOrSet that was replaced, also for hits', async (t) => {
+  const wrapped = withCache(new TTLCache(), String);
+  const spy = t.mock.method(TTLCache.prototype, 'getOrSet');
+  assert.deepEqual([await wrapped(1), await wrapped(1), spy.mock.callCount()], ['1', '1', 2]);
+});
+
+test('an entry has a frozen copy of the tags at the time of its call', async () => {
+  const cache = new TTLCache();
+  const tags = ['first'];
+  const wrapped = withCache(cache, String, { key: String, tags });
+  await wrapped('a');
+  tags[0] = 'second';
+  await wrapped('b');
+  const held = ['a', 'b'].map((key) => cache.sync.getEntry(key).tags);
+  assert.deepEqual(held, [['first'], ['second']]);
+  assert.ok(held.every(Object.isFrozen));
+});
+
+test('the default key of one argument is that of the general rule', async () => {
+  const texts = [0, 1, 10, 127, 128].map((length) => 'ä'.repeat(length));
+  for (const id of [...texts, 7, 0.5, 1e21, 0, -0, -7, NaN, Infinity]) {
+    const cache = new TTLCache();
+    const wrapped = withCache(cache, () => 1, { keyPrefix: 'p' });
+    await wrapped(id);
+    await wrapped(id, true);
+    const [one, two] = cache.sync.keys();
+    assert.equal(one, two.replace(/t]$/, ']'));
+  }
+});
+
+test("the stack of a loader's error names the caller", async () => {
+  async function handleRequest() {
+    await new TTLCache().getOrSet('a', async () => {
+      await turn();
+      throw new Error('down');
+    });
+  }
+  await assert.rejects(handleRequest(), { stack: /handleRequest/ });
+});
