@@ -1,6 +1,7 @@
 /** An adapter for Apollo Server's option `cache`, which takes a `KeyValueCache`. */
 
 import { put, type CacheLike } from './cache-like.js';
+import { readTtl } from './host-ttl.js';
 
 /** Apollo's options of `set`. The TTL is in seconds; `null`: no limit. */
 export interface ApolloSetOptions {
@@ -30,7 +31,7 @@ export function apolloCache(cache: CacheLike<string>): ApolloCache {
     get: (key) => cache.get(key),
     async set(key, value, options) {
       const ttl = options?.ttl;
-      await put(cache, key, value, ttl === null ? Infinity : (ttl ?? 0) * 1000);
+      await put(cache, key, value, ttl === null ? Infinity : readTtl(ttl, 'seconds'));
     },
     delete: (key) => cache.delete(key),
   };

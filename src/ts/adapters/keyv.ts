@@ -8,8 +8,9 @@
  * key, unless it finds the names in {@link HIDDEN} in the store.
  */
 
-import { warnOnce } from '../base/warning.js';
-import { keysBelow, put, type CacheLike } from './cache-like.js';
+import { LogLimiter, say, warnOnce } from '../base/warning.js';
+import { keysBelow, type CacheLike } from './cache-like.js';
+import { putForKeyv } from './host-ttl.js';
 
 /** An item of Keyv's `setMany`. */
 export interface KeyvPair {
@@ -49,13 +50,13 @@ export interface KeyvStore {
  * Without a TTL an entry has no deadline if the cache has a limit and was given no `defaultTtl`;
  * else it gets the default. `disconnect` does not close the cache. Give each Keyv 5 a store of its
  * own, even over the same cache: `clear` removes the entries of all that share a store.
+ *
+ * A `DistributedCache` cannot list keys. Pass a namespace of it, which `clear` removes as a whole.
  */
 export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   const namespaces = new Namespaces(cache);
-  const set = (key: string, value: unknown, ttl?: number): Promise<boolean> => {
-    namespaces.note(key);
-    return put(cache, key, value, ttl);
-  };
+  const deletions = new Deletions(cache);
+  const set = setterOf(cache, namespaces);
   const store: KeyvStore = {
     // Keyv 5 offers `iterator` only if one of these names a server that it knows.
     opts: { dialect: 'tidecache', url: cache.keys === undefined ? '' : 'lists keys as redis does' },
@@ -65,14 +66,9 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     set namespace(name) {
       namespaces.add(name);
     },
-    get<Value>(key: string) {
-      namespaces.note(key);
-      return cache.get(key) as Promise<Value | undefined>;
-    },
-    async getMany<Value>(keys: string[]) {
-      keys.forEach((key) => {
-        namespaces.note(key);
-      });
+    get: <Value>(key: string) => cache.get(namespaces.note(key)) as Promise<Value | undefined>,
+    async getMany<Value>(given: string[]) {
+      const keys = given.map((key) => namespaces.note(key));
       const found = cache.getMany && (await cache.getMany(keys));
       const values = found
         ? keys.map((key) => found.get(key))
@@ -83,13 +79,11 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     // Keyv 5 declares no result, but returns it to its caller.
     setMany: (pairs) =>
       Promise.all(pairs.map(({ key, value, ttl }) => set(key, value, ttl))) as Promise<never>,
-    has(key) {
-      namespaces.note(key);
-      return cache.has(key);
-    },
-    hasMany: (keys) => Promise.all(keys.map((key) => cache.has(key))),
-    delete: (key) => cache.delete(key),
-    async deleteMany(keys) {
+    has: (key) => cache.has(namespaces.note(key)),
+    hasMany: (keys) => Promise.all(keys.map((key) => cache.has(textOf(key)))),
+    delete: (key) => deletions.delete(textOf(key)),
+    async deleteMany(given) {
+      const keys = given.map(textOf);
       if (cache.deleteMany !== undefined) {
         return (await cache.deleteMany(keys)) === keys.length;
       }
@@ -103,17 +97,19 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
         await cache.clear();
         return;
       }
-      const keys = await keysBelow(cache, '');
+      const keys = await keysOf(cache);
       await store.deleteMany(keys.filter((key) => namespaces.has(key)));
     },
     disconnect: () => Promise.resolve(),
     async *iterator<Value>(namespace?: string) {
-      for (const key of await keysBelow(cache, '')) {
+      const listing = deletions.watch(namespace);
+      for (const key of await keysOf(cache)) {
         const value = namespaces.lists(key, namespace) ? await cache.get(key) : undefined;
         if (value !== undefined) {
-          yield [key, value as Awaited<Value>];
+          yield listing.pair(key, value as Awaited<Value>);
         }
       }
+      listing.end();
     },
     // A cache reports its errors itself. Each Keyv calls this once, so the calls count the Keyvs.
     on(event) {
@@ -129,6 +125,105 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
  * to the store and expect an array from `deleteMany`. Keyv 5 uses both without checking.
  */
 const HIDDEN: readonly unknown[] = ['namespace', 'deleteMany'];
+
+/** Returns a key as text. A Keyv without a prefix passes numbers on as they are. */
+function textOf(key: string | number): string {
+  return typeof key === 'number' ? String(key) : key;
+}
+
+/** Returns the `set` of a store. It logs failures, which Keyv 5 and cache-manager swallow. */
+function setterOf(cache: CacheLike<unknown>, namespaces: Namespaces): KeyvStore['set'] {
+  const log = new LogLimiter();
+  return async (key, value, ttl) => {
+    try {
+      return await putForKeyv(cache, namespaces.note(key), value, ttl);
+    } catch (error) {
+      const more = log.admit();
+      if (more !== undefined) {
+        say('warn', `tidecache: a value of Keyv is not stored: ${String(error)}${more}`);
+      }
+      throw error;
+    }
+  };
+}
+
+/** Returns all keys. Warns if there is no list, because cache-manager swallows the error. */
+function keysOf(cache: CacheLike<unknown>): Promise<string[]> {
+  if (cache.keys === undefined) {
+    warnOnce(
+      "this cache does not list its keys, so Keyv's clear() and iterator() fail; for clear(), " +
+        "use keyvStore(cache.namespace('NAME')) without Keyv's option namespace",
+    );
+  }
+  return keysBelow(cache, '');
+}
+
+/** One run of `iterator`. */
+interface Listing {
+  /** Returns the pair to yield. */
+  pair<V>(key: string, value: V): (string | V)[];
+  /** To be called after the last pair. */
+  end(): void;
+}
+
+/**
+ * Lets the deletions of Keyv 6's `clear` share their writes to the disk.
+ *
+ * For a namespace, Keyv 6 does not call the store's `clear`. It lists the keys without reading a
+ * value, unlike its `iterator`, and then awaits a `delete` of each. After such a listing each key
+ * is still deleted at once, but only the last `delete` waits, for all of them.
+ */
+class Deletions {
+  readonly #cache: CacheLike<unknown>;
+  /** The `clear` in progress for each key that it has yet to delete. */
+  readonly #clears = new Map<string, { last: string | undefined; begun: Promise<boolean>[] }>();
+
+  constructor(cache: CacheLike<unknown>) {
+    this.#cache = cache;
+  }
+
+  /** Begins a listing of a namespace. */
+  watch(namespace: string | undefined): Listing {
+    const keys: string[] = [];
+    let isRead = false;
+    return {
+      pair(key, value) {
+        if (isRead || !namespace || !key.startsWith(`${namespace}::`)) {
+          return [key, value];
+        }
+        keys.push(key);
+        const get = (): unknown => {
+          isRead = true;
+          return value;
+        };
+        return Object.defineProperty([key, value], 1, { get });
+      },
+      end: () => {
+        if (!isRead) {
+          const clear = { last: keys.at(-1), begun: [] };
+          keys.forEach((key) => this.#clears.set(key, clear));
+        }
+      },
+    };
+  }
+
+  /** Deletes a key. */
+  async delete(key: string): Promise<boolean> {
+    const deleted = this.#cache.delete(key);
+    const clear = this.#clears.get(key);
+    if (clear === undefined) {
+      return deleted;
+    }
+    this.#clears.delete(key);
+    // The last call reports the failure.
+    deleted.catch(() => undefined);
+    clear.begun.push(deleted);
+    if (key === clear.last) {
+      await Promise.all(clear.begun);
+    }
+    return true;
+  }
+}
 
 /**
  * The namespaces of all stores over a cache. They are needed because keys of `a:b` also begin with
@@ -146,11 +241,14 @@ class Namespaces {
   /** `undefined` stands for keys without a namespace. */
   readonly #own = new Set<string | undefined>([undefined]);
   readonly #canList: boolean;
+  /** Whether the cache is a namespace of a `DistributedCache`. */
+  readonly #isPart: boolean;
 
   constructor(cache: CacheLike<unknown>) {
     this.#all = known.get(cache) ?? new Set();
     known.set(cache, this.#all);
     this.#canList = cache.keys !== undefined;
+    this.#isPart = !this.#canList && Reflect.get(cache, Symbol.for('tidecache.namespace')) === true;
   }
 
   /** Adds the namespace of a Keyv. If there is only one Keyv, it replaces the previous one. */
@@ -165,11 +263,13 @@ class Namespaces {
     }
   }
 
-  /** Detects keys without a namespace, as with `useKeyPrefix: false`. */
-  note(key: string): void {
+  /** Detects keys without a namespace, as with `useKeyPrefix: false`. Returns the key's text. */
+  note(given: string): string {
+    const key = textOf(given);
     if (this.last !== undefined && !key.startsWith(`${this.last}:`) && this.of(key) === undefined) {
       this.#own.add(undefined);
     }
+    return key;
   }
 
   /** Returns the namespace of a key: the longest one that matches. */
@@ -204,11 +304,11 @@ class Namespaces {
   }
 
   /**
-   * Whether `clear` may clear the whole cache: no other namespaces are known, or there is no
-   * namespace and the cache cannot list its keys.
+   * Whether `clear` may clear the whole cache: it is a namespace of a cluster, no other namespaces
+   * are known, or there is no namespace and the cache cannot list its keys.
    */
   get isAll(): boolean {
     const isUnnamed = this.last === undefined && !this.#canList;
-    return this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed);
+    return this.#isPart || (this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed));
   }
 }

@@ -1,6 +1,7 @@
 /** A driver for unstorage 1, the storage layer of Nitro and Nuxt. */
 
 import { keysBelow, put, type CacheLike } from './cache-like.js';
+import { readTtl } from './host-ttl.js';
 
 /** Options that unstorage passes to `setItem`. The TTL is in seconds, as in its other drivers. */
 export interface UnstorageSetOptions {
@@ -36,7 +37,7 @@ export interface UnstorageDriver<C> {
  */
 export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): UnstorageDriver<C> {
   const set = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {
-    await put(cache, key, value, (options?.ttl ?? 0) * 1000);
+    await put(cache, key, value, readTtl(options?.ttl, 'seconds'));
   };
   const remove = async (key: string): Promise<void> => {
     await cache.delete(key);
