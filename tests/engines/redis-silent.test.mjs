@@ -92,7 +92,7 @@ function holdTimers(t) {
     t.mock.method(globalThis, `set${kind}`, (act, ms, ...rest) => {
       if (ms !== heldMs) return set(act, ms, ...rest);
       const timer = set(act, ENDLESS_TIMEOUT_MS).unref();
-      held.set(timer, { act, ms });
+      held.set(timer, { act: () => act(...rest), ms });
       return timer;
     });
     t.mock.method(globalThis, `clear${kind}`, (timer) => (held.delete(timer), clear(timer)));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 
 import { CacheConnectionError, DistributedCache } from '../../../pkg/cluster.js';
 import { redisNode } from '../../../pkg/redis-node.js';
-import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 
 /** Returns a cache; the caller closes it. */
 export function newCache(options) {
@@ -37,4 +37,12 @@ export async function assertUnreachable(cache) {
     assert.ok(error instanceof CacheConnectionError, String(error));
     assert.equal(error.code, 'ERR_CACHE_CONNECTION');
   }
+}
+
+/** Resolves when a read's error has this text. A call to a dead node lasts its timeout. */
+export function untilReadsFail(cache, text) {
+  const read = () => cache.get('k', undefined, { timeout: 100 });
+  return until(`an error has "${text}"`, () =>
+    read().then(assert.fail, ({ message }) => message.includes(text)),
+  );
 }

@@ -7,6 +7,7 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
+use std::path::Path;
 
 use super::{apt_install, conda, system_programs};
 use crate::project::Project;
@@ -19,13 +20,18 @@ pub(super) fn ensure(project: &Project) -> String {
         || ["server", "cli", "benchmark"].map(|name| find(project, &format!("redis-{name}")));
     let packages = ["redis-server", "redis-tools"];
     let redis = system_programs(project, || is_there().iter().all(Option::is_some), &packages);
+    let has_proxies = || PROXIES.iter().all(|name| Path::new("/usr/sbin").join(name).exists());
+    let proxies = system_programs(project, has_proxies, &PROXIES);
     let valkey = valkey_server(project).unwrap_or_else(|failure| failure.to_string());
     let wheels = WHEELS.map(|(name, requirement)| {
         let how = install(project, name, requirement).unwrap_or_else(|failure| failure.to_string());
         format!("{name} {how}")
     });
-    format!("Redis {redis}; valkey-server {valkey}; {}", wheels.join("; "))
+    format!("Redis {redis}; proxies: {proxies}; valkey-server {valkey}; {}", wheels.join("; "))
 }
+
+/// nginx and twemproxy: Debian's packages, whose programs have the same names.
+const PROXIES: [&str; 2] = ["nginx", "nutcracker"];
 
 /// The package and its version, as conda takes it.
 const VALKEY: &str = "valkey-server=9.1.0";

@@ -1,0 +1,55 @@
+/** nginx and twemproxy on loopback, from Debian's packages. Each ends with its test. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import net from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+
+import { reservePorts } from '../../lib/ports.mjs';
+import { until } from '../../lib/wait.mjs';
+
+/** Runs a program in a folder that has the file `config`; resolves with `port` once it listens. */
+async function start(t, [program, ...flags], config, port) {
+  const cwd = await mkdtemp(path.join(tmpdir(), 'tidecache-proxy-'));
+  await writeFile(path.join(cwd, 'config'), config);
+  const env = { PATH: `${process.env.PATH}:/usr/sbin` };
+  const child = spawn(program, flags, { cwd, env, stdio: 'ignore' });
+  await once(child, 'spawn');
+  const ended = once(child, 'exit');
+  t.after(async () => {
+    child.kill('SIGKILL');
+    await ended;
+    await rm(cwd, { recursive: true });
+  });
+  await until(`${program} listens`, async () => {
+    if (child.exitCode !== null) throw new Error(`${program} refuses this:\n${config}`);
+    const socket = net.connect(port, '127.0.0.1');
+    const isOpen = await once(socket, 'connect').catch(() => false);
+    socket.destroy();
+    return isOpen;
+  });
+  return port;
+}
+
+/** Starts nginx with this block `http`; resolves with the port that replaces its `listen 80`. */
+export async function startNginx(t, http) {
+  const [port] = await reservePorts(1);
+  const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
+  const config = `daemon off; master_process off; pid pid; error_log stderr; events {}
+    http {
+      access_log off;
+      ${folders.map((name) => `${name}_temp_path ${name};`).join(' ')}
+      ${http.replace('listen 80;', `listen 127.0.0.1:${port};`)}
+    }`;
+  return start(t, ['nginx', '-p', '.', '-c', 'config', '-e', 'stderr'], config, port);
+}
+
+/** Starts twemproxy before the port of a Redis server; resolves with its own. */
+export async function startTwemproxy(t, to) {
+  const [port, stats] = await reservePorts(2);
+  const lines = [`listen: 127.0.0.1:${port}`, 'redis: true', 'servers:', ` - 127.0.0.1:${to}:1`];
+  const command = ['nutcracker', '-c', 'config', '-a', '127.0.0.1', '-s', `${stats}`];
+  return start(t, command, `pool:\n  ${lines.join('\n  ')}\n`, port);
+}
