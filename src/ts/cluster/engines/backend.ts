@@ -10,6 +10,7 @@
 import { CacheError, outOfRange, wrongType } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
 import type { Key } from '../../base/types.js';
+import { pause } from '../../base/waiting.js';
 import { READ_ALL, READ_ONE } from '../../wasm/numbers/client.js';
 import {
   BACKEND,
@@ -31,7 +32,6 @@ import { CacheConnectionError, closedError } from '../links/errors.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
 import { toHex, type Token } from '../links/wire.js';
 import { EngineCalls } from './calls.js';
-import { pause } from './opening.js';
 import {
   HEADER_BYTES,
   type CallSignal,

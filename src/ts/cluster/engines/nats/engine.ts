@@ -41,7 +41,7 @@ export interface NatsServerOptions extends NatsBucketOptions {
   readonly client?: object;
 }
 
-/** Options of an engine that uses the program's connection and never closes it. */
+/** Options of an engine that uses the program's connection and never closes or reconnects it. */
 export interface NatsConnectionOptions extends NatsBucketOptions {
   /** The result of `wsconnect`, or of `connect` of `@nats-io/transport-node`. */
   readonly connection: NatsConnection;
@@ -110,13 +110,6 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
   return {
     names: ['nats'],
     open: () => openChecked(connection, subjects, options),
-    reconnect: (isOpen) => {
-      // With `reconnect: false`, this call would close the connection permanently.
-      const { options: own } = connection as { options?: { reconnect?: boolean } };
-      if (isOpen && own?.reconnect !== false) {
-        connection.reconnect?.().catch(() => undefined);
-      }
-    },
     close: () => Promise.resolve(),
   };
 }

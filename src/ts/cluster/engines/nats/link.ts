@@ -9,9 +9,9 @@
 
 import { createInbox, headers, NoRespondersError } from '@nats-io/nats-core';
 
-import { onAbort, reasonOf } from '../../../base/waiting.js';
+import { onAbort, pause, reasonOf } from '../../../base/waiting.js';
 import { CacheConnectionError, connectionError } from '../../links/errors.js';
-import { meanOf, pause } from '../opening.js';
+import { meanOf } from '../opening.js';
 import type { NatsConnection, NatsMessage, NatsRequestOptions } from './client.js';
 import type { HeaderList, NatsSubjects } from './format.js';
 

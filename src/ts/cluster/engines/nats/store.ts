@@ -59,8 +59,11 @@ export interface SessionSource {
   open(): Promise<NatsSession>;
   /** The ids of the servers before one is connected. */
   readonly names: readonly string[];
-  /** Gives up a connection that is silent, or an attempt to open one that hangs. */
-  reconnect(isOpen: boolean): void;
+  /**
+   * Gives up a connection that is silent, or an attempt to open one that hangs. The program's
+   * connection is left to its own pings: if the server is only stalled, messages would be lost.
+   */
+  readonly reconnect?: (isOpen: boolean) => void;
   /** Closes the connection if it is this engine's own. */
   close(): Promise<void>;
 }
@@ -180,18 +183,22 @@ export class NatsStore implements EngineStore {
   }
 
   check(isSilent: boolean): void {
+    const { reconnect } = this.#source;
+    if (reconnect === undefined) {
+      return;
+    }
     const link = this.#opening.opened?.link;
     if (link?.isUp !== true) {
-      this.#source.reconnect(false);
+      reconnect(false);
     } else if (isSilent && !this.#isChecking) {
       this.#isChecking = true;
-      // The ping may be queued behind the program's messages, which a reconnect would lose.
+      // The answer to the ping may be queued behind other messages.
       const received = () => (link.connection as { stats?(): { inMsgs: number } }).stats?.().inMsgs;
       const before = received();
       const cancel = startTimeout(SILENT_MS, () => {
         this.#isChecking = false;
         if (received() === before) {
-          this.#source.reconnect(true);
+          reconnect(true);
         }
       });
       const answered = (): void => {

@@ -8,7 +8,8 @@
 
 import { createInbox } from '@nats-io/nats-core';
 
-import { engineClosed, pause } from '../opening.js';
+import { pause } from '../../../base/waiting.js';
+import { engineClosed } from '../opening.js';
 import type { ChangeListener } from '../store.js';
 import type { NatsMessage } from './client.js';
 import { refusal, type NatsLink } from './link.js';

@@ -5,9 +5,9 @@
  * the master of the key's slot, so that a cluster behaves like a single server.
  */
 
-import { CacheError, kindOf, wrongType } from '../../../base/errors.js';
+import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
-import { abortable, within } from '../../../base/waiting.js';
+import { abortable } from '../../../base/waiting.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
 import type { NodeHealth } from '../../links/types.js';
 import { makeEngine, type EngineLimits } from '../backend.js';
@@ -29,7 +29,7 @@ import {
 } from '../store.js';
 import { ioredisLink, type IoredisClient } from './ioredis.js';
 import { clearPrefix, guardNames, reservedName } from './keys.js';
-import { checkPrefix, clientKind, messageOf, textOf, type RedisLink } from './link.js';
+import { checkPrefix, clientKind, messageOf, type RedisLink } from './link.js';
 import {
   clientLink,
   clusterLink,
@@ -49,6 +49,7 @@ import {
   RENEW,
   REPLACE,
 } from './scripts.js';
+import { ServerCheck } from './server-check.js';
 import { SilenceCheck } from './silence.js';
 import { RedisWatch } from './watch.js';
 
@@ -116,12 +117,8 @@ function linkOf(client: object): RedisLink {
   }
 }
 
-/** The oldest version of Redis that reports changes. */
-const VERSION_MIN = 6;
 /** How long connecting may take. */
 const OPEN_MS = 5000;
-/** How long to wait for the other masters after the first has reported its version. */
-const OTHER_MASTERS_MS = 250;
 /** A write with a shorter TTL may expire during a load, so it deletes the load's guard key. */
 const SHORT_TTL_MS = 10_000;
 const FOREIGN = 'was written by another program or a newer version of this package: delete the key';
@@ -134,7 +131,7 @@ class RedisStore implements EngineStore {
   readonly #silence: SilenceCheck;
   readonly #values = new ValueWrapper();
   readonly #watch: RedisWatch;
-  readonly #opening = new Opening(() => this.#probe());
+  readonly #opening: Opening<RedisLink>;
   #rttMs = 0;
   /** Whether the servers accept scripts with flags. True until such a script fails. */
   #takesFlags = true;
@@ -145,6 +142,8 @@ class RedisStore implements EngineStore {
     this.#watch = new RedisWatch(link, prefix);
     this.#guardOf = guardNames(prefix);
     this.#silence = new SilenceCheck(link);
+    const check = new ServerCheck(link);
+    this.#opening = new Opening(() => check.run());
   }
 
   async connect(): Promise<void> {
@@ -320,38 +319,6 @@ class RedisStore implements EngineStore {
     }
     return answer === 1;
   }
-
-  async #probe(): Promise<RedisLink> {
-    await this.#link.open();
-    const masters = await this.#link.masters();
-    // Preloads the read script: while writes are paused, `EVALSHA` of an unknown script blocks.
-    masters.forEach((master) => {
-      READ_ONLY.load(master);
-    });
-    const asked = masters.map(({ send }) => send(['INFO', 'server']).then(textOf));
-    // One dead master must not make the keys of the others unavailable.
-    await firstAnswer(asked);
-    const texts = await Promise.all(
-      asked.map((text) => within(OTHER_MASTERS_MS, text).catch(() => undefined)),
-    );
-    for (const [at, text] of texts.entries()) {
-      const version = /^redis_version:([\d.]+)/m.exec(text ?? '')?.[1] ?? 'unknown';
-      if (text !== undefined && !(Number.parseInt(version) >= VERSION_MIN)) {
-        const { id } = masters[at]!;
-        throw new CacheError(
-          'ERR_CACHE_UNSUPPORTED',
-          `the server ${id} has version ${version}; use Valkey, or Redis ${VERSION_MIN}.0 or newer`,
-        );
-      }
-    }
-    return this.#link;
-  }
-}
-
-/** Resolves when one of the requests does; rejects as the first one does if all fail. */
-function firstAnswer(asked: readonly Promise<string>[]): Promise<unknown> {
-  const settled = Promise.allSettled(asked).then(() => asked[0]);
-  return Promise.race([settled, ...asked.map((answer) => answer.catch(() => settled))]);
 }
 
 /** With `stringNumbers` integers come as text. */

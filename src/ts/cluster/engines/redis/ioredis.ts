@@ -1,5 +1,6 @@
 /** Clients of ioredis and of its fork iovalkey: `Redis` (Sentinel, too) and `Cluster`. */
 
+import { hasMethods } from '../../links/addresses.js';
 import type { NodeHealth } from '../../links/types.js';
 import { HeldWork } from '../opening.js';
 import type { Argument } from '../resp.js';
@@ -16,7 +17,6 @@ import {
 
 /** The used part of a client, for a single server or a cluster. */
 export interface IoredisClient extends Emitter {
-  readonly isCluster?: boolean;
   readonly status: string;
   readonly options: {
     readonly host?: string;
@@ -24,6 +24,7 @@ export interface IoredisClient extends Emitter {
     readonly path?: string;
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
+    readonly enableReadyCheck?: boolean;
   };
   readonly stream?: { destroy(): void; once(event: 'data', listener: () => void): unknown };
   on(event: string, listener: (...values: unknown[]) => void): unknown;
@@ -38,9 +39,12 @@ export interface IoredisClient extends Emitter {
   disconnect(): void;
 }
 
-/** The used part of a command. The library calls `toWritable` each time it sends it. */
+/**
+ * The used part of a command, which is undocumented. The library calls `toWritable` each time it
+ * sends it, from ioredis 5 on with the socket.
+ */
 interface Command {
-  toWritable: (stream: { writableCorked: number; cork(): void; uncork(): void }) => unknown;
+  toWritable: (stream?: { writableCorked: number; cork(): void; uncork(): void }) => unknown;
   reject: (error: Error) => void;
 }
 
@@ -51,7 +55,7 @@ const PING = '*1\r\n$4\r\nPING\r\n';
 export function ioredisLink(client: IoredisClient): RedisLink {
   // Without a listener for errors each is printed.
   client.on('error', () => undefined);
-  const isCluster = client.isCluster === true;
+  const isCluster = client.nodes !== undefined;
   const nodes = (role: 'master' | 'slave'): readonly IoredisClient[] =>
     isCluster ? client.nodes!(role) : role === 'master' ? [client] : [];
   const endOfAttempt = nextEvent(client, isCluster ? ['ready'] : ['ready', 'close', 'end']);
@@ -67,6 +71,7 @@ export function ioredisLink(client: IoredisClient): RedisLink {
   return {
     canListen: true,
     isCluster,
+    skipsGreeting: !isCluster && client.options.enableReadyCheck === false,
     open: async () => {
       // With any other status it connects by itself, or was told not to.
       if (client.status === 'wait' || client.status === 'end') {
@@ -99,18 +104,20 @@ const STATES: Readonly<Record<string, NodeHealth['state']>> = {
 };
 
 function masterOf(node: IoredisClient, client: IoredisClient): RedisMaster {
+  // The socket of this moment: one that the library opens later has not been silent.
+  const stream = hasMethods(node.stream, 'once', 'destroy') ? node.stream : undefined;
   return {
     id: serverName(node.options),
     send: (args) => send(node, args),
-    duplicate: (onLost) => duplicate(node, onLost),
-    onData: (listener) => node.stream?.once('data', listener),
-    reconnect: async () => {
-      if (node.status === 'reconnecting') {
-        await node.connect();
+    duplicate: (onLost = () => undefined) => duplicate(node, onLost),
+    onData: (listener) => {
+      if (stream === undefined) {
+        listener();
       } else {
-        node.stream?.destroy();
+        stream.once('data', listener);
       }
     },
+    reconnect: async () => stream?.destroy(),
     readSlots: () => client.refreshSlotsCache?.(),
   };
 }
@@ -132,6 +139,9 @@ function send(
 /** Sends a command, which then waits in queues of the library and is repeated by it. */
 function sendCommand(client: IoredisClient, command: Command, signal?: AbortSignal): unknown {
   const { toWritable, reject } = command;
+  if (typeof toWritable !== 'function' || typeof reject !== 'function') {
+    return client.sendCommand(command);
+  }
   // The library's `commandTimeout` rejects a command and leaves it in its queue.
   let isRejected = false;
   const fail = (command.reject = (error) => {
@@ -140,7 +150,7 @@ function sendCommand(client: IoredisClient, command: Command, signal?: AbortSign
   });
   command.toWritable = (stream) => {
     // The commands of one turn are one write to the socket.
-    if (stream.writableCorked === 0) {
+    if (stream?.writableCorked === 0) {
       stream.cork();
       queueMicrotask(() => {
         stream.uncork();
@@ -149,7 +159,7 @@ function sendCommand(client: IoredisClient, command: Command, signal?: AbortSign
     return isRejected || signal?.aborted === true ? PING : toWritable.call(command, stream);
   };
   const reply = client.sendCommand(command);
-  if (client.isCluster === true) {
+  if (client.nodes !== undefined) {
     // A cluster would repeat a script of two keys for as long as their slot moves.
     const { reject: redirect } = command;
     command.reject = (error) => {

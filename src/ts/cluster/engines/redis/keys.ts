@@ -5,9 +5,9 @@
  * was already scanned. If any slot has moved, a second scan follows and finds that key.
  */
 
+import { pause } from '../../../base/waiting.js';
 import { joinBytes } from '../../links/wire.js';
-import { pause } from '../opening.js';
-import { messageOf, textOf, type RedisLink, type RedisMaster } from './link.js';
+import { textOf, unlessRefused, type RedisLink, type RedisMaster } from './link.js';
 
 /** Follows the prefix in the names of leases and guards. No key has it, as it is not UTF-8. */
 export const RESERVED = 0xff;
@@ -135,11 +135,7 @@ async function findLayout(link: RedisLink, prefix: string, signal: AbortSignal):
 
 /** Returns a master's view of the cluster's servers; empty if it refuses `CLUSTER NODES`. */
 async function membersOf({ send }: RedisMaster): Promise<Member[]> {
-  const reply = await send(['CLUSTER', 'NODES']).catch((error: unknown) => {
-    if (!/^(?:NOPERM|ERR) /.test(messageOf(error))) {
-      throw error;
-    }
-  });
+  const reply = await unlessRefused(send(['CLUSTER', 'NODES']));
   return textOf(reply ?? '')
     .split('\n')
     .map((line) => {

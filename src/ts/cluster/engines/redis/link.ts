@@ -14,17 +14,23 @@ export interface RedisMaster {
   readonly id: string;
   /** Sends it a command. */
   send(args: readonly Argument[]): Promise<unknown>;
-  /** Makes another connection to it, which does not reconnect but calls `onLost`. */
-  duplicate(onLost: () => void): OwnConnection;
-  /** Calls `listener` when the next bytes arrive on the client's connection, if that is known. */
+  /**
+   * Makes another connection to it, which does not reconnect. One that will subscribe needs
+   * `onLost`, and uses RESP2, whose messages are the same in all versions.
+   */
+  duplicate(onLost?: () => void): OwnConnection;
+  /**
+   * Calls `listener` when the next bytes arrive on the client's connection; at once if the library
+   * does not show that, since silence cannot be proved then.
+   */
   onData(listener: () => void): void;
-  /** Makes the client close its connection to this server and open a new one at once. */
+  /** Makes the client close its connection to this server and open a new one. */
   reconnect(): Promise<unknown>;
   /** Makes the client of a cluster ask which masters have the slots. */
   readonly readSlots?: () => void;
 }
 
-/** A connection of the engine's own. It uses RESP2, which is the same in all versions. */
+/** A connection of the engine's own. */
 export interface OwnConnection {
   connect(): Promise<unknown>;
   call(args: readonly string[]): Promise<unknown>;
@@ -39,6 +45,8 @@ export interface RedisLink {
   readonly canListen: boolean;
   /** Whether its keys lie in slots, which can move between masters. */
   readonly isCluster?: boolean;
+  /** Whether the library's own greeting is turned off, as proxies such as twemproxy require. */
+  readonly skipsGreeting?: boolean;
   /** Connects the client if needed. Waits for the connection if it has no offline queue. */
   open(): Promise<void>;
   /**
@@ -71,6 +79,15 @@ export function textOf(reply: unknown): string {
 /** Returns the message of an error; that of a server begins with its code. */
 export function messageOf(error: unknown): string {
   return String((error as Error | undefined)?.message);
+}
+
+/** Resolves with a reply; with `undefined` if the server forbids the command or lacks it. */
+export function unlessRefused(reply: Promise<unknown>): Promise<unknown> {
+  return reply.catch((error: unknown) => {
+    if (!/^(?:NOPERM|ERR) (?!max number of clients)/.test(messageOf(error))) {
+      throw error;
+    }
+  });
 }
 
 /** A client that emits events about its connection. */

@@ -1,9 +1,8 @@
 /** Clients of node-redis: `createClient`, `createCluster`, `createSentinel`. */
 
 import { buffers } from '../../../base/platform.js';
-import { onAbort } from '../../../base/waiting.js';
+import { onAbort, pause } from '../../../base/waiting.js';
 import type { NodeHealth } from '../../links/types.js';
-import { pause } from '../opening.js';
 import type { Argument } from '../resp.js';
 import {
   CHANGES,
@@ -30,10 +29,11 @@ export interface NodeRedisClient extends Connectable {
   readonly options?: {
     readonly socket?: { host?: string; port?: number; path?: string };
     readonly disableOfflineQueue?: boolean;
+    readonly disableClientInfo?: boolean;
   };
   sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
-  /** Undocumented; the documented interface does not tell whether bytes arrive. */
-  _getQueue?(): { readonly decoder?: { write: (chunk: unknown) => void } };
+  /** Undocumented, from 5.11 on; the documented interface does not tell whether bytes arrive. */
+  _getQueue?(): { readonly decoder?: { write: (chunk: unknown) => void } } | undefined;
   withCommandOptions?(options: object): NodeRedisClient;
   duplicate(options: object): NodeRedisClient;
   subscribe(channel: string, listener: (message: unknown) => void, raw: true): Promise<unknown>;
@@ -76,11 +76,12 @@ export function clientLink(client: NodeRedisClient): RedisLink {
   const sender = client.withCommandOptions?.(commandOptions()) ?? client;
   return {
     canListen: true,
+    skipsGreeting: client.options?.disableClientInfo === true,
     open: () =>
       client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
         ? endOfAttempt()
         : openOnce(client),
-    send: (_, args, signal) => sender.sendCommand(toArguments(args), commandOptions(signal)),
+    send: (_, args, signal) => sender.sendCommand(...commandOf(client, args, signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
   };
@@ -100,7 +101,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
       await openOnce(cluster);
     },
     send: (key, args, signal) =>
-      cluster.sendCommand(toArguments([key])[0]!, false, toArguments(args), commandOptions(signal)),
+      cluster.sendCommand(toArguments([key])[0]!, false, ...commandOf(cluster, args, signal)),
     masters: () =>
       Promise.all(
         cluster.masters.map(async (node) => {
@@ -123,7 +124,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
 export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
-    sentinel.sendCommand(false, toArguments(args), commandOptions(signal));
+    sentinel.sendCommand(false, ...commandOf(sentinel, args, signal));
   const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
     sentinel._execute?.(false, use).catch(() => undefined);
   const master: RedisMaster = {
@@ -168,24 +169,43 @@ async function openOnce(client: Connectable): Promise<void> {
 /** The polling interval while a cluster is connecting. */
 const POLL_MS = 10;
 
+/**
+ * Returns the words and options of a command that is not sent once `signal` has aborted.
+ *
+ * Before 6.2, which added `sUnionCard`, the library damages its queue when it removes commands, and
+ * loses those of the program. There an aborted command stays in the queue and becomes a `PING`.
+ */
+function commandOf(
+  client: object,
+  args: readonly Argument[],
+  signal?: AbortSignal,
+): [words: Argument[], options: object] {
+  const words = toArguments(args);
+  const cancel = 'sUnionCard' in client ? undefined : () => void words.splice(0, Infinity, 'PING');
+  return [words, commandOptions(signal && new CommandSignal(signal, cancel))];
+}
+
 let typeMapping: object | undefined;
 
 /**
  * Returns options that deliver bulk strings as bytes, and drop an unsent command when the signal
  * aborts. This replaces the library's timeout, which creates a signal for each command.
  */
-function commandOptions(signal?: AbortSignal): object {
+function commandOptions(abortSignal?: CommandSignal): object {
   typeMapping ??= { [BULK]: buffers() };
-  return { typeMapping, timeout: undefined, abortSignal: signal && new CommandSignal(signal) };
+  return { typeMapping, timeout: undefined, abortSignal };
 }
 
 /** One command's view of a shared signal. Adding a listener to a real one takes linear time. */
 class CommandSignal {
   readonly #signal: AbortSignal;
+  /** Called in place of the library's listener. */
+  readonly #cancel: (() => void) | undefined;
   #stop: (() => void) | undefined;
 
-  constructor(signal: AbortSignal) {
+  constructor(signal: AbortSignal, cancel?: () => void) {
     this.#signal = signal;
+    this.#cancel = cancel;
   }
 
   get aborted(): boolean {
@@ -193,7 +213,7 @@ class CommandSignal {
   }
 
   addEventListener(_: string, listener: () => void): void {
-    this.#stop = onAbort(this.#signal, listener);
+    this.#stop = onAbort(this.#signal, this.#cancel ?? listener);
   }
 
   removeEventListener(): void {
@@ -219,18 +239,19 @@ function masterOf(id: string, client: NodeRedisClient): RedisMaster {
   }
   return {
     id,
-    send: (args) => client.sendCommand(toArguments(args), commandOptions()),
+    send: (args) => client.sendCommand(...commandOf(client, args)),
     duplicate: (onLost) => {
       const own = client.duplicate({
-        RESP: 2,
+        // With this option node-redis 5 sends `HELLO`, which a proxy may not know.
+        ...(onLost && { RESP: 2 }),
         // These features need RESP3.
         clientSideCache: undefined,
         emitInvalidate: false,
         maintNotifications: 'disabled',
         socket: { ...client.options?.socket, reconnectStrategy: false },
       });
-      own.on('error', onLost);
-      own.on('end', onLost);
+      own.on('error', () => onLost?.());
+      own.on('end', () => onLost?.());
       return {
         ...ownConnection(own, (args) => own.sendCommand(args)),
         subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
@@ -244,15 +265,17 @@ function masterOf(id: string, client: NodeRedisClient): RedisMaster {
 }
 
 function onData(client: NodeRedisClient, listener: () => void): void {
-  const decoder = client._getQueue?.().decoder;
-  if (decoder !== undefined) {
-    const { write } = decoder;
-    decoder.write = (chunk) => {
-      decoder.write = write;
-      listener();
-      decoder.write(chunk);
-    };
+  const decoder = client._getQueue?.()?.decoder;
+  if (typeof decoder?.write !== 'function') {
+    listener();
+    return;
   }
+  const { write } = decoder;
+  decoder.write = (...chunk) => {
+    decoder.write = write;
+    listener();
+    decoder.write(...chunk);
+  };
 }
 
 function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {

@@ -41,7 +41,11 @@ local stamp, prefix = KEYS[1], ARGV[1]
 local call, pcall = redis.call, redis.pcall
 local time = call('TIME')
 local wall = time[1] * 1000 + math.floor(time[2] / 1000)
-local run = string.match(call('INFO', 'server'), 'run_id:(%x+)') ..
+local info = pcall('INFO', 'server')
+if type(info) ~= 'string' then
+  return redis.error_reply('ERR redisNode needs INFO to notice restarts; allow it with +info')
+end
+local run = string.match(info, 'run_id:(%x+)') ..
   string.match(call('INFO', 'replication'), 'master_replid:(%x+)')
 local FORM = '>I6I2I4I4'
 local function ms(version)

@@ -3,20 +3,22 @@
  * which takes minutes.
  *
  * The program owns the client and sends its own commands on the same connection. So the connection
- * is replaced only if the server answers on a new connection, and not if it is just busy or down.
+ * is replaced only on proof: the server has run a script on a new connection, and the old one is
+ * still silent a while later. A server that is busy, down or has paused writes runs no such script.
  */
 
 import { within } from '../../../base/waiting.js';
-import { pause, SILENT_MS } from '../opening.js';
+import { startTimeout } from '../../links/timeout.js';
+import { SILENT_MS } from '../opening.js';
 import type { RedisLink, RedisMaster } from './link.js';
 
 /** The minimum interval between checks. `PROBE_MS` is the timeout of the new connection. */
 const CHECK_MS = 750;
 const PROBE_MS = 4000;
 /** The extra time that the old connection gets after the new connection has answered. */
-const LAG_MS = 250;
-/** A small request that the documented access list allows. */
-const ASK = ['INFO', 'cluster'];
+const LAG_MS = 1000;
+/** Changes nothing, but waits while writes are paused, as any script without flags does. */
+const LIKE_A_WRITE = ['EVAL', 'return 1', '0'];
 
 /** Checks the masters of one client. */
 export class SilenceCheck {
@@ -59,7 +61,7 @@ export class SilenceCheck {
 
   #ask({ id, send, onData }: RedisMaster): Promise<unknown> {
     const end = (): unknown => this.#unanswered.get(id) === asked && this.#unanswered.delete(id);
-    const asked: Promise<unknown> = within(SILENT_MS, send(ASK).then(end, end));
+    const asked: Promise<unknown> = within(SILENT_MS, send(['PING']).then(end, end));
     this.#unanswered.set(id, asked);
     // The request may wait behind a long pipeline of the program's, or behind a large value.
     onData(end);
@@ -67,12 +69,15 @@ export class SilenceCheck {
   }
 }
 
-/** Resolves with whether a master answers on a new connection. */
+/** Resolves with whether a master answers on a new connection, {@link LAG_MS} after it has. */
 async function answersOnNewConnection(master: RedisMaster): Promise<boolean> {
-  const probe = master.duplicate(() => undefined);
-  const asked = probe.connect().then(() => probe.call(ASK));
+  const probe = master.duplicate();
+  const asked = probe.connect().then(() => probe.call(LIKE_A_WRITE));
   const answer = await within(PROBE_MS, asked).catch(() => undefined);
   probe.close();
-  await pause(LAG_MS);
-  return answer !== undefined;
+  if (answer === undefined) {
+    return false;
+  }
+  await new Promise<void>((resolve) => startTimeout(LAG_MS, resolve));
+  return true;
 }

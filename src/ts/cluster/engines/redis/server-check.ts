@@ -1,0 +1,120 @@
+/**
+ * Checks that the servers of a client can serve a cache.
+ *
+ * twemproxy cannot: it has no `SCAN`, and sends a script of two keys to the server of the first. It
+ * closes the connection at a command without a key, which ioredis then repeats for ever. So where
+ * such a proxy is possible, the first such command goes over a connection of the engine's own.
+ */
+
+import { CacheError } from '../../../base/errors.js';
+import { within } from '../../../base/waiting.js';
+import { warnOnce } from '../../../base/warning.js';
+import { connectionError } from '../../links/errors.js';
+import { textOf, unlessRefused, type RedisLink, type RedisMaster } from './link.js';
+import { READ_ONLY } from './scripts.js';
+
+/** The oldest version of Redis that reports changes. */
+const VERSION_MIN = 6;
+/** How long to wait for the other masters after the first has reported its version. */
+const OTHER_MASTERS_MS = 250;
+/** The timeout of a connection of the engine's own. */
+const PROBE_MS = 4000;
+/** How long a proxy that cannot serve the cache is left alone. */
+const PROXY_RETRY_MS = 60_000;
+
+const INFO = ['INFO', 'server'];
+const PROXY =
+  'closes the connection at commands without a key, as twemproxy does, and cannot serve the ' +
+  'cache; give a client of Redis or Valkey itself';
+
+/** The check that precedes the first call, and is repeated until it passes. */
+export class ServerCheck {
+  readonly #link: RedisLink;
+  #mayBeProxy: boolean;
+  #isProxyUntil = -1;
+
+  constructor(link: RedisLink) {
+    this.#link = link;
+    this.#mayBeProxy = link.skipsGreeting === true;
+  }
+
+  /** Connects the client, and resolves with it if its servers can serve a cache. */
+  async run(): Promise<RedisLink> {
+    await this.#link.open();
+    const masters = await this.#link.masters();
+    if (this.#mayBeProxy) {
+      await this.#refuseProxy(masters[0]!);
+    }
+    // Preloads the read script: while writes are paused, `EVALSHA` of an unknown script blocks.
+    masters.forEach((master) => {
+      READ_ONLY.load(master);
+    });
+    const asked = masters.map(versionOf);
+    // One dead master must not make the keys of the others unavailable.
+    await firstAnswer(asked).catch((error: unknown) => {
+      // node-redis 5.0 has no greeting to turn off.
+      this.#mayBeProxy = this.#link.isCluster !== true;
+      throw error;
+    });
+    const versions = await Promise.all(
+      asked.map((version) => within(OTHER_MASTERS_MS, version).catch(() => undefined)),
+    );
+    for (const [at, version] of versions.entries()) {
+      if (version !== undefined && !(Number.parseInt(version) >= VERSION_MIN)) {
+        const { id } = masters[at]!;
+        throw new CacheError(
+          'ERR_CACHE_UNSUPPORTED',
+          `the server ${id} has version ${version}; use Valkey, or Redis ${VERSION_MIN}.0 or newer`,
+        );
+      }
+    }
+    return this.#link;
+  }
+
+  async #refuseProxy(master: RedisMaster): Promise<void> {
+    if (performance.now() > this.#isProxyUntil) {
+      // Waits until the server is up.
+      await unlessRefused(master.send(['PING']));
+      // Once may be a reset by chance.
+      if (!(await closesAtInfo(master)) || !(await closesAtInfo(master))) {
+        return;
+      }
+      this.#isProxyUntil = performance.now() + PROXY_RETRY_MS;
+    }
+    const message = `the server ${master.id} ${PROXY}`;
+    // `whenUnavailable: 'load'` hides the error.
+    warnOnce(message);
+    throw connectionError(message);
+  }
+}
+
+/** Resolves with whether a server answers `PING` on a new connection, and closes it at `INFO`. */
+async function closesAtInfo(master: RedisMaster): Promise<boolean> {
+  const probe = master.duplicate();
+  const fails = (args: readonly string[]): Promise<boolean> =>
+    probe.call(args).then(
+      () => false,
+      () => true,
+    );
+  const ask = async (): Promise<boolean> => {
+    await probe.connect();
+    return !(await fails(['PING'])) && (await fails(INFO)) && fails(['PING']);
+  };
+  const closes = await within(PROBE_MS, ask()).catch(() => false);
+  probe.close();
+  return closes === true;
+}
+
+/** Resolves with the version of a server; `undefined` if it forbids `INFO` or has renamed it. */
+async function versionOf({ send }: RedisMaster): Promise<string | undefined> {
+  const info = await unlessRefused(send(INFO));
+  return info === undefined
+    ? undefined
+    : (/^redis_version:([\d.]+)/m.exec(textOf(info))?.[1] ?? 'unknown');
+}
+
+/** Resolves when one of the requests does; rejects as the first one does if all fail. */
+function firstAnswer(asked: readonly Promise<unknown>[]): Promise<unknown> {
+  const settled = Promise.allSettled(asked).then(() => asked[0]);
+  return Promise.race([settled, ...asked.map((answer) => answer.catch(() => settled))]);
+}
