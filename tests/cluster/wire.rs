@@ -137,6 +137,16 @@ fn a_batch_is_cut_into_frames_between_its_messages() {
 }
 
 #[test]
+fn a_frame_of_several_messages_fits_the_body_limit_of_nginx() {
+    let value = Some(vec![7; 1000]);
+    let put =
+        Request::Put { key: vec![], version: Version::ZERO, expires_at_ms: 1, flags: 0, value };
+    let mut batch = Batch::new();
+    let frame = (0..2000).find_map(|_| batch.request(&put).unwrap()).unwrap();
+    assert!(((1 << 20) - 2000..=1 << 20).contains(&frame.len()), "{}", frame.len());
+}
+
+#[test]
 fn the_longest_key_and_value_fit_a_frame_and_longer_ones_are_not_sent() {
     let put = |key, value| Request::Put {
         key: vec![b'k'; key],

@@ -12,19 +12,25 @@ use super::limits::FRAME_BYTES_MAX;
 use super::nodes::KnownNodes;
 use super::request::Request;
 
-/// Collects RESP3 messages into frames of at most [`FRAME_BYTES_MAX`].
+/// Collects RESP3 messages into frames of at most [`FRAME_BYTES_MAX`]. A frame exceeds 1 MiB,
+/// nginx's default limit for a body, only if a single message and its greeting do.
 ///
 /// Each method that adds a message returns the previous frame if it is full; send it first. To read
 /// a frame, pass it to a [`Decoder`](super::Decoder) and call [`finish`](super::Decoder::finish).
 #[derive(Default)]
 pub struct Batch {
     bytes: Vec<u8>,
+    /// The length of the greeting with which the frame begins, if any.
+    greeting_len: usize,
 }
+
+/// The longest frame of several messages.
+const BATCH_BYTES_MAX: usize = 1 << 20;
 
 impl Batch {
     /// Returns an empty batch; allocates nothing.
     pub const fn new() -> Self {
-        Self { bytes: Vec::new() }
+        Self { bytes: Vec::new(), greeting_len: 0 }
     }
 
     /// Adds a request.
@@ -51,12 +57,15 @@ impl Batch {
         let start = self.bytes.len();
         hello.encode(&mut self.bytes)?;
         known.encode(&mut Encoder::new(&mut self.bytes, Protocol::Resp3));
+        if start == 0 {
+            self.greeting_len = self.bytes.len();
+        }
         Ok(self.split(start))
     }
 
     /// Returns the current frame and starts a new one; `None` if it is empty.
     pub fn take(&mut self) -> Option<Vec<u8>> {
-        let bytes = mem::take(&mut self.bytes);
+        let Self { bytes, .. } = mem::take(self);
         (!bytes.is_empty()).then_some(bytes)
     }
 
@@ -72,9 +81,11 @@ impl Batch {
 
     /// Splits the frame before its last message, at `start`, if it is too long.
     fn split(&mut self, start: usize) -> Option<Vec<u8>> {
-        if start == 0 || self.bytes.len() <= FRAME_BYTES_MAX {
+        let limit = if start == self.greeting_len { FRAME_BYTES_MAX } else { BATCH_BYTES_MAX };
+        if start == 0 || self.bytes.len() <= limit {
             return None;
         }
+        self.greeting_len = 0;
         let newest = self.bytes.split_off(start);
         Some(mem::replace(&mut self.bytes, newest))
     }

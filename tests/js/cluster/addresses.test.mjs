@@ -28,7 +28,7 @@ test('a host and a port, and URLs, are endpoints with an id that does not depend
     ['ws://LOCALHOST:5000/', 'ws://localhost:5000', 'localhost:5000'],
     ['wss://example.org', 'wss://example.org', 'example.org:443'],
     [new URL('ws://example.org'), 'ws://example.org', 'example.org:80'],
-    ['wss://example.org/nodes/a/', 'wss://example.org/nodes/a', 'example.org:443/nodes/a'],
+    ['wss://example.org/nodes/a/', 'wss://example.org/nodes/a/', 'example.org:443/nodes/a'],
   ];
   for (const [address, url, id] of urls) {
     const endpoint = { kind: 'websocket', url, WebSocket: Socket };

@@ -5,9 +5,9 @@
 //! unresponsive server, and retries writes whose answers are missing.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -41,7 +41,8 @@ type SlotRange = (u16, Vec<Server>);
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology) -> Self {
-        let connector = Connector { address, takes_flags: true.into(), roots: OnceLock::new() };
+        let (roots, proxy) = Default::default();
+        let connector = Connector { address, takes_flags: true.into(), roots, proxy };
         let (ranges, replicas, links, lookup, failures) = Default::default();
         Self { connector: Arc::new(connector), topology, ranges, replicas, links, lookup, failures }
     }

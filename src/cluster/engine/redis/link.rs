@@ -47,6 +47,8 @@ pub(super) struct Connector {
     pub(super) takes_flags: AtomicBool,
     /// The trusted certificates in PEM, unless they are just those of the system.
     pub(super) roots: OnceLock<Option<Vec<u8>>>,
+    /// A server that cannot serve the cache, and until when no connection to it is opened.
+    pub(super) proxy: Shared<Option<(Server, Instant)>>,
 }
 
 impl Link {
@@ -144,10 +146,42 @@ impl Connector {
     /// Opens a connection whose commands have no timeout of their own.
     pub(super) async fn open(
         &self,
-        (host, port): &Server,
+        server: &Server,
         login: RedisConnectionInfo,
         config: AsyncConnectionConfig,
     ) -> RedisResult<MultiplexedConnection> {
+        if self.proxy.get().is_some_and(|(proxy, end)| proxy == *server && Instant::now() < end) {
+            return Err(RedisFailure::of(PROXY));
+        }
+        let error = match self.connect(server, login, config).await {
+            Err(error) if error.is_connection_dropped() && !error.is_connection_refusal() => error,
+            opened => return Ok(opened?),
+        };
+        // Once may be a reset by chance.
+        let twice =
+            async { self.closes_at_info(server).await && self.closes_at_info(server).await };
+        if timeout(PING_TIMEOUT, Box::pin(twice)).await != Ok(true) {
+            return Err(error.into());
+        }
+        self.proxy.set(Some((server.clone(), Instant::now() + PROXY_RETRY)));
+        Err(RedisFailure::of(PROXY))
+    }
+
+    /// Whether a server answers `PING` and then closes the connection at `INFO`, as twemproxy does.
+    async fn closes_at_info(&self, server: &Server) -> bool {
+        let (login, config) = (self.login().set_skip_set_lib_name(), AsyncConnectionConfig::new());
+        let Ok(mut socket) = self.connect(server, login, config).await else { return false };
+        cmd("PING").exec_async(&mut socket).await.is_ok()
+            // An error reply is `Ok` here.
+            && socket.req_packed_command(cmd("INFO").arg("server")).await.is_err()
+    }
+
+    async fn connect(
+        &self,
+        (host, port): &Server,
+        login: RedisConnectionInfo,
+        config: AsyncConnectionConfig,
+    ) -> Result<MultiplexedConnection, RedisError> {
         let (Address { is_tls, roots, .. }, host, port) = (&self.address, host.clone(), *port);
         let address = if *is_tls {
             ConnectionAddr::TcpTls { host, port, insecure: false, tls_params: None }
@@ -164,7 +198,7 @@ impl Connector {
             }
         };
         let config = config.set_connection_timeout(Some(PING_TIMEOUT)).set_response_timeout(None);
-        Ok(client?.get_multiplexed_async_connection_with_config(&config).await?)
+        client?.get_multiplexed_async_connection_with_config(&config).await
     }
 
     /// Opens a connection to a master.
@@ -197,6 +231,12 @@ impl Connector {
 
 /// How long a connection may go without a whole answer.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// How long a proxy that cannot serve the cache is left alone.
+const PROXY_RETRY: Duration = Duration::from_secs(60);
+
+const PROXY: &str = "the server closes the connection at commands without a key, as twemproxy \
+    does, and cannot serve the cache; give the address of Redis or Valkey itself";
 
 /// Why a command has failed.
 #[derive(Clone)]

@@ -250,7 +250,12 @@ impl Redis {
 
     async fn version(&self, server: &Server) -> RedisResult<String> {
         let mut connection = self.client.connector.open_one(server).await?;
-        let answer: String = cmd("INFO").arg("server").query_async(&mut connection).await?;
+        let answer: String = match cmd("INFO").arg("server").query_async(&mut connection).await {
+            Err(error) if matches!(error.code(), Some("NOPERM" | "ERR")) => {
+                return Ok(HIDDEN_VERSION.into());
+            }
+            answer => answer?,
+        };
         let version = answer.lines().find_map(|line| line.strip_prefix("redis_version:"));
         Ok(version.unwrap_or("unknown").trim().to_owned())
     }
@@ -300,11 +305,15 @@ fn clamped_ttl(ttl_ms: u64) -> u64 {
 /// A write with a shorter lifetime removes the guard of its key.
 const SHORT_TTL_MS: u64 = 10_000;
 
+/// The version of a server that forbids `INFO`, or has renamed it.
+const HIDDEN_VERSION: &str = "hidden";
+
 /// Returns the first known version; fails if any server is too old.
 fn version_of(servers: &[(String, Option<String>)]) -> EngineResult<String> {
     let mut known = servers.iter().filter_map(|(name, version)| Some((name, version.as_ref()?)));
     // Older ones cannot report changes.
-    if let Some((name, version)) = known.clone().find(|it| version_numbers(it.1) < [6, 0, 0]) {
+    let is_old = |version: &str| version != HIDDEN_VERSION && version_numbers(version) < [6, 0, 0];
+    if let Some((name, version)) = known.clone().find(|it| is_old(it.1)) {
         let why = format!("UNSUPPORTED {name} has version {version}; 6.0 or newer is needed");
         return Err(EngineError::unsupported(why));
     }

@@ -104,7 +104,5 @@ export function meanOf(beforeMs: number, tookMs: number): number {
   return beforeMs + (tookMs - beforeMs) * (beforeMs === 0 ? 1 : 0.125);
 }
 
-export { pause } from '../../base/waiting.js';
-
 /** A connection counts as silent when a small request is unanswered for this long. */
 export const SILENT_MS = 1500;

@@ -146,14 +146,20 @@ function readUrl(
   const id = `${url.hostname}:${url.port || PORTS[url.protocol]!}${path}`;
   const WebSocket = url.protocol.startsWith('ws') ? findSocket() : undefined;
   if (WebSocket !== undefined) {
-    return {
-      endpoint: { kind: 'websocket', url: `${url.protocol}//${url.host}${path}`, WebSocket },
-      id,
-    };
+    return { endpoint: { kind: 'websocket', url: socketUrl(url), WebSocket }, id };
   }
   // The node also answers HTTP, which is slower and cannot push changes to a near cache.
   const protocol = /^(?:wss|https):$/.test(url.protocol) ? 'https:' : 'http:';
   return { endpoint: { kind: 'fetch', url: `${protocol}//${url.host}${path}` }, id };
+}
+
+/**
+ * Returns the URL for a WebSocket. It ends with a slash if its path was given so. A proxy may route
+ * only one of `/cache/` and `/cache`, so links try such a URL without the slash if it fails.
+ */
+export function socketUrl({ protocol, host, pathname }: URL): string {
+  const path = pathname.replace(/\/+$/, '/');
+  return `${protocol}//${host}${path === '/' ? '' : path}`;
 }
 
 /** Parses the URL of a node or gateway. No message shows it, because it may hold a secret. */

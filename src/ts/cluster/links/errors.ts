@@ -120,6 +120,10 @@ function nodeError(cause: NodeCause): CacheConnectionError {
 
 /** Returns the meaning and remedy of a state. Browsers hide why a connection failed. */
 function meaningOf({ state, reason }: NodeCause): string {
+  if (reason?.startsWith(STATUS) === true) {
+    const isKnown = state === 'auth' || state === 'busy';
+    return isKnown ? `${STATES[state][1]} (${reason})` : `answered with ${reason}`;
+  }
   if (reason !== undefined) {
     const what = reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client';
     return `${reason.startsWith('its address') ? 'does not count' : what}: ${reason}`;
@@ -149,6 +153,22 @@ export function tlsFailure(error: unknown): { readonly reason: string } | undefi
     : /^(EPROTO$|ERR_SSL_|HPE_INVALID_CONSTANT)/.test(name) &&
       'use wss: or https: if the node has TLS, else ws: or http:';
   return remedy ? { reason: `${TLS}error ${name}; ${remedy}` } : undefined;
+}
+
+/** The beginning of the reason if a response has no replies. */
+const STATUS = 'the status ';
+
+/** Names the HTTP status of a response without replies, and the remedy if a proxy has sent it. */
+export function statusText(status: number): string {
+  const text = `${STATUS}${status}`;
+  // A browser reports a redirect as 0.
+  if (status === 0 || (status >= 300 && status < 400)) {
+    return `${text}, a redirect; give the address to which it leads, with its final slash`;
+  }
+  if (status === 413) {
+    return `${text}; let the proxy accept bodies of 2 MiB (nginx: client_max_body_size)`;
+  }
+  return [401, 403, 503].includes(status) ? text : `${text}; check the address, and any proxy`;
 }
 
 /** Returns the message for a TTL above the limit of nodes. */

@@ -30,17 +30,19 @@ import {
   ORDERED,
 } from '../../wasm/numbers/client.js';
 import type { Endpoint } from './addresses.js';
-import { tlsFailure } from './errors.js';
+import { statusText, tlsFailure } from './errors.js';
 import { startTimeout } from './timeout.js';
 import type { PortLike, Transport } from './types.js';
 import {
   HANDSHAKE_MS,
   listenToPort,
+  mainFailure,
   muteSocket,
   newSocket,
   NOTHING,
   postFrame,
   readBody,
+  statusOf,
   type CloseReason,
   type ListenablePort,
   type Token,
@@ -87,7 +89,7 @@ export class Session {
   isOver = false;
   /** Whether the node has accepted the greeting. */
   isProven = false;
-  /** Why the node refused the last greeting, or why TLS failed. */
+  /** Why the node refused the last greeting, or why TLS or HTTP failed. */
   refusal: { readonly reason: string } | null | undefined;
   /** Set while the session is up. */
   writer: FrameWriter | undefined;
@@ -154,7 +156,7 @@ export async function openSession(session: Session, endpoint: Endpoint): Promise
   try {
     switch (endpoint.kind) {
       case 'websocket':
-        await openSocket(session, endpoint.url, endpoint.WebSocket);
+        openSocket(session, endpoint.url, endpoint.WebSocket, await askToken(session.host));
         break;
       case 'fetch':
         await openFetch(session, endpoint.url);
@@ -187,9 +189,11 @@ const REFUSAL =
   /^-((?:ERR|NOPROTO|UNSUPPORTED).*)|^\*\d+\s+\+hello\s+:(?:(?!1\s)(\d+)|[^-]*-(NODES .*))/;
 const REFUSAL_BYTES_MAX = 5_000;
 
-/** Returns the reason for the status 429 of a request or of a WebSocket's handshake. */
-const lockedOut = (): { readonly reason: string } => ({
-  reason: 'too many wrong tokens came from its address; wait ten seconds',
+const LOCKED_OUT = 'too many wrong tokens came from its address; wait ten seconds (status 429)';
+
+/** Returns the reason for the status of a request or of a WebSocket's handshake. */
+const statusFailure = (status: number): Session['refusal'] => ({
+  reason: status === 429 ? LOCKED_OUT : statusText(status),
 });
 
 /** Returns why a reply to the greeting refuses this client; `null` if it does not. */
@@ -226,14 +230,15 @@ async function askToken({ token }: SessionListener): Promise<string | undefined>
 /** The close code of a server that rejects the token. */
 const POLICY_VIOLATION = 1008;
 
-/** Opens a session over a WebSocket. */
-async function openSocket(
+/** Opens a session over a WebSocket. `failure` is that of the same URL with a final slash. */
+function openSocket(
   session: Session,
   url: string,
   WebSocket: WebSocketConstructor,
-): Promise<void> {
+  token: string | undefined,
+  failure?: CloseReason,
+): void {
   const { host, node } = session;
-  const token = await askToken(host);
   if (session.isOver) {
     return;
   }
@@ -247,18 +252,6 @@ async function openSocket(
     session.end();
     close();
   }, HANDSHAKE_MS);
-  const end = (event: CloseReason): void => {
-    if (!session.isOver) {
-      if (isRefusal(event)) {
-        host.refused(node);
-      } else if (/ 429$/.test(String(event.message))) {
-        session.refusal = lockedOut();
-      } else {
-        session.refusal = tlsFailure(event.error) ?? session.refusal;
-      }
-      session.end();
-    }
-  };
   session.close = () => {
     muteSocket(socket);
     // A browser logs an error if a socket is closed before it is open, so there it is closed later.
@@ -270,20 +263,36 @@ async function openSocket(
   };
   socket.onopen = () => {
     clearTimeout(timer);
+    socket.onclose = socket.onerror = (event) => {
+      endSocket(session, event);
+    };
     session.up({ send: socket.send.bind(socket), buffered: () => socket.bufferedAmount }, ORDERED);
   };
   socket.onmessage = ({ data }) => {
     session.receive(data);
   };
-  socket.onclose = socket.onerror = end;
+  socket.onclose = socket.onerror = (event) => {
+    if (url.endsWith('/')) {
+      clearTimeout(timer);
+      muteSocket(socket);
+      openSocket(session, url.slice(0, -1), WebSocket, token, event);
+    } else {
+      endSocket(session, mainFailure(failure, event));
+    }
+  };
 }
 
-/**
- * Whether an event says that the server rejects the token: by the status of the handshake, which
- * `ws` reports and browsers do not, or by a close code.
- */
-function isRefusal({ code, message }: CloseReason): boolean {
-  return code === POLICY_VIOLATION || / 40[13]$/.test(String(message));
+/** Ends the session of a socket that has closed or failed, and records why. */
+function endSocket(session: Session, event: CloseReason): void {
+  if (session.isOver) {
+    return;
+  }
+  const status = statusOf(event);
+  session.refusal = status ? statusFailure(status) : (tlsFailure(event.error) ?? session.refusal);
+  if (event.code === POLICY_VIOLATION || status === 401 || status === 403) {
+    session.host.refused(session.node);
+  }
+  session.end();
 }
 
 /** The outcome of a frame. */
@@ -311,8 +320,8 @@ async function openFetch(session: Session, url: string): Promise<void> {
     const { status } = response;
     // The connection is reused only after the body is read, even the body of an error.
     const bytes = await readBody(response, status === 200 ? ANSWER_BYTES_MAX : ERROR_BYTES_MAX);
-    if (status === 429) {
-      session.refusal = lockedOut();
+    if (status !== 200) {
+      session.refusal = statusFailure(status);
     }
     return status === 200 && bytes !== undefined && bytes.length > 0
       ? [ANSWERED, bytes]

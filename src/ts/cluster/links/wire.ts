@@ -130,6 +130,19 @@ export interface CloseReason {
   readonly error?: unknown;
 }
 
+/** Returns the HTTP status of a failed handshake, which `ws` reports; `NaN` if it is unknown. */
+export function statusOf({ message }: CloseReason): number {
+  return Number(/ ([1-5]\d\d)$/.exec(String(message))?.[1]);
+}
+
+/** The statuses with which a node refuses a token. */
+export const TOKEN_STATUSES: readonly number[] = [401, 403, 429];
+
+/** Of two failed handshakes, returns the first, unless the second is about the token. */
+export function mainFailure(first: CloseReason | undefined, second: CloseReason): CloseReason {
+  return TOKEN_STATUSES.includes(statusOf(second)) ? second : (first ?? second);
+}
+
 /**
  * Opens a WebSocket to a node or gateway. The token is sent as a subprotocol, because a browser's
  * socket takes no headers and a URL would end up in logs.

@@ -7,7 +7,7 @@ import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames, readString } from '../../../base/options.js';
 import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
-import { parseUrl } from '../../links/addresses.js';
+import { parseUrl, socketUrl } from '../../links/addresses.js';
 import type { NodeHealth } from '../../links/types.js';
 import { makeEngine, type EngineLimits } from '../backend.js';
 import { asCacheError } from '../opening.js';
@@ -70,8 +70,8 @@ export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): En
 /** Parses the address of a gateway, which is a WebSocket or an HTTP URL. */
 function readAddress(given: string | URL): GatewayAddress {
   const wanted = "the address of tidecache-node --engine, such as wss://HOST, or a Redis 'client'";
-  const { protocol, host, pathname } = parseUrl(String(given), 'url', wanted);
-  return { url: `${protocol}//${host}${pathname.replace(/\/+$/, '')}`, id: host };
+  const url = parseUrl(String(given), 'url', wanted);
+  return { url: socketUrl(url), id: url.host };
 }
 
 /** A gateway without guards is asked again after this time: it may have been upgraded. */

@@ -6,7 +6,8 @@
  * never share I/O. Changes cannot be watched.
  *
  * After an error or a late reply the link fails over to the next gateway, if any, and retries reads
- * there. Other commands are not retried, because they may have been applied.
+ * there. A single gateway is asked again after an error, since it may have closed an idle
+ * connection. Other commands are not retried, because they may have been applied.
  */
 
 import type { CacheError } from '../../../base/errors.js';
@@ -14,7 +15,7 @@ import { plainToken } from '../../../base/inputs.js';
 import { checkAborted, onAbort, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
 import type { NodeHealth } from '../../links/types.js';
-import { FRAME_BYTES_MAX, joinBytes, postFrame, type Token } from '../../links/wire.js';
+import { joinBytes, postFrame, type Token } from '../../links/wire.js';
 import { asCacheError, engineClosed } from '../opening.js';
 import { decodeAll, encodeCommand, type Argument, type Reply } from '../resp.js';
 import type { CallSignal } from '../store.js';
@@ -30,6 +31,8 @@ import {
 
 /** How many commands a body has at most. */
 const CALLS_MAX = 256;
+/** How long several commands may be: with the greeting 1 MiB, nginx's default limit for a body. */
+const BATCH_BYTES_MAX = 2 ** 20 - 64;
 /** How long the first reply may take. */
 const OPEN_MS = 5000;
 
@@ -57,7 +60,10 @@ export class FetchLink implements GatewayTransport {
   #isClosed = false;
 
   constructor(addresses: readonly GatewayAddress[], token: Token) {
-    this.#addresses = addresses.map(({ url, id }) => ({ url: url.replace(/^ws/, 'http'), id }));
+    this.#addresses = addresses.map(({ url, id }) => ({
+      url: url.replace(/^ws/, 'http').replace(/\/$/, ''),
+      id,
+    }));
     this.token = token;
   }
 
@@ -69,7 +75,7 @@ export class FetchLink implements GatewayTransport {
   async ask(
     args: readonly Argument[],
     signal: CallSignal,
-    repeats = isRead(args) ? this.#addresses.length - 1 : 0,
+    repeats = isRead(args) ? Math.max(1, this.#addresses.length - 1) : 0,
   ): Promise<Reply> {
     const [address, start] = [this.#addresses[0]!, performance.now()];
     const answer = this.#askOnce(args, signal);
@@ -77,6 +83,9 @@ export class FetchLink implements GatewayTransport {
       return answer;
     }
     try {
+      if (this.#addresses.length === 1) {
+        return await answer;
+      }
       const early = await within(failoverDelayMs(signal, start, this.#rttMs), answer);
       if (early !== undefined || this.#answeredAt > start) {
         return await answer;
@@ -98,7 +107,7 @@ export class FetchLink implements GatewayTransport {
     if (
       body === undefined ||
       body.commands.length === CALLS_MAX ||
-      body.length + command.length > FRAME_BYTES_MAX
+      body.length + command.length > BATCH_BYTES_MAX
     ) {
       const [commands, signals]: [Uint8Array[], AbortSignal[]] = [[], []];
       // Sent when this turn is over, with all its commands.

@@ -11,19 +11,23 @@
 
 import { setIdleTimer } from '../../../base/clock.js';
 import type { WebSocketConstructor } from '../../../base/platform.js';
-import { DELAY_MAX_MS, reasonOf, within } from '../../../base/waiting.js';
-import { connectionError } from '../../links/errors.js';
+import { DELAY_MAX_MS, pause, reasonOf, within } from '../../../base/waiting.js';
+import { connectionError, statusText } from '../../links/errors.js';
 import type { NodeHealth } from '../../links/types.js';
 import {
   FRAME_BYTES_MAX,
   HANDSHAKE_MS,
   joinBytes,
+  mainFailure,
   muteSocket,
   newSocket,
+  statusOf,
+  TOKEN_STATUSES,
   type ClientSocket,
+  type CloseReason,
   type Token,
 } from '../../links/wire.js';
-import { asCacheError, engineClosed, meanOf, pause } from '../opening.js';
+import { asCacheError, engineClosed, meanOf } from '../opening.js';
 import { decodeAll, encodeCommand, ErrorReply, Push, type Argument, type Reply } from '../resp.js';
 import type { CallSignal } from '../store.js';
 import {
@@ -319,32 +323,35 @@ class Connection {
     };
   }
 
-  /** Opens a connection. */
+  /** Opens a connection. `failure` is that of the same URL with a final slash. */
   static open(
     url: string,
     token: string | undefined,
     WebSocket: WebSocketConstructor,
+    failure?: CloseReason,
   ): Promise<Connection> {
     return new Promise((resolve, reject) => {
       const socket = newSocket(WebSocket, url, token);
-      const fail = (error: Error): void => {
+      const close = (): void => {
         clearTimeout(timer);
         muteSocket(socket);
         socket.close();
-        reject(error);
       };
       const timer = setTimeout(() => {
-        fail(connectionError(SILENT));
+        close();
+        reject(connectionError(SILENT));
       }, HANDSHAKE_MS);
       socket.onopen = () => {
         clearTimeout(timer);
         resolve(new Connection(socket));
       };
-      socket.onclose = socket.onerror = ({ message }) => {
-        const status = / (40[13]|429)$/.exec(String(message))?.[1];
-        fail(
-          status ? errorOfStatus(Number(status)) : connectionError('no connection to the gateway'),
-        );
+      socket.onclose = socket.onerror = (event) => {
+        close();
+        if (url.endsWith('/')) {
+          resolve(Connection.open(url.slice(0, -1), token, WebSocket, event));
+        } else {
+          reject(handshakeError(statusOf(mainFailure(failure, event))));
+        }
       };
     });
   }
@@ -490,4 +497,13 @@ class Connection {
       this.end(connectionError(LOST));
     }
   }
+}
+
+/** Returns the error for a handshake that has failed with this status, or with `NaN`. */
+function handshakeError(status: number): Error {
+  if (TOKEN_STATUSES.includes(status)) {
+    return errorOfStatus(status);
+  }
+  const why = status ? `, which answered with ${statusText(status)}` : '';
+  return connectionError(`no connection to the gateway${why}`);
 }

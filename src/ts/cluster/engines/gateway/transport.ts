@@ -1,7 +1,7 @@
 /** The interface that both gateway transports implement, and the gateway's errors. */
 
 import { CacheError, CacheSerializationError } from '../../../base/errors.js';
-import { CacheConnectionError, connectionError } from '../../links/errors.js';
+import { CacheConnectionError, connectionError, statusText } from '../../links/errors.js';
 import type { NodeHealth } from '../../links/types.js';
 import type { Token } from '../../links/wire.js';
 import { ErrorReply, type Argument, type Reply } from '../resp.js';
@@ -74,13 +74,18 @@ export function errorOfStatus(status: number): CacheError {
   switch (status) {
     case 401:
     case 403:
-      return new CacheConnectionError('ERR_CACHE_AUTH', WRONG_TOKEN);
+      return new CacheConnectionError('ERR_CACHE_AUTH', `${WRONG_TOKEN} (status ${status})`);
     case 429:
-      return connectionError('the gateway got too many wrong tokens from this address; wait 10 s');
+      return connectionError(
+        'the gateway got too many wrong tokens from this address; wait 10 s (status 429)',
+      );
     case 503:
-      return busy();
+      return new CacheConnectionError(
+        'ERR_CACHE_BUSY',
+        'the gateway is overloaded or unavailable (status 503); try again later',
+      );
     default:
-      return connectionError(`the gateway answered with the status ${status}`);
+      return connectionError(`the gateway answered with ${statusText(status)}`);
   }
 }
 
