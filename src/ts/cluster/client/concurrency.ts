@@ -76,9 +76,10 @@ export class SendOrder {
       : (isTouch ? this.#unsentValues : this.#unsent).get(key);
   }
 
-  /** Calls `send` when the earlier writes of all keys are sent. */
+  /** Calls `send` when the earlier writes of all keys are sent. A touch brings nothing back. */
   afterAll<T>(send: () => Promise<T>): Promise<T> {
-    return this.#unsent.size === 0 ? send() : Promise.all(this.#unsent.values()).then(send);
+    const unsent = this.#unsentValues;
+    return unsent.size === 0 ? send() : Promise.all(unsent.values()).then(send);
   }
 
   /** Calls `send` with the result of `needed`, if there is one, and after earlier writes. */

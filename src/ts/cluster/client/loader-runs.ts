@@ -118,13 +118,15 @@ export class LoaderRun<V> extends Flight<V> {
   /** The step at which the loader was called. */
   step = Infinity;
   storing: Storing<V>;
-  /** Whether a tag that {@link isCurrent} did not know may have been invalidated meanwhile. */
-  isDoubtful = false;
   isAborted = false;
   readonly #runs: LoaderRuns<V>;
   readonly #entries: Entries<V>;
   /** The tokens from before the loader. */
   #tokens: Tokens = NO_TOKENS;
+  /** Whether a tag that {@link isCurrent} did not know may have been invalidated meanwhile. */
+  #isDoubtful = false;
+  /** The step at which the check of the tags that the loader has added began. */
+  #checkStep = Infinity;
   #isDetached = false;
   #hasFailed = false;
   #release: (() => void) | undefined;
@@ -187,6 +189,11 @@ export class LoaderRun<V> extends Flight<V> {
       markers.areCurrent(new Map(named.filter(([, token]) => token !== VOID)), reading),
     ]);
     return answers.every(Boolean);
+  }
+
+  /** Whether the value may answer a call that began at this step, and has joined. */
+  mayAnswer(step: number): boolean {
+    return step < (this.#isDoubtful ? this.step : this.#checkStep);
   }
 
   #tokenOf(name: string): bigint {
@@ -286,7 +293,7 @@ export class LoaderRun<V> extends Flight<V> {
       isWanted && scope.settings.enabled
         ? ttlOfLoaded(scope.settings, this.storing, value)
         : undefined;
-    this.isDoubtful = this.storing.markers.length > loading.storing.markers.length;
+    this.#isDoubtful = this.storing.markers.length > loading.storing.markers.length;
     if (ttl !== undefined && (await this.#store(value, this.#entries.jittered(ttl)))) {
       scope.emit('set', { key });
       if (context.stale !== undefined) {
@@ -331,7 +338,7 @@ export class LoaderRun<V> extends Flight<V> {
         return false;
       }
       if (this.claim.lease === undefined) {
-        this.isDoubtful = false;
+        this.#isDoubtful = false;
         if (loading.reading.consistency === READ_ONE) {
           this.#entries.near?.keepUnstored(stored.key, value, markers, ttl);
         }
@@ -357,22 +364,23 @@ export class LoaderRun<V> extends Flight<V> {
     const { markers: names, lifetime } = this.storing;
     const reading = readReading(this.request.scope.settings);
     const spans = this.#entries.spansOf(ttl, lifetime);
+    this.#checkStep = this.#isDoubtful ? ++this.#runs.steps : Infinity;
     const tokens = await markers.tokens(names, ttl + spans.tail, reading.timeout);
     const added = names.filter((name) => !this.#tokens.has(name));
-    this.#runs.hasAddedTags ||= this.isDoubtful;
+    this.#runs.hasAddedTags ||= this.#isDoubtful;
     for (const [name, token] of tokens) {
       if (token === VOID || token !== (this.#tokens.get(name) ?? token)) {
-        this.isDoubtful ||= token !== VOID && this.#tokenOf(name) === VOID;
+        this.#isDoubtful ||= token !== VOID && this.#tokenOf(name) === VOID;
         return false;
       }
     }
     const any = new Map([[ANY_TAG, this.#tokenOf(ANY_TAG)]]);
-    this.isDoubtful = added.length > 0 && !(await markers.areCurrent(any, reading));
-    for (const name of this.isDoubtful ? added : []) {
+    this.#isDoubtful = added.length > 0 && !(await markers.areCurrent(any, reading));
+    for (const name of this.#isDoubtful ? added : []) {
       tokens.set(name, VOID);
     }
     const wrapped = { ...entry, ...wrap(entry, spans, tokens) };
-    return (await this.#write(wrapped, ttl + spans.tail)) && !this.isDoubtful;
+    return (await this.#write(wrapped, ttl + spans.tail)) && !this.#isDoubtful;
   }
 
   #write(entry: EncodedEntry, life: number): Promise<boolean> {

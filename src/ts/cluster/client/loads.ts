@@ -501,7 +501,7 @@ export class Loads<V> {
     try {
       const loaded = await within(softMs, loading);
       if (loaded !== undefined) {
-        return run.isDoubtful && call.step > run.step ? undefined : loaded;
+        return run.mayAnswer(call.step) ? loaded : undefined;
       }
     } catch (error) {
       checkAborted(signal);

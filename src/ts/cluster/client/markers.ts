@@ -25,7 +25,7 @@ export const VOID = 0n;
 
 /** A marker lives twice as long as its entry, plus this. */
 const SPARE_MS = 60_000;
-/** How often a marker is read or created before its token counts as void, and the pause between. */
+/** How many writes of a marker may lose before it is taken as it is, and the pause between. */
 const [TRIES, RETRY_MS] = [3, 10];
 
 /** Reads of markers that were sent together with that of an entry. */
@@ -142,7 +142,7 @@ export class Markers {
     const ttl = Math.min(2 * lifeMs + SPARE_MS, this.#settings.lifeMax);
     // Where `maxTtl` cuts the TTL, it is extended only after a sixteenth has passed.
     const neededMs = Math.min(lifeMs + SPARE_MS / 2, (ttl * 15) / 16);
-    for (let tries = 0; ; tries++) {
+    for (let tries = 0; ;) {
       const found = await this.#read(name, reading);
       if (tries === TRIES || (found && found.expiresAtMs >= this.#backend.now() + neededMs)) {
         return tokenOf(found?.value);
@@ -158,6 +158,7 @@ export class Markers {
         if (isFirst && token !== VOID) {
           return token;
         }
+        tries += token === VOID ? 1 : 0;
       } catch (error) {
         // An engine that is full or read-only still serves what it has.
         if (error instanceof CacheConnectionError) {

@@ -62,7 +62,7 @@ export class CacheQuorumError extends CacheConnectionError {
     const { operation, required, received, causes } = failure;
     const other = causes.find(hasOtherNodes)?.reason;
     const code = other === undefined ? 'ERR_CACHE_QUORUM' : 'ERR_CACHE_NODES';
-    super(code, other === undefined ? quorumMessage(failure) : nodesMessage(other), {
+    super(code, other === undefined ? quorumMessage(failure, options) : nodesMessage(other), {
       cause: withoutStacks(
         () => new AggregateError(causes.map(nodeError), 'the errors of the nodes'),
       ),
@@ -188,8 +188,12 @@ function nodesMessage(reason: string): string {
   );
 }
 
-function quorumMessage({ operation, required, received, causes }: QuorumFailure): string {
+function quorumMessage(failure: QuorumFailure, { key }: CacheErrorOptions): string {
+  const { operation, required, received, causes } = failure;
   const reasons = causes.map((cause) => `Node ${cause.node} ${meaningOf(cause)}`);
+  if (String(key).startsWith('\uFFFF') && causes.some(({ state }) => state === 'auth')) {
+    reasons.push("If the token has a prefix, give that as the client's option reservedPrefix");
+  }
   const tail = operation === 'write' ? '. The write may still have taken effect' : '';
   const told = reasons.length === 0 ? '' : `. ${reasons.join('. ')}`;
   const needed = `a ${operation} needs ${required} node${required === 1 ? '' : 's'}`;
