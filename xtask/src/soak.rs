@@ -57,6 +57,13 @@ const SOAKS: &[Soak] = &[
             "tests/released/data/writes.test.mjs",
         ],
     },
+    // Makes random calls with tags and stale values on every backend of a distributed cache.
+    Soak {
+        what: "shared",
+        length: ("--seeds", "40"),
+        has_package: true,
+        files: &["tests/engines/shared-answers.test.mjs", "tests/engines/shared-model.test.mjs"],
+    },
     // Watches the memory during many loads.
     Soak {
         what: "loads",

@@ -1,17 +1,22 @@
 /**
  * Every backend of `DistributedCache`, on real servers.
  *
- * `place(t)` resolves with an empty place for entries: `open(options, portOf)` returns a new client
- * of it, which reaches each of `ports` at `portOf(port)`.
+ * `place(t)` resolves with an empty place for entries: `open(options, portOf, api)` returns a new
+ * client of it, which reaches each of `ports` at `portOf(port)`. `api` is like {@link TODAY}.
  */
+import { DistributedCache } from '../../../pkg/cluster.js';
 import { natsEngine } from '../../../pkg/nats.js';
 import { redisEngine } from '../../../pkg/redis.js';
+import { redisNode } from '../../../pkg/redis-node.js';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
-import { newCache } from './caches.mjs';
 import { PATIENCE, of, startGateway } from './gateway.mjs';
 import { NatsServers } from './nats-servers.mjs';
 import { LIBRARIES } from './redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './redis-servers.mjs';
+
+/** The exports of today's package that make a client. */
+export const TODAY = { DistributedCache, natsEngine, redisEngine, redisNode };
 
 const servers = {};
 const gateways = {};
@@ -40,6 +45,8 @@ export async function stopServers() {
   await Promise.all(Object.values(servers).map((server) => server.stop()));
 }
 
+const newCache = (api, options) =>
+  new api.DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
 const webPort = (native) => Number(new URL(native.ws).port);
 
 const nodes = {
@@ -51,41 +58,63 @@ const nodes = {
     const all = await Promise.all([0, 1, 2].map(() => Native.start({ env: PATIENCE })));
     t.after(() => Promise.all(all.map((node) => node.end())));
     const ports = all.map(webPort);
-    const open = (options, portOf) => {
+    const open = (options, portOf, api = TODAY) => {
       const at = (port) => ({ id: `${port}`, address: `ws://127.0.0.1:${portOf(port)}` });
-      return newCache({ nodes: ports.map(at), ...options });
+      return newCache(api, { nodes: ports.map(at), ...options });
     };
     return { ports, open };
   },
 };
 
-/** Returns the backend of an engine; `engineOf(id, portOf)` makes one for the place `id`. */
+const redisNodes = {
+  ...nodes,
+  name: 'Redis servers as nodes',
+  hasNear: false,
+  async place(t) {
+    const all = await Promise.all([0, 1, 2].map(() => RedisServers.start(PROGRAMS.redis)));
+    const ends = all.map((server) => () => server.stop());
+    t.after(() => Promise.all(ends.map((end) => end())));
+    const ports = all.map(({ port }) => port);
+    const open = (options, portOf, api = TODAY) => {
+      const at = (port) => {
+        const { client, end } = LIBRARIES.ioredis.single(portOf(port));
+        ends.unshift(end);
+        return api.redisNode({ client, id: `${port}`, maxTimeout: LONG_TIMEOUT_MS });
+      };
+      return newCache(api, { nodes: ports.map(at), ...options });
+    };
+    return { ports, open };
+  },
+};
+
+/** Returns the backend of an engine; `engineOf(id, portOf, api)` makes one for the place `id`. */
 function backend(name, ports, engineOf, traits = {}) {
   const place = () => {
     const id = `place-${places++}`;
-    const open = (options, portOf) => newCache({ engine: engineOf(id, portOf), ...options });
+    const open = (options, portOf, api = TODAY) =>
+      newCache(api, { engine: engineOf(id, portOf, api), ...options });
     return { ports: ports(), open };
   };
   return { name, isEngine: true, hasNear: true, minTtlMs: 1, place, ...traits };
 }
 
-function byLibrary(library, kind, id, portOf) {
+function byLibrary(library, kind, id, portOf, api) {
   const { port, ports } = servers[kind];
   const { client, end } =
     kind === 'cluster'
       ? LIBRARIES[library].cluster(ports, {}, portOf)
       : LIBRARIES[library].single(portOf(port));
   clientEnds.push(end);
-  return redisEngine({ client, prefix: `tidecache:${id}:` });
+  return api.redisEngine({ client, prefix: `tidecache:${id}:` });
 }
 
-function byGateway(way, kind, id, portOf) {
+function byGateway(way, kind, id, portOf, api) {
   const url = `${way}://127.0.0.1:${portOf(webPort(gateways[kind]))}`;
-  return redisEngine({ url, prefix: `${id}:` });
+  return api.redisEngine({ url, prefix: `${id}:` });
 }
 
 function redis(library, kind) {
-  const engineOf = (id, portOf) => byLibrary(library, kind, id, portOf);
+  const engineOf = (id, portOf, api) => byLibrary(library, kind, id, portOf, api);
   return backend(`${library} on ${kind}`, () => servers[kind].ports, engineOf);
 }
 
@@ -93,7 +122,7 @@ function gateway(way, kind) {
   return backend(
     `a gateway to ${kind} by ${way}`,
     () => [webPort(gateways[kind])],
-    (id, portOf) => byGateway(way, kind, id, portOf),
+    (id, portOf, api) => byGateway(way, kind, id, portOf, api),
     { hasToken: true, hasNear: way === 'ws', minTtlMs: kind === 'nats' ? 1000 : 1 },
   );
 }
@@ -101,8 +130,8 @@ function gateway(way, kind) {
 const nats = backend(
   'nats',
   () => [servers.nats.servers[0].webPort],
-  (bucket, portOf) =>
-    natsEngine({
+  (bucket, portOf, api) =>
+    api.natsEngine({
       servers: `ws://127.0.0.1:${portOf(servers.nats.servers[0].webPort)}`,
       bucket,
       client: { reconnectTimeWait: 50, reconnectJitter: 10 },
@@ -118,4 +147,15 @@ export const BACKENDS = [
   nats,
   ...['valkey', 'cluster', 'nats'].map((kind) => gateway('ws', kind)),
   ...['valkey', 'nats'].map((kind) => gateway('http', kind)),
+];
+
+/** One backend of each kind, for long tests of what lies above the backends. */
+export const KINDS = [
+  nodes,
+  redisNodes,
+  redis('ioredis', 'redis'),
+  redis('node-redis', 'cluster'),
+  nats,
+  gateway('ws', 'nats'),
+  gateway('http', 'valkey'),
 ];

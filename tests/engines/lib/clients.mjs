@@ -1,0 +1,76 @@
+/** Several clients of one place, and the work that they do after their calls have ended. */
+import { until } from '../../lib/wait.mjs';
+import { loadReleased } from '../../released/data/lib/releases.mjs';
+import { TODAY } from './backends.mjs';
+
+/** The start of the keys of markers, namespaces and refresh leases. */
+export const STEM = '\uFFFFtidecache:';
+
+/** Resolves with the exports of the last release that has no envelopes. */
+export async function releasedApi() {
+  const entries = ['cluster', 'nats', 'redis', 'redis-node'];
+  const modules = await Promise.all(entries.map((entry) => loadReleased('0.2.0', entry)));
+  return Object.assign({}, ...modules);
+}
+
+/** The clients of an empty place; they are closed when the test ends. */
+export class Clients {
+  #all = [];
+  #background = [];
+  /** The leases that engines have granted and not got back. */
+  #leases = new Set();
+
+  static async of(t, backend) {
+    const clients = new Clients();
+    t.after(() => Promise.all(clients.#all.map((cache) => cache.close())));
+    return Object.assign(clients, { isEngine: backend.isEngine, place: await backend.place(t) });
+  }
+
+  /** The option of that name, for a cache whose background loads {@link settled} waits for. */
+  waitUntil = (work) => void this.#background.push(work);
+
+  /** Resolves with a connected client. */
+  async open(options = {}, portOf = (port) => port, api = TODAY) {
+    const cache = this.place.open(options, portOf, {
+      ...api,
+      natsEngine: (given) => this.#watched(api.natsEngine(given)),
+      redisEngine: (given) => this.#watched(api.redisEngine(given)),
+    });
+    this.#all.push(cache);
+    await cache.connect();
+    return cache;
+  }
+
+  /** Resolves when no load runs in the background. */
+  async loaded() {
+    while (this.#background.length > 0) await this.#background.pop();
+  }
+
+  /** Resolves when the leases of `cache` are released too, for which no call waits. */
+  async settled(cache) {
+    await this.loaded();
+    // A node answers the requests of a client in their order.
+    await (this.isEngine
+      ? until('all leases are released', () => this.#leases.size === 0)
+      : cache.has('no key', { consistency: 'all' }));
+  }
+
+  #watched(engine) {
+    const store = engine[Symbol.for('tidecache.engine')];
+    const take = store.lease.bind(store);
+    store.lease = async (...args) => {
+      const lease = await take(...args);
+      if (lease === undefined) return undefined;
+      this.#leases.add(lease);
+      return {
+        renew: async (signal) => {
+          const isHeld = await lease.renew(signal);
+          if (!isHeld) this.#leases.delete(lease);
+          return isHeld;
+        },
+        release: (signal) => lease.release(signal).finally(() => this.#leases.delete(lease)),
+      };
+    };
+    return engine;
+  }
+}

@@ -1,0 +1,252 @@
+/**
+ * Four clients and one of 0.2.0 make random calls at once, on lines with random delays, while
+ * markers get lost. No call may return a value that a change had outdated before the call began;
+ * after `expire`, only as a stale one.
+ *
+ * A seed fixes the calls. The order in which real sockets deliver them still varies.
+ * `cargo xtask soak shared` runs many seeds.
+ */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+
+import { Line } from '../../benches/js/links-line.mjs';
+import { forSeeds, Random } from '../js/lib/random.mjs';
+import { letTimePass } from '../lib/wait.mjs';
+import { KINDS, startServers, stopServers } from './lib/backends.mjs';
+import { Clients, releasedApi, STEM } from './lib/clients.mjs';
+
+before(startServers);
+after(stopServers);
+
+const RELEASED = await releasedApi();
+const [CLIENTS, WORKERS, CALLS_EACH] = [4, 12, 30];
+const KEYS = ['a', 'b', 'c'];
+const TAGS = ['x', 'y', 'z'];
+const ORIGIN_DOWN = new Error('the origin is down');
+const MAX_DRIFT_MS = 500;
+
+/** The values and changes so far. Both have subjects: a key, a namespace, a tag or `all`. */
+class History {
+  step = 0;
+  faults = [];
+  counts = {};
+  #values = [];
+  #changes = [];
+
+  constructor(isEngine) {
+    this.isEngine = isEngine;
+  }
+
+  count(what) {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
+  /** Returns a new value, which shows the origin as it is now. Its first subject is its key. */
+  value(subjects, isUndefined = false) {
+    const id = this.#values.length;
+    this.#values.push({ subjects: [...subjects, 'all'], step: ++this.step, isUndefined });
+    return isUndefined ? undefined : id;
+  }
+
+  async change(kind, subject, call) {
+    const [begun, start] = [++this.step, performance.now()];
+    await call();
+    // On nodes, `expire` may undo a write that is slower than `maxDrift`, and leave a stale value.
+    const isSlow = !this.isEngine && performance.now() - start > MAX_DRIFT_MS;
+    const allowsStale = kind === 'expire' || isSlow;
+    this.#changes.push({ kind, subject, begun, ended: ++this.step, allowsStale });
+  }
+
+  /** Writes a new value, which only those changes outdate that begin after the write has ended. */
+  async set(subjects, write) {
+    const id = this.value(subjects);
+    this.#values[id].step = Infinity;
+    await this.change('set', subjects[0], () => write(id));
+    this.#values[id].step = this.step;
+  }
+
+  /** Checks the result of a call. `undefined` needs some loader that has found nothing. */
+  check(begun, name, id, status) {
+    this.count(status);
+    const mayBeStale = status === 'stale' || status === 'batch';
+    const outdating = ({ subjects, step }) =>
+      this.#changes.findLast(
+        (change) =>
+          change.begun > step &&
+          change.ended < begun &&
+          subjects.includes(change.subject) &&
+          !(change.allowsStale && mayBeStale),
+      );
+    const sources = (
+      id === undefined ? this.#values.filter((one) => one.isUndefined) : [this.#values[id]]
+    ).filter(({ subjects }) => subjects[0] === name);
+    if (sources.every(outdating)) {
+      const value = sources.at(-1);
+      const change = value && outdating(value);
+      this.faults.push(JSON.stringify({ name, status, begun, ended: this.step, value, change }));
+    }
+  }
+}
+
+/** One random call. The names in {@link WEIGHTS} are its methods. */
+class Call {
+  constructor({ history, released, minTtlMs }, client, random) {
+    Object.assign(this, { history, released, client, random });
+    this.begun = ++history.step;
+    this.space = random.pick(['', 'n']);
+    this.cache = this.space === '' ? client : client.namespace(this.space);
+    [this.key, this.tag] = [random.pick(KEYS), random.pick(TAGS)];
+    this.name = `${this.space}/${this.key}`;
+    const isPlain = random.happens(0.25);
+    this.tags = TAGS.filter(() => !isPlain && random.happens(0.3));
+    this.added = !isPlain && random.happens(0.4) ? [this.tag] : [];
+    const ttl = Math.max(minTtlMs, random.pick([30, 150, 60_000]));
+    const window = random.pick([{}, { staleWhileRevalidate: '1m' }, { staleIfError: '1m' }]);
+    this.how = isPlain ? { ttl } : { ttl, tags: this.tags, ...window };
+    this.loadMs = random.below(40);
+    this.outcome = random.pick(['value', 'value', 'value', 'value', 'undefined', 'error']);
+  }
+
+  #loader = async ({ key, setOptions }) => {
+    const subjects = [`${this.space}/${key}`, this.space, ...this.tags, ...this.added];
+    const value = this.history.value(subjects, this.outcome === 'undefined');
+    await letTimePass(this.loadMs);
+    if (this.outcome === 'error') throw ORIGIN_DOWN;
+    if (this.added.length > 0) setOptions({ tags: this.added });
+    return value;
+  };
+
+  #loadHow() {
+    const limits = [{ softTimeout: 10 }, { timeout: 30 }, { signal: AbortSignal.timeout(15) }];
+    return { ...this.how, ...this.random.pick([{}, {}, {}, {}, { refreshAhead: 0 }, ...limits]) };
+  }
+
+  async load() {
+    const { value, status } = await this.cache.getOrSetEntry(
+      this.key,
+      this.#loader,
+      this.#loadHow(),
+    );
+    this.history.check(this.begun, this.name, value, status);
+  }
+
+  async loadMany() {
+    const loader = (keys, { of }) =>
+      Promise.all(keys.map(async (key) => [key, await this.#loader(of(key))]));
+    for (const [key, value] of await this.cache.getOrSetMany(KEYS, loader, this.#loadHow())) {
+      this.history.check(this.begun, `${this.space}/${key}`, value, 'batch');
+    }
+  }
+
+  async get() {
+    const value = await this.cache.get(this.key);
+    if (value !== undefined) this.history.check(this.begun, this.name, value, 'get');
+  }
+
+  set() {
+    const write = (value) => this.cache.set(this.key, value, this.how);
+    return this.history.set([this.name, this.space, ...this.tags], write);
+  }
+
+  /** The TTL grows, so that markers are extended. */
+  touch() {
+    return this.cache.touch(this.key, 60_000 + 200 * this.begun);
+  }
+
+  delete() {
+    return this.history.change('delete', this.name, () => this.cache.delete(this.key));
+  }
+
+  expire() {
+    return this.history.change('expire', this.name, () => this.cache.expire(this.key));
+  }
+
+  invalidate() {
+    return this.history.change('invalidate', this.tag, () => this.cache.invalidateTags(this.tag));
+  }
+
+  clearNamespace() {
+    return this.history.change('clear', 'n', () => this.client.namespace('n').clear());
+  }
+
+  loseMarker() {
+    return this.released.delete(STEM + this.random.pick([`t${this.tag}`, '*', 'n["n"]']));
+  }
+
+  async releasedGet() {
+    const value = await this.released.get(this.key).catch((error) => {
+      assert.equal(error.code, 'ERR_CACHE_SERIALIZATION');
+    });
+    if (value !== undefined) this.history.check(this.begun, `/${this.key}`, value, 'get');
+  }
+
+  releasedSet() {
+    return this.history.set([`/${this.key}`], (value) => this.released.set(this.key, value));
+  }
+
+  releasedDelete() {
+    return this.history.change('delete', `/${this.key}`, () => this.released.delete(this.key));
+  }
+
+  releasedClear() {
+    return this.history.change('clear', 'all', () => this.released.clear());
+  }
+}
+
+const WEIGHTS = {
+  ...{ load: 150, loadMany: 20, get: 50, set: 8, touch: 6, delete: 12, expire: 14 },
+  ...{ invalidate: 16, clearNamespace: 2, loseMarker: 6 },
+  ...{ releasedGet: 5, releasedSet: 3, releasedDelete: 4, releasedClear: 1 },
+};
+const METHODS = Object.entries(WEIGHTS).flatMap(([name, weight]) => Array(weight).fill(name));
+
+/** Resolves with `portOf` for lines that now and then hold bytes back. */
+async function slowLines(t, ports, random) {
+  const lines = await Promise.all(ports.map((port) => Line.before(port)));
+  for (const line of lines) {
+    const get = () => (random.happens(0.06) ? random.below(20) : 0);
+    Object.defineProperty(line, 'delayMs', { get });
+    t.after(() => line.close());
+  }
+  return (port) => lines[ports.indexOf(port)].port;
+}
+
+async function work(world, client, random) {
+  const { history } = world;
+  for (let calls = 0; calls < CALLS_EACH; calls++) {
+    const method = random.pick(METHODS);
+    await new Call(world, client, random)[method]().catch((error) => {
+      const hasGivenUp = error.code === 'ERR_CACHE_LOAD_TIMEOUT' || error.name === 'TimeoutError';
+      if (error !== ORIGIN_DOWN && !hasGivenUp) history.faults.push(`${method}: ${error.stack}`);
+    });
+    history.count('calls');
+  }
+}
+
+async function search(t, backend) {
+  const clients = await Clients.of(t, backend);
+  const portOf = await slowLines(t, clients.place.ports, new Random(1));
+  const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
+  const caches = await Promise.all(
+    Array.from({ length: CLIENTS }, () => clients.open(options, portOf)),
+  );
+  const released = await clients.open({}, portOf, RELEASED);
+  const counts = {};
+  await forSeeds(1, async (_, seed) => {
+    const history = Object.assign(new History(backend.isEngine), { counts });
+    const world = { history, released, minTtlMs: backend.minTtlMs };
+    const start = (_, at) => work(world, caches[at % CLIENTS], new Random(WORKERS * seed + at));
+    await Promise.all(Array.from({ length: WORKERS }, start));
+    assert.deepEqual(history.faults, []);
+    for (const cache of caches) await clients.settled(cache);
+    await released.clear();
+  });
+  t.diagnostic(JSON.stringify(counts));
+  for (const status of ['hit', 'miss', 'batch']) {
+    assert.ok(counts[status] > 0, `no answer of the kind '${status}' was checked`);
+  }
+}
+
+describe('no call returns an outdated value', { concurrency: 3 }, () => {
+  for (const backend of KINDS) test(backend.name, (t) => search(t, backend));
+});
