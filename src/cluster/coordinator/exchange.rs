@@ -373,7 +373,7 @@ impl Exchange {
     /// between two clients, but stays above `known` and above those startup floors of `replicas`
     /// that are in the past. It is never above [`Exchange::tick`].
     pub(super) fn tick_back(&mut self, known: Version, replicas: &[u32]) -> Version {
-        let back_ms = self.load_backdating_ms();
+        let back_ms = self.skew_ms().min(self.backdating_ms_max());
         let latest = self.tick();
         let floors =
             replicas.iter().filter_map(|&at| Some(self.nodes[at as usize].allowed?.floor_ms));
@@ -382,9 +382,9 @@ impl Exchange {
         Version::new(earliest_ms, 0, 0).max(known).nudged(latest).min(latest)
     }
 
-    /// Returns how far the version of a loaded value is backdated.
-    pub(super) fn load_backdating_ms(&self) -> u64 {
-        self.limits.drift_ms.saturating_mul(2).min(self.backdating_ms_max())
+    /// Returns how far the corrected clocks of two clients may differ.
+    pub(super) const fn skew_ms(&self) -> u64 {
+        self.limits.drift_ms.saturating_mul(2)
     }
 
     /// Returns the limit of backdating. It shortens the longest TTL, which counts from the version.

@@ -16,7 +16,8 @@ use crate::cluster::wire::Version;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ReplaceKind {
-    /// Stores a refreshed value. It is backdated like any load.
+    /// Stores a refreshed value. It is backdated by twice the clock skew between clients, which
+    /// leaves room for an expire between it and a later write.
     Load,
     /// Marks the entry as stale. It is backdated half as far, and takes a larger step above the
     /// entry, so that it supersedes the refreshes that are running.
@@ -39,9 +40,10 @@ impl Coordinator {
         kind: ReplaceKind,
     ) -> Version {
         let exchange = &mut self.exchange;
+        let load_ms = exchange.skew_ms().saturating_mul(2).min(exchange.backdating_ms_max());
         let (back_ms, step) = match kind {
-            ReplaceKind::Load => (exchange.load_backdating_ms(), 0),
-            ReplaceKind::Expire => (exchange.load_backdating_ms() / 2, EXPIRE_STEP),
+            ReplaceKind::Load => (load_ms, 0),
+            ReplaceKind::Expire => (load_ms / 2, EXPIRE_STEP),
             ReplaceKind::Marker => (exchange.backdating_ms_max(), 0),
         };
         let age_ms = now.since(read_at).as_millis() as u64;
