@@ -28,6 +28,8 @@ mod near;
 mod overload;
 #[path = "coordinator/refusals.rs"]
 mod refusals;
+#[path = "coordinator/replace.rs"]
+mod replace;
 #[path = "coordinator/rights.rs"]
 mod rights;
 #[path = "coordinator/rules.rs"]

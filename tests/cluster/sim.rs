@@ -16,12 +16,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use search::{amount, longer};
+use search::{amount, longer, seeds};
 use sim::cost::{Cost, Load, at_capacity};
 use sim::life::{Report, run};
 use sim::mutants::scenario;
 use sim::network::MS;
 use sim::plan::Plan;
+use sim::replace::{Dating, closest_races, races_at_an_old_entry};
 use sim::world::World;
 use tidecache::PolicyKind;
 use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};
@@ -136,6 +137,36 @@ fn every_aimed_scenario_is_right_with_all_rules() {
             let violations = scenario(rule, seed, Rules::ALL);
             assert!(violations.is_empty(), "{name}, seed {seed}: {violations:#?}");
         }
+    }
+}
+
+#[test]
+fn replacements_undo_no_later_write_whatever_goes_wrong() {
+    for seed in seeds(1..=amount(2, longer(50, 2_000))) {
+        let violations = run(Plan::of_replacements(seed, Dating::Right)).violations;
+        assert_eq!(violations, [""; 0], "SEED={seed}");
+    }
+}
+
+/// In seed 2365 a late greeting puts the clocks of two clients more than the drift apart.
+#[test]
+fn replacements_lose_their_races_against_later_writes() {
+    for seed in seeds((1..=amount(5, longer(100, 5_000))).chain([2365])) {
+        assert_eq!(closest_races(seed, Dating::Right), [""; 0], "SEED={seed}");
+        assert_eq!(races_at_an_old_entry(seed, Dating::Right), [""; 0], "SEED={seed}");
+    }
+}
+
+#[test]
+fn every_mistake_in_the_version_of_a_replacement_is_noticed_within_20_seeds() {
+    for (dating, expected) in [
+        (Dating::FromWrite, "undid a later write"),
+        (Dating::NotBackdated, "undid a later write"),
+        (Dating::ExpireAsLoad, "undid an expire"),
+        (Dating::MarkerAsLoad, "restored a deleted marker"),
+    ] {
+        let mut violations = (1..=20).flat_map(|seed| closest_races(seed, dating));
+        assert!(violations.any(|violation| violation.ends_with(expected)), "{dating:?}");
     }
 }
 

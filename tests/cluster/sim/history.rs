@@ -2,7 +2,7 @@
 //!
 //! Everything is checked as it happens. What a later check needs of the past is kept as a maximum
 //! at the moment when a request begins, so each check is O(1). What replicas do is checked by
-//! `memory`.
+//! `memory`, and replacements by `replace`.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +15,7 @@ use super::memory::Memory;
 use super::near::{Copy, SLACK_MS, copy_age_max};
 use super::network::{EPOCH_MS, MS};
 use super::plan::Plan;
+use super::replace::Replacement;
 
 /// One request.
 #[derive(Debug, Clone)]
@@ -27,13 +28,14 @@ pub(crate) struct Op {
     /// The highest version that was acknowledged before it began.
     acked: Version,
     /// When the latest of the writes that were acknowledged before it began was begun.
-    acked_begun: u64,
+    pub(super) acked_begun: u64,
     /// The highest version that a quorum read had returned before it began.
     seen: Version,
     /// What each node had known of its key before it began.
     known: Vec<Version>,
     /// For a fill, when its load began.
     loading_since: Option<u64>,
+    pub(super) replacement: Option<Replacement>,
 }
 
 /// What is known of one key.
@@ -102,8 +104,15 @@ impl History {
             seen,
             known,
             loading_since,
+            replacement: None,
         });
         self.ops.len() - 1
+    }
+
+    /// Notes that the fill `id` replaces an entry. Its value is as old as the read of that.
+    pub(super) fn note_replacement(&mut self, id: usize, replacement: Replacement) {
+        self.ops[id].loading_since = self.ops[replacement.read].ended;
+        self.ops[id].replacement = Some(replacement);
     }
 
     /// Notes an outcome and checks it.
@@ -134,6 +143,7 @@ impl History {
         self.count_one(match (outcome, &op.action) {
             (Outcome::Hit(_), _) => "hits",
             (Outcome::Miss, _) => "misses",
+            (Outcome::Stored { .. }, _) if op.replacement.is_some() => "replaced",
             (Outcome::Stored { rounds: 1, .. }, _) => "stored in one round",
             (Outcome::Stored { .. }, _) => "stored in two rounds",
             (Outcome::NotStored, _) => "not stored",
@@ -202,6 +212,7 @@ impl History {
         let is_quorum = !matches!(op.action, Action::Get { consistency: Consistency::One, .. });
         if is_quorum {
             wrong.extend(self.short_of_knowers(&key, hit));
+            wrong.extend(self.wrong_replacement(op, writer).filter(|_| is_firm));
         }
         let state = self.keys.entry(key.clone()).or_default();
         if *state.writers.entry(hit.version).or_insert(writer) != writer {
@@ -347,7 +358,7 @@ pub(crate) fn value_of(number: usize, bytes: usize) -> Vec<u8> {
     value
 }
 
-fn number_of(value: &[u8]) -> usize {
+pub(super) fn number_of(value: &[u8]) -> usize {
     let first = value.first_chunk().copied().unwrap_or([0xff; 8]);
     usize::try_from(u64::from_le_bytes(first)).unwrap_or(usize::MAX)
 }

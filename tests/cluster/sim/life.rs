@@ -118,6 +118,9 @@ impl World {
                 .violations
                 .push(format!("request {id} ended {late} ns after its deadline"));
         }
+        if hit.is_some() {
+            self.plan_replacement(client, id);
+        }
         if let Outcome::Load(_) = outcome {
             let delay = self.dice.below(100 * MS);
             self.schedule(delay, Event::Loaded { client, load: id });

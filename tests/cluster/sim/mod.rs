@@ -5,7 +5,7 @@
 //! disks; `bytes` carries messages over the real wire. `plan` draws from the seed what goes wrong,
 //! `life` makes requests and faults happen, `peace` ends them. `history` checks everything that the
 //! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
-//! fails. `overload` floods narrow links.
+//! fails. `overload` floods narrow links, and `replace` overwrites what was read.
 //! `mutants` aims at each rule and `cost` measures what the rules cost.
 //! `tests/cluster/sim.rs` runs thousands of seeds; `tests/cluster/coordinator.rs` tells short
 //! stories by hand.
@@ -29,6 +29,7 @@ pub(crate) mod nodes;
 pub(crate) mod overload;
 pub(crate) mod peace;
 pub(crate) mod plan;
+pub(crate) mod replace;
 pub(crate) mod saved;
 pub(crate) mod transport;
 pub(crate) mod trouble;

@@ -37,6 +37,8 @@ pub(crate) enum Event {
     Reopen { client: u32, node: u32 },
     /// What was loaded is there.
     Loaded { client: u32, load: usize },
+    /// A client replaces the entry that it has read.
+    Replace { client: u32, read: usize },
     /// The epoch is raised: on every node first, then on the clients.
     RaiseEpoch,
     /// A client takes the epoch that the nodes have.

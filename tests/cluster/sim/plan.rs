@@ -4,6 +4,7 @@ use tidecache::PolicyKind;
 use tidecache::cluster::{Quorum, ReadRepair, Rules};
 
 use super::dice::Dice;
+use super::replace::Dating;
 
 /// One run.
 #[derive(Debug, Clone)]
@@ -40,6 +41,8 @@ pub(crate) struct Plan {
     pub(crate) excuses_stalls: bool,
     /// What clients do besides reads and writes.
     pub(crate) actions: Actions,
+    /// How clients date their replacements; `None` if they make none.
+    pub(crate) dating: Option<Dating>,
     pub(crate) faults: Faults,
 }
 
@@ -244,6 +247,7 @@ impl Plan {
                 loads: yes,
                 clears: yes,
             },
+            dating: None,
             faults: Faults { delay_us_max: 1_000, ..Faults::default() },
         }
     }

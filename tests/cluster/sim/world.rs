@@ -57,6 +57,8 @@ pub(crate) struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) wires: Vec<Wire>,
     pub(crate) history: History,
+    /// The clocks of its client at the beginning of each request.
+    pub(crate) requested_at: Vec<Now>,
     pub(crate) trouble: Trouble,
     /// Whether messages are lost, doubled or late as the plan says.
     pub(crate) is_faulty: bool,
@@ -90,6 +92,7 @@ impl World {
             clients,
             wires: vec![Wire::default(); (plan.nodes * plan.clients) as usize],
             history: History::new(&plan),
+            requested_at: Vec::new(),
             trouble: Trouble::new(&plan),
             is_faulty: true,
             trace: plan.seed,
@@ -142,6 +145,7 @@ impl World {
     pub(crate) fn request(&mut self, client: u32, action: Action) -> usize {
         let timeout = Duration::from_millis(self.plan.timeout_ms);
         let id = self.history.begin(self.now, client, &action);
+        self.requested_at.push(self.now_of(client));
         self.note(&[1, u64::from(client), id as u64]);
         self.clients[client as usize].shelf.begin(self.now, id, &action);
         self.feed(client, Input::Request(ClientRequest { id: id as u64, timeout, action }));
@@ -279,6 +283,7 @@ impl World {
             Event::Flood { client, until } => self.flood(client, until),
             Event::Faults => self.draw_faults(),
             Event::Loaded { client, load } => self.fill(client, load),
+            Event::Replace { client, read } => self.draw_replacement(client, read),
             Event::RaiseEpoch => self.raise_epoch(),
             Event::Reconfigure { client } => self.reconfigure(client),
         }
@@ -307,7 +312,9 @@ fn node_wall(plan: &Plan, dice: &mut Dice) -> Wall {
 fn new_client(plan: &Plan, at: u32, dice: &mut Dice) -> Client {
     let nodes: Vec<u32> = (0..plan.nodes).collect();
     let configs = nodes.iter().map(|&node| node_config(node)).collect();
-    let mut config = Config::new(configs, u64::from(at) + 1);
+    // Replacements rely on ids that are far apart, as the random ones of real clients are.
+    let writer = if plan.dating.is_some() { dice.next() } else { u64::from(at) + 1 };
+    let mut config = Config::new(configs, writer);
     config.quorum = plan.quorum;
     config.read_repair = plan.read_repair;
     config.hints = plan.hints;

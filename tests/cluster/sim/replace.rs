@@ -1,0 +1,250 @@
+//! Clients that replace what they have read: by a refresh, an expire or the extension of a marker.
+//!
+//! The checks use true time and ignore versions, so they do not repeat the rule that they check.
+
+use std::time::Duration;
+
+use tidecache::cluster::{Action, Consistency, LoadLease, Outcome, Quorum, ReplaceKind, Rules};
+
+use super::history::{History, Op, key_of, number_of, value_of};
+use super::network::{Event, MS};
+use super::plan::Plan;
+use super::world::World;
+
+/// How clients choose the version of a replacement: by the rule, or with one mistake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dating {
+    Right,
+    /// From the time of the write instead of the read.
+    FromWrite,
+    /// From the read, but not backdated.
+    NotBackdated,
+    /// An expire like a refresh.
+    ExpireAsLoad,
+    /// The extension of a marker like a refresh.
+    MarkerAsLoad,
+}
+
+/// What the history knows of a replacement.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replacement {
+    kind: ReplaceKind,
+    /// The request that read the entry.
+    pub(super) read: usize,
+}
+
+impl Plan {
+    /// Returns the plan of `seed`, with all its faults, in which clients also replace entries.
+    pub(crate) fn of_replacements(seed: u64, dating: Dating) -> Self {
+        let mut plan = Self::of_seed(seed, Rules::ALL);
+        plan.dating = Some(dating);
+        plan.max_ttl_ms = MAX_TTL_MS;
+        // Few keys make calls meet, and floods would only take time.
+        (plan.keys, plan.faults.overload_ppm) = (plan.keys.min(3), 0);
+        plan.pause_ms = plan.pause_ms.max(30);
+        plan
+    }
+}
+
+pub(crate) const KINDS: [ReplaceKind; 3] =
+    [ReplaceKind::Load, ReplaceKind::Expire, ReplaceKind::Marker];
+
+/// A sixteenth of it is more than four times the drift, and more than a delete takes.
+const MAX_TTL_MS: u64 = 128_000;
+
+/// Returns what goes wrong when a few reads and at most one change meet at an old entry, again and
+/// again. In a busy run entries are young, so the version that was read decides, and not the clock.
+pub(crate) fn races_at_an_old_entry(seed: u64, dating: Dating) -> Vec<String> {
+    let mut plan = three_nodes(seed, dating);
+    plan.faults.delay_us_max = 8_000;
+    (plan.faults.tail_ppm, plan.faults.duplicate_ppm) = (250_000, 50_000);
+    let mut world = World::settled(plan);
+    for _ in 0..20 {
+        world.store_an_old_entry();
+        let changer = world.dice.below(8) as u32;
+        let pause_ms_max = [20, 200][world.dice.below(2) as usize];
+        for client in 0..world.plan.clients {
+            let action = match world.dice.below(3) {
+                _ if client != changer => get(),
+                0 => put(&world),
+                1 => delete(&world),
+                _ => clear(&world),
+            };
+            world.request(client, action);
+            let pause_ms = world.dice.below(pause_ms_max);
+            world.run_for(pause_ms);
+        }
+        world.run_for(4_000);
+        world.request(0, get());
+        world.run_for(1_000);
+    }
+    world.history.violations
+}
+
+/// Returns what goes wrong in the closest race of each kind, between clients whose clocks differ.
+pub(crate) fn closest_races(seed: u64, dating: Dating) -> Vec<String> {
+    let mut world = World::settled(three_nodes(seed, dating));
+    // Only the replacements below are made.
+    world.is_faulty = false;
+    for kind in KINDS {
+        for change in [put, delete, clear] {
+            world.store_an_old_entry();
+            let read = world.finish(0, get());
+            world.finish(1, change(&world));
+            world.replace_and_read(read, kind);
+        }
+    }
+    for is_old in [false, true] {
+        world.store_an_old_entry();
+        if !is_old {
+            world.finish(2, put(&world));
+        }
+        let [refresh, expire] = [0, 1].map(|client| world.finish(client, get()));
+        world.replace_and_read(expire, ReplaceKind::Expire);
+        world.replace_and_read(refresh, ReplaceKind::Load);
+    }
+    // A delete is on its way for most of its timeout, and the marker is read meanwhile.
+    world.store_an_old_entry();
+    let arrival = world.now + 900 * MS;
+    for node in 0..world.plan.nodes {
+        let wire = world.wire(1, node);
+        (wire.narrow_until, wire.free_at) = (arrival, arrival);
+    }
+    world.request(1, delete(&world));
+    world.run_for(800);
+    let read = world.finish(0, get());
+    world.replace_and_read(read, ReplaceKind::Marker);
+    world.history.violations
+}
+
+fn three_nodes(seed: u64, dating: Dating) -> Plan {
+    let mut plan = Plan::calm(seed, 3, Quorum { replicas: 3, read: 2, write: 2 }, Rules::ALL);
+    (plan.dating, plan.max_ttl_ms, plan.clients) = (Some(dating), MAX_TTL_MS, 5);
+    plan.faults.has_wild_clients = true;
+    plan
+}
+
+fn get() -> Action {
+    Action::Get { key: Plan::key(0), consistency: Consistency::Quorum }
+}
+
+fn put(world: &World) -> Action {
+    let value = value_of(world.history.ops.len(), 8);
+    Action::Put { key: Plan::key(0), value, flags: 7, ttl: Duration::from_millis(MAX_TTL_MS) }
+}
+
+fn delete(_: &World) -> Action {
+    Action::Delete { key: Plan::key(0) }
+}
+
+fn clear(_: &World) -> Action {
+    Action::Clear { namespace: Vec::new() }
+}
+
+impl World {
+    /// Stores an entry, and waits until it is older than any backdating.
+    fn store_an_old_entry(&mut self) {
+        self.request(0, put(self));
+        self.run_for(MAX_TTL_MS / 8);
+    }
+
+    /// Makes a request, waits for its outcome and returns its number.
+    fn finish(&mut self, client: u32, action: Action) -> usize {
+        let id = self.request(client, action);
+        while self.history.ops[id].outcome.is_none() {
+            self.run_for(1);
+        }
+        id
+    }
+
+    fn replace_and_read(&mut self, read: usize, kind: ReplaceKind) {
+        self.run_for(1_000);
+        self.replace(read, kind);
+        self.run_for(100);
+        self.finish(2, get());
+    }
+
+    /// Lets some of the quorum reads that hit be followed by a replacement, soon or much later.
+    pub(super) fn plan_replacement(&mut self, client: u32, read: usize) {
+        let action = &self.history.ops[read].action;
+        let is_quorum = matches!(action, Action::Get { consistency: Consistency::Quorum, .. });
+        if self.plan.dating.is_some() && self.is_faulty && is_quorum && self.dice.chance(500_000) {
+            let longest_ms = [1, 100, 2_000][self.dice.below(3) as usize];
+            let delay = self.dice.below(longest_ms * MS);
+            self.schedule(delay, Event::Replace { client, read });
+        }
+    }
+
+    pub(super) fn draw_replacement(&mut self, client: u32, read: usize) {
+        let kind = KINDS[self.dice.below(3) as usize];
+        if self.clients[client as usize].paused_until <= self.now {
+            self.replace(read, kind);
+        }
+    }
+
+    /// Replaces the entry that the request `read` has found, and returns the number of the write.
+    pub(crate) fn replace(&mut self, read: usize, kind: ReplaceKind) -> usize {
+        let Op { client, action, outcome, .. } = self.history.ops[read].clone();
+        let (Action::Get { key, .. }, Some(Outcome::Hit(hit))) = (action, outcome) else {
+            unreachable!("request {read} has found no entry")
+        };
+        let (now, mut read_at, mut dated_as) = (self.now_of(client), self.requested_at[read], kind);
+        match (self.plan.dating, kind) {
+            (Some(Dating::FromWrite), _) => read_at = now,
+            (Some(Dating::NotBackdated), ReplaceKind::Load) => {
+                let back_ms = 4 * self.plan.max_drift_ms;
+                read_at.instant = read_at.instant + Duration::from_millis(back_ms);
+                read_at.wall_ms += back_ms;
+            }
+            (Some(Dating::ExpireAsLoad), ReplaceKind::Expire)
+            | (Some(Dating::MarkerAsLoad), ReplaceKind::Marker) => dated_as = ReplaceKind::Load,
+            _ => {}
+        }
+        let coordinator = &mut self.clients[client as usize].coordinator;
+        let version = coordinator.replacing_version(now, hit.version, read_at, dated_as);
+        let (ticket, value) = (LoadLease { key, version }, value_of(self.history.ops.len(), 8));
+        let ttl = Duration::from_millis(self.plan.max_ttl_ms * 7 / 8);
+        let id = self.request(client, Action::Fill { ticket, value, flags: 9, ttl });
+        self.history.note_replacement(id, Replacement { kind, read });
+        id
+    }
+}
+
+impl History {
+    /// Returns why the quorum read `reader` must not find the value of the request `writer`.
+    pub(super) fn wrong_replacement(&self, reader: &Op, writer: usize) -> Option<String> {
+        let Replacement { kind, read } = self.ops[writer].replacement?;
+        let read_ended = self.ops[read].ended?;
+        if read_ended < reader.acked_begun {
+            return Some(format!("replacement {writer} undid a later write"));
+        }
+        let is_later_expire = |op: &Op| {
+            let expire = op.replacement.filter(|it| it.kind == ReplaceKind::Expire);
+            expire.is_some_and(|it| read_ended < self.ops[it.read].begun)
+                && key_of(&op.action) == key_of(&reader.action)
+                && stored_at(op).is_some_and(|at| at < reader.begun)
+        };
+        if kind == ReplaceKind::Load && self.ops[read..].iter().any(is_later_expire) {
+            return Some(format!("refresh {writer} undid an expire"));
+        }
+        let is_deleted = self.marker_stored_at(writer).is_some_and(|at| at < reader.acked_begun);
+        is_deleted.then(|| format!("extension {writer} restored a deleted marker"))
+    }
+
+    /// Follows the extensions of a marker back, and returns when its first write was acknowledged.
+    fn marker_stored_at(&self, writer: usize) -> Option<u64> {
+        let op = &self.ops[writer];
+        match op.replacement {
+            Some(Replacement { kind: ReplaceKind::Marker, read }) => {
+                let Some(Outcome::Hit(hit)) = &self.ops[read].outcome else { return None };
+                self.marker_stored_at(number_of(&hit.value))
+            }
+            Some(_) => None,
+            None => stored_at(op),
+        }
+    }
+}
+
+fn stored_at(op: &Op) -> Option<u64> {
+    op.ended.filter(|_| matches!(op.outcome, Some(Outcome::Stored { .. })))
+}
