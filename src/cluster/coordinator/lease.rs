@@ -188,41 +188,10 @@ impl Load {
     }
 }
 
-/// The question whether a write has superseded a lease. If not, a new call may join its load.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct LeaseCheck {
-    pub(super) version: Version,
-    pub(super) granted_at: Instant,
-}
-
-impl LeaseCheck {
-    /// Whether `known`, the version or floor that `node` has for the key, rules out such a write.
-    pub(super) fn is_confirmed_by(
-        self,
-        exchange: &mut Exchange,
-        node: u32,
-        known: Version,
-    ) -> bool {
-        if known <= self.version {
-            return true;
-        }
-        let node = &exchange.nodes[node as usize];
-        if node.allowed.is_some_and(|it| known == Version::new(it.floor_ms, u16::MAX, u64::MAX)) {
-            // A startup floor stands only for writes from before the start.
-            return node.known_since <= Some(self.granted_at);
-        }
-        // The floor of a clear may be ahead of the clock. The next lease has to be above it, or
-        // each call would begin a load until the clock gets there.
-        exchange.clock.observe(known);
-        false
-    }
-}
-
-#[cfg(any(feature = "client", feature = "js-client"))]
+#[cfg(feature = "js-client")]
 impl super::Coordinator {
     /// Starts the request `id`: one quorum read that ends with `Outcome::Touched(true)` if no
     /// acknowledged set, delete or clear has superseded `lease`.
-    #[allow(dead_code)]
     pub(crate) fn check_lease(
         &mut self,
         now: super::Now,
@@ -234,7 +203,7 @@ impl super::Coordinator {
         self.exchange.now = now;
         let action = Action::Get { key, consistency: Consistency::Quorum };
         let request = super::ClientRequest { id, timeout, action };
-        self.open(request, true, Some(LeaseCheck { version, granted_at }));
+        self.open(request, true, Some(super::LeaseCheck { version, granted_at }));
         self.run_maintenance(false);
     }
 }

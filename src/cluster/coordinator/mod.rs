@@ -48,11 +48,11 @@ use self::event::{Action, Cause, ClientRequest, Error, Hit, Input, Outcome, Outp
 use self::exchange::{Event, Exchange, OperationTime};
 use self::health::{NodeHealth, NodeState};
 use self::identity::Conflict;
-use self::lease::{LEASE_MS, LeaseCheck, Load, Release};
+use self::lease::{LEASE_MS, Load, Release};
 use self::node::{LinkState, Node};
 use self::operation::{HintDelivery, Operation, Task};
 use self::placement::Placement;
-use self::read::Read;
+use self::read::{LeaseCheck, Read};
 use self::touch::Touch;
 use self::write::{Subject, Write};
 use crate::cluster::clock::Now;

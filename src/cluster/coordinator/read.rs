@@ -23,7 +23,6 @@ use super::event::{
     Action, Cause, Consistency, Error, Hit, Missing, Outcome, Purpose, QuorumError,
 };
 use super::exchange::{Correlation, Event, Exchange};
-use super::lease::LeaseCheck;
 use crate::cluster::rules::Rule;
 use crate::cluster::wire::{ReplicaRecord, Reply, Request, Version};
 use crate::index::{gather, sort_few};
@@ -446,6 +445,31 @@ impl Read {
             }
         }
         self.count(ReadReplica::may_answer) >= self.needed
+    }
+}
+
+/// The question whether a write has superseded a lease. If not, a new call may join its load.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LeaseCheck {
+    pub(super) version: Version,
+    pub(super) granted_at: Instant,
+}
+
+impl LeaseCheck {
+    /// Whether `known`, the version or floor that `node` has for the key, rules out such a write.
+    fn is_confirmed_by(self, exchange: &mut Exchange, node: u32, known: Version) -> bool {
+        if known <= self.version {
+            return true;
+        }
+        let node = &exchange.nodes[node as usize];
+        if node.allowed.is_some_and(|it| known == Version::new(it.floor_ms, u16::MAX, u64::MAX)) {
+            // A startup floor stands only for writes from before the start.
+            return node.known_since <= Some(self.granted_at);
+        }
+        // The floor of a clear may be ahead of the clock. The next lease has to be above it, or
+        // each call would begin a load until the clock gets there.
+        exchange.clock.observe(known);
+        false
     }
 }
 

@@ -28,10 +28,15 @@ const plugin = {
 };
 const setSkew = (ms) => (globalThis.clientNow = () => Date.now() + ms);
 setSkew(0);
-const { quorum, options } = await loadSources(
-  { quorum: 'cluster/client/quorum.ts', options: 'cluster/client/options.ts' },
+const { quorum, options, numbers } = await loadSources(
+  {
+    quorum: 'cluster/client/quorum.ts',
+    options: 'cluster/client/options.ts',
+    numbers: 'wasm/numbers/client.ts',
+  },
   [plugin],
 );
+const READING = { consistency: numbers.READ_QUORUM, timeout: 1000 };
 
 function byRequests(cluster, id) {
   const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
@@ -53,7 +58,7 @@ function startCold(t, isPool) {
     const backend = new quorum.Quorum(config);
     assert.equal(backend.sharesLoaders, !isPool);
     t.after(() => backend.close());
-    return Object.assign(backend, { read: () => backend.get(KEY, options.readReading(config)) });
+    return Object.assign(backend, { read: () => backend.get(KEY, READING) });
   };
   return { cluster, open };
 }
