@@ -146,6 +146,11 @@ export function milliseconds(span: Duration, name: string): number {
   return ms;
 }
 
+/** Whether {@link milliseconds} accepts `span` without parsing it. */
+export function isKnownDuration(span: unknown): boolean {
+  return (typeof span === 'number' ? span : (parsed.get(span as string) ?? 0)) > 0;
+}
+
 /** Returns the milliseconds of a stale window called `name`; 0: none. */
 export function readWindow(span: Duration | undefined, name: string): number | undefined {
   return span === undefined || span === 0 ? span : milliseconds(span, name);

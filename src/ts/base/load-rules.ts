@@ -3,7 +3,7 @@
  * served. docs/loading.md has them as a table.
  */
 
-import { asOptions, checkSignal, milliseconds, readWindow } from './inputs.js';
+import { asOptions, checkSignal, isKnownDuration, milliseconds, readWindow } from './inputs.js';
 import { lifetimeOf, SET_NAMES, unconditional, type Defaults, type Lifetime } from './lifetime.js';
 import type { LoadHow, LoadingOptions } from './load-types.js';
 import { checkFunction, checkNames, readFlag, readFraction } from './options.js';
@@ -73,6 +73,48 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): C
     whileRevalidate: readWindow(given.staleWhileRevalidate, 'staleWhileRevalidate') ?? Infinity,
     ifError: readWindow(given.staleIfError, 'staleIfError') ?? Infinity,
   };
+}
+
+/**
+ * Whether a fresh hit may skip {@link readLoad}, which would double its time: the options are valid
+ * and matter only to a load. In doubt it returns false.
+ */
+export function isOnlyForLoads<V>(how: LoadHow<V>): boolean {
+  if (typeof how !== 'object' || how === null) {
+    return isKnownDuration(how);
+  }
+  const given = how as Record<string, unknown>;
+  let isEmpty = true;
+  for (const name in given) {
+    if (!isUsualOption(name, given[name])) {
+      return false;
+    }
+    isEmpty = false;
+  }
+  // The loop does not see the getters of a class.
+  const { fresh, refreshAhead, signal } = how as LoadingOptions<V>;
+  return (
+    !isEmpty &&
+    fresh === undefined &&
+    refreshAhead === undefined &&
+    (signal === undefined || signal?.aborted === false)
+  );
+}
+
+function isUsualOption(name: string, value: unknown): boolean {
+  switch (name) {
+    case 'ttl':
+    case 'timeout':
+    case 'softTimeout':
+    case 'staleWhileRevalidate':
+    case 'staleIfError':
+      return isKnownDuration(value);
+    case 'tags':
+      // `every` would skip holes.
+      return Array.isArray(value) && value.findIndex((tag) => typeof tag !== 'string') < 0;
+    default:
+      return name === 'signal';
+  }
 }
 
 /** Returns the status of an entry that may be served without waiting for a load. */

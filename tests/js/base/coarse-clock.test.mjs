@@ -50,6 +50,18 @@ for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
   }
 }
 
+for (const staleIfError of [0, '1h']) {
+  test(`a long loop of getOrSet sees entries die: staleIfError ${staleIfError}`, async () => {
+    await turn();
+    const cache = new TTLCache({ cleanupInterval: false, staleIfError });
+    cache.sync.set('a', 1, 15);
+    assertDiesInTime(() => {
+      void cache.getOrSet('a', () => 2);
+      return cache.getStats().misses === 0;
+    });
+  });
+}
+
 test('an entry that died while another turn ran is dead at the first look', async () => {
   const cache = new TTLCache({ cleanupInterval: false });
   for (let round = 0; round < 3; round++) {

@@ -17,6 +17,7 @@ import {
 } from '../../base/errors.js';
 import { HOST, type ExtensionHost } from '../../base/extension.js';
 import { asOptions, checkPair, readKeys, readPairs } from '../../base/inputs.js';
+import { isOnlyForLoads } from '../../base/load-rules.js';
 import { isMapCallback, stackOf, unlessMapIndex } from '../../base/mapped-calls.js';
 import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
 import { warnOfSurplus } from '../../base/surplus.js';
@@ -380,13 +381,15 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
     // Not `async`, which would wrap the Promise of each load in another.
     try {
+      // The condition keeps V8 from allocating `arguments` for each hit.
       if (arguments.length > 3) {
         warnOfSurplus('getOrSet', 3, arguments);
       }
-      const load = this.#scope.checkLoad(loader, options);
-      const hit = plainHit(this.#scope, key, load);
+      const scope = this.#scope;
+      const forHit = options === undefined || isOnlyForLoads(options) ? undefined : options;
+      const hit = plainHit(scope, key, scope.checkLoad(loader, forHit));
       return hit === undefined
-        ? loadOne(this.#scope, key, withContext(loader), load, valueOf)
+        ? loadOne(scope, key, withContext(loader), scope.checkLoad(loader, options), valueOf)
         : Promise.resolve(hit);
     } catch (error) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors

@@ -37,6 +37,8 @@ export class EntryTable<V> implements Swept {
    * no sliding or stale entries and no listeners for hits.
    */
   isPlain = false;
+  /** The same, but entries may be stale: for hits that check {@link isFresh}. */
+  isPlainIfFresh = false;
   /** The time of each slot's `set`. */
   created: number[] = [];
   /** The key of the last miss. A `set` of it needs no search. */
@@ -66,10 +68,11 @@ export class EntryTable<V> implements Swept {
     this.#updateIsPlain();
   }
 
-  /** Updates {@link isPlain}. */
+  /** Updates {@link isPlain} and {@link isPlainIfFresh}. */
   #updateIsPlain(): void {
     const isSimple = this.clock === undefined && this.config.clone === undefined && !this.closed;
-    this.isPlain = isSimple && !this.extras.affectsHits && !this.callbacks.hasListeners;
+    this.isPlainIfFresh = isSimple && !this.extras.hasSliding && !this.callbacks.hasListeners;
+    this.isPlain = this.isPlainIfFresh && !this.extras.hasStale;
   }
 
   /** Returns the current time; counts as `spent` uses of a shared clock reading. */
@@ -331,7 +334,7 @@ export class EntryTable<V> implements Swept {
 
   addExtra(slot: number, extra: Extra, fresh: number): void {
     this.extras.put(slot, extra, fresh);
-    if (this.isPlain) {
+    if (this.isPlainIfFresh) {
       this.#updateIsPlain();
     }
   }

@@ -229,8 +229,26 @@ export class Store<V> implements SyncCache<V> {
   /** Returns the value of a fresh entry and counts the hit, also in `counts`. Counts no miss. */
   hit(key: string, counts: { hits: number }): V | undefined {
     const { table, slots } = this;
-    const now = table.hitTime();
     const slot = slots.index.find(key);
+    if (slot === undefined) {
+      return undefined;
+    }
+    const isFresh = table.isPlainIfFresh && table.isFresh(slot, coarse);
+    if (isFresh && (slots.stamp & (READINGS - 1)) !== 0 && Date.now === platformDateNow) {
+      slots.use(slot);
+      this.hits++;
+      counts.hits++;
+      return slots.pairs[2 * slot + 1] as V;
+    }
+    return this.hitSlowly(key, slot, counts);
+  }
+
+  /** A {@link hit} that is not plain. */
+  private hitSlowly(key: string, found: number, counts: { hits: number }): V | undefined {
+    const { table } = this;
+    const now = table.exactNow();
+    // The caller's clock may have used the cache.
+    const slot = table.clock === undefined ? found : this.slots.index.find(key);
     if (slot === undefined || !table.isFresh(slot, now)) {
       return undefined;
     }

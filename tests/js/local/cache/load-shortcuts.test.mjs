@@ -50,6 +50,27 @@ test('a hit still rejects for bad arguments and an aborted signal', async () => 
   assert.equal(cache.getStats().hits, 0);
 });
 
+test('a hit accepts and refuses the same options as getOrSetEntry', async () => {
+  const cache = new TTLCache();
+  await cache.set('a', 1, Infinity);
+  const names = ['ttl', 'timeout', 'softTimeout', 'staleIfError', 'tags', 'signal', 'fresh', 'tll'];
+  const signals = [new AbortController().signal, AbortSignal.abort()];
+  const values = ['1h', '0s', '1', 5, 0, NaN, null, undefined, ['t'], [7], Array(1), ...signals];
+  const objects = names.flatMap((name) => values.map((value) => ({ [name]: value })));
+  const errorOf = (call) => call.then(() => 'none', String);
+  for (const options of ['1h', '0s', 5, 0, null, ...objects]) {
+    const expected = await errorOf(cache.getOrSetEntry('a', assert.fail, options));
+    assert.equal(await errorOf(cache.getOrSet('a', assert.fail, options)), expected);
+  }
+  class Reload {
+    ttl = '1h';
+    get fresh() {
+      return true;
+    }
+  }
+  assert.equal(await cache.getOrSet('a', () => 2, new Reload()), 2);
+});
+
 test('a wrapped function calls a getOrSet that was replaced, also for hits', async (t) => {
   const wrapped = withCache(new TTLCache(), String);
   const spy = t.mock.method(TTLCache.prototype, 'getOrSet');

@@ -140,13 +140,15 @@ export class Pair {
 
   #read({ kind, key }) {
     const { sync } = this.#cache;
-    const answer = sync[kind] === undefined ? undefined : sync[kind](key);
+    const answer =
+      sync[kind] === undefined ? undefined : sync[kind](kind === 'clear' ? undefined : key);
     this.#compareRead(kind, key, answer);
   }
 
   async #readByPromise({ kind, key }) {
     // What only one of the two APIs has is asked by that one.
-    const answer = kind === 'peek' ? this.#cache.sync.peek(key) : await this.#cache[kind](key);
+    const given = kind === 'clear' ? undefined : key;
+    const answer = kind === 'peek' ? this.#cache.sync.peek(key) : await this.#cache[kind](given);
     this.#compareRead(kind, key, answer);
   }
 
