@@ -40,7 +40,7 @@ const SCRIPTS = files.filter((file) => file.endsWith('.cjs'));
 const REASONS = {
   'react-native': 'its engine has no WebAssembly: the core is JavaScript',
   workerd: 'it compiles no module at run time, and takes one only as a file',
-  'edge-light': 'likewise',
+  'edge-light': 'likewise, but Next.js needs `?module` after the name of the file',
   browser: 'bundles for pages and workers: `tidecache/http` without files',
   'module-sync': 'Node that can `require` a module, and Deno: one copy for both ways',
   module: 'bundlers: one copy for both ways, and what is not used can be left out',
@@ -232,7 +232,8 @@ test('each module imports nothing, but what lies beside it, and its optional pee
       'lru-workerd.js': ['./core.wasm'],
     };
     const outside = [...new Set(imported)].filter((name) => name !== PEERS[file]);
-    assert.deepEqual(outside.sort(), beside[file] ?? [], file);
+    const forEdge = beside[file.replace('edge', 'workerd')]?.map((name) => `${name}?module`);
+    assert.deepEqual(outside.sort(), beside[file] ?? forEdge ?? [], file);
   }
 });
 

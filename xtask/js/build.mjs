@@ -314,6 +314,11 @@ async function writeEntry(entry, texts) {
   const [moduleFile, scriptFile] = entry.outputs;
   const code = await bundleCode(entry);
   await writeFile(inPackage(moduleFile), withModules(code, texts));
+  if (moduleFile.endsWith('workerd.js')) {
+    // For `edge-light`: Next.js takes a compiled module only by this suffix, workerd only without.
+    const edge = code.replace(/(?<=from\s*['"]\.\/\w+\.wasm)(?=['"])/g, '?module');
+    await writeFile(inPackage(moduleFile.replace('workerd', 'edge')), withModules(edge, texts));
+  }
   if (scriptFile === undefined) return;
   const script = await toCommonJs(code);
   const text =

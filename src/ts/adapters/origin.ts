@@ -11,6 +11,7 @@
  * request to the app. A header field with a random value identifies that request.
  */
 
+import { nodeGlobals } from '../base/platform.js';
 import { forCache, isFailure, type HandlerResponse, type Head } from './own-fields.js';
 
 /** A response cache: the result of `createCache` of `tidecache/http`. */
@@ -53,9 +54,7 @@ export const BACKGROUND_HEADER = 'tidecache-inject';
 export const ownRequests = new Map<unknown, HandlerRun & { readonly url: string }>();
 
 // Read once, so that an app's fake timers do not stop its requests.
-const { setImmediate: defer = setTimeout } = globalThis as {
-  setImmediate?: (work: () => void) => unknown;
-};
+const { setImmediate: defer = setTimeout } = nodeGlobals();
 
 const nextTask = (): Promise<undefined> => new Promise((resolve) => defer(resolve as () => void));
 

@@ -4,6 +4,7 @@
  */
 
 import { describe, outOfRange, wrongType } from './errors.js';
+import { nodeGlobals } from './platform.js';
 import type { Clock } from './types.js';
 
 /**
@@ -108,7 +109,7 @@ let atEndOfTurn: (callback: () => void) => unknown = (callback) => settled.then(
 
 /** Lets a shared reading last until the end of the turn, in runtimes with `setImmediate`. */
 export function shareReadingsForTurns(): void {
-  const { setImmediate } = globalThis as { setImmediate?: typeof atEndOfTurn };
+  const { setImmediate } = nodeGlobals();
   atEndOfTurn = typeof setImmediate === 'function' ? setImmediate : atEndOfTurn;
 }
 

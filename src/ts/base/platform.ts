@@ -19,12 +19,22 @@ interface Process {
   getBuiltinModule?(name: string): unknown;
 }
 
-const process = (): Process | undefined => (globalThis as { process?: Process }).process;
+/** The globals of Node that other runtimes may lack. */
+interface NodeGlobals {
+  readonly process?: Process;
+  readonly setImmediate?: (callback: () => void) => unknown;
+}
+
+/** Returns Node's globals; none in the edge runtime of Next.js, whose imitations of them throw. */
+export function nodeGlobals(): NodeGlobals {
+  const scope = globalThis as NodeGlobals & { EdgeRuntime?: unknown };
+  return typeof scope.EdgeRuntime === 'string' ? {} : scope;
+}
 
 /** Returns a built-in module of Node by its name without `node:`; `undefined` in other runtimes. */
 export function nodeBuiltin(name: string): unknown {
   // Exists in Node from 20.16 and 22.3 on, in Deno and in Bun.
-  return process()?.getBuiltinModule?.(`node:${name}`);
+  return nodeGlobals().process?.getBuiltinModule?.(`node:${name}`);
 }
 
 /**
@@ -33,7 +43,7 @@ export function nodeBuiltin(name: string): unknown {
  */
 export function optionalPackage(name: string): unknown {
   const builtin = nodeBuiltin('module') as ModuleBuiltin | undefined;
-  const known = process();
+  const known = nodeGlobals().process;
   if (builtin === undefined || known === undefined) {
     return undefined;
   }

@@ -61,7 +61,10 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
     let given = await load?.();
     try {
       given ??= self.moduleSource();
-      const module = isA(given, 'WebAssembly.Module') ? given : await WebAssembly.compile(given);
+      // Without `globalThis`, Next.js refuses to build middleware, even if this is never called.
+      const module = isA(given, 'WebAssembly.Module')
+        ? given
+        : await globalThis.WebAssembly.compile(given);
       // `compileSync` may have created an instance meanwhile.
       if (!self.linearMemory) {
         make(module);

@@ -10,6 +10,7 @@
  */
 
 import { unref } from '../../base/clock.js';
+import { nodeGlobals } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
 import { FAILED } from '../../wasm/numbers/client.js';
 import type { Endpoint } from '../links/addresses.js';
@@ -41,7 +42,7 @@ const BUFFERED_BYTES_MAX = 5 * 2 ** 19;
 /** After so many bytes sending yields to the event loop, because `ws` masks each byte. */
 const TURN_BYTES = 2 ** 18;
 
-const { setImmediate } = globalThis as { setImmediate?(callback: () => void): unknown };
+const { setImmediate } = /* @__PURE__ */ nodeGlobals();
 
 /** The link to one node. It reconnects when its connection is lost. */
 export class NodeLink {
