@@ -35,12 +35,21 @@ export function named(of: { readonly prototype: object }, name: string): void {
 }
 
 /**
+ * Returns `name` for the static field `name` of a class, and makes that property writable: Next.js
+ * with webpack and other compilers turn fields into assignments.
+ */
+export function className(of: object, name: string): string {
+  Object.defineProperty(of, 'name', { writable: true });
+  return name;
+}
+
+/**
  * Sets the `name` of a class's errors and the symbol by which `instanceof` recognises them, and
  * returns `name`. Static fields call it, because bundlers keep an unused class with a static block.
  */
 export function branded(of: { readonly prototype: CacheError }, name: string): string {
   Object.assign(of.prototype, { name, [brandOf(name)]: true });
-  return name;
+  return className(of, name);
 }
 
 const brandOf = (name: string): symbol => Symbol.for(`tidecache.${name}`);

@@ -1,7 +1,7 @@
 /** `DistributedCache`: the public client of a cluster. */
 
 import { WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
-import { CacheError, CacheKeyError, describe, wrongType } from '../../base/errors.js';
+import { CacheError, CacheKeyError, className, describe, wrongType } from '../../base/errors.js';
 import { asOptions, readKeys, readPairs } from '../../base/inputs.js';
 import { readTags } from '../../base/lifetime.js';
 import type { IfUnknown, Loaded } from '../../base/load-types.js';
@@ -108,7 +108,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   #plainLoading: Loading<V> | undefined;
 
   /** The build shortens class names. A static block would keep bundlers from dropping the class. */
-  static readonly name: string = 'DistributedCache';
+  static readonly name = /* @__PURE__ */ className(this, 'DistributedCache');
 
   /**
    * Makes a client. Neither compiles nor connects anything: the first use does, or {@link connect}.

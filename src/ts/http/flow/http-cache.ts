@@ -12,7 +12,7 @@
  * A failure of the storage never fails a request.
  */
 
-import { CacheError, describe, wrongType } from '../../base/errors.js';
+import { CacheError, className, describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
 import { retryCompileAsync, httpModule } from '../rules/module.js';
@@ -95,7 +95,7 @@ export class HttpCache {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static readonly name: string = 'HttpCache';
+  static readonly name = /* @__PURE__ */ className(this, 'HttpCache');
 
   /**
    * Returns a function that answers requests in service workers, pages and Node. Precached files

@@ -1,6 +1,6 @@
 /** The public classes of the strategies. */
 
-import { describe, wrongType } from '../../base/errors.js';
+import { className, describe, wrongType } from '../../base/errors.js';
 import { warnOnce } from '../../base/warning.js';
 import type { StrategyOptions } from '../rules/types.js';
 import {
@@ -85,7 +85,7 @@ export class CacheFirst extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'CacheFirst';
+  static override readonly name = /* @__PURE__ */ className(this, 'CacheFirst');
 }
 
 /** Serves the stored response, whatever its age, else answers 504. */
@@ -95,7 +95,7 @@ export class CacheOnly extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'CacheOnly';
+  static override readonly name = /* @__PURE__ */ className(this, 'CacheOnly');
 }
 
 /** Follows the headers of the responses, by RFC 9111. The default strategy. */
@@ -105,7 +105,7 @@ export class HttpSemantics extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'HttpSemantics';
+  static override readonly name = /* @__PURE__ */ className(this, 'HttpSemantics');
 }
 
 /**
@@ -118,7 +118,7 @@ export class NetworkFirst extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'NetworkFirst';
+  static override readonly name = /* @__PURE__ */ className(this, 'NetworkFirst');
 }
 
 /** Always asks the network and stores nothing. */
@@ -128,7 +128,7 @@ export class NetworkOnly extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'NetworkOnly';
+  static override readonly name = /* @__PURE__ */ className(this, 'NetworkOnly');
 }
 
 /**
@@ -140,5 +140,5 @@ export class StaleWhileRevalidate extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name: string = 'StaleWhileRevalidate';
+  static override readonly name = /* @__PURE__ */ className(this, 'StaleWhileRevalidate');
 }

@@ -3,7 +3,7 @@
  * this class decides which ones are evicted.
  */
 
-import { CacheError } from '../../base/errors.js';
+import { CacheError, className } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
 import { nodeBuiltin } from '../../base/platform.js';
 import { Rules } from '../rules/rules.js';
@@ -204,7 +204,7 @@ export class UndiciStore<Result = never, Stream = never> {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static readonly name: string = 'UndiciStore';
+  static readonly name = /* @__PURE__ */ className(this, 'UndiciStore');
 }
 
 /** Returns the field names in `Vary`, `undefined` without it. */

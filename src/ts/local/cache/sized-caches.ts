@@ -3,7 +3,7 @@
  * field, because bundlers keep an unused class if it has a static block.
  */
 
-import { wrongType } from '../../base/errors.js';
+import { className, wrongType } from '../../base/errors.js';
 import { EvictionPolicy, type CacheOptions } from '../../base/types.js';
 import { TTLCache } from './cache.js';
 
@@ -14,7 +14,7 @@ export type SizedOptions<V> = Omit<CacheOptions<V>, 'evictionPolicy'> &
 /** A {@link TTLCache} that evicts the least recently used entry. A `set` is a use. */
 export class TTLLRUCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name: string = 'TTLLRUCache';
+  static override readonly name = /* @__PURE__ */ className(this, 'TTLLRUCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
@@ -25,7 +25,7 @@ export class TTLLRUCache<V = unknown> extends TTLCache<V> {
 /** A {@link TTLCache} that evicts the least often used entry, among equals the least recent. */
 export class TTLLFUCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name: string = 'TTLLFUCache';
+  static override readonly name = /* @__PURE__ */ className(this, 'TTLLFUCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
@@ -36,7 +36,7 @@ export class TTLLFUCache<V = unknown> extends TTLCache<V> {
 /** A {@link TTLCache} that evicts the oldest entry. */
 export class TTLFIFOCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name: string = 'TTLFIFOCache';
+  static override readonly name = /* @__PURE__ */ className(this, 'TTLFIFOCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
