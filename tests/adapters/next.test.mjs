@@ -1,28 +1,32 @@
 /** A real Next.js app, built and started, whose cache handlers are ours. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { load, project } from './lib/apps.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { run, write } from '../package/lib/project.mjs';
+import { inRoot, run, write } from '../package/lib/project.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
-const { nextCacheHandler } = await load('tidecache/next');
+const { nextCacheHandler, nextUseCacheHandler } = await load('tidecache/next');
 
 /** Returns the module of a handler, over the cache that the environment asks for. */
-const handlerOf = (name) => `
+const handlerOf = (name, options = '') => `
 import { TTLCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
 import { ${name} } from 'tidecache/next';
 
 export default ${name}((globalThis.appCache ??= process.env.CACHE_NODE
   ? new DistributedCache({ nodes: [process.env.CACHE_NODE], defaultTtl: '1h', timeout: '1m' })
-  : new TTLCache({ maxSize: 1_000 })));
+  : new TTLCache({ maxSize: 1_000 })), ${options});
 `;
+/** Every import that needs no other package. */
+const IMPORTS = Object.keys(JSON.parse(await readFile(inRoot('pkg.json'), 'utf8')).exports)
+  .filter((name) => !/\.(json|wasm)$|nats|vite/.test(name))
+  .map((name) => `tidecache${name.slice(1)}`);
 /** One app for all cases, since its build costs most. Pages say who has made them. */
 const APP = {
   'package.json': '{ "name": "app", "private": true, "type": "module" }',
@@ -35,8 +39,42 @@ export default {
   cacheMaxMemorySize: 0,
   experimental: { cpus: 1 },
 };\n`,
-  'handler.mjs': handlerOf('nextCacheHandler'),
+  'handler.mjs': handlerOf('nextCacheHandler', '{ profiles: true }'),
   'use-cache.mjs': handlerOf('nextUseCacheHandler'),
+  'middleware.js': `${IMPORTS.map((name, at) => `import * as all${at} from '${name}';`).join('\n')}
+import { TTLCache } from 'tidecache';
+import { DistributedCache } from 'tidecache/cluster';
+import { TTLCache as ScriptCache } from 'tidecache/js';
+import { LRUCache } from 'tidecache/lru';
+globalThis.imported = [${IMPORTS.map((_, at) => `all${at}`)}];
+const caches = [
+  new TTLCache({ maxSize: 100 }),
+  new ScriptCache({ maxSize: 100 }),
+  new LRUCache({ max: 100, ttl: 3_600_000 }),
+];
+const nodes = [process.env.CACHE_NODE];
+if (nodes[0]) caches.push(new DistributedCache({ nodes, timeout: '1m' }));
+async function count(cache) {
+  await cache.set('visits', ((await cache.get('visits')) ?? 0) + 1);
+  // A burst of calls shares a reading of the clock, and a batch.
+  await Promise.all(Array.from({ length: 500 }, (_, at) => cache.get(at % 9 ? 'visits' : 'k' + at)));
+  return cache.get('visits');
+}
+export const config = { matcher: '/edge' };
+export const middleware = async () =>
+  Response.json([typeof EdgeRuntime, ...(await Promise.all(caches.map(count)))]);\n`,
+  'tides.js': /^\/\/ tides\.js$[^`]+/m.exec(await readFile(inRoot('docs/adapters.md'), 'utf8'))[0],
+  'app/clock/page.js': `import { tides } from '../../tides.js';
+export default async function Page() {
+  await tides.set('a', 'ebb');
+  return <p>{await tides.getOrSet('b', async () => (await tides.get('a')) + ' and flood')}</p>;
+}\n`,
+  'pages/gone/[id].js': `export const getStaticPaths = () => ({ paths: [], fallback: 'blocking' });
+export function getStaticProps() {
+  globalThis.searches = (globalThis.searches ?? 0) + 1;
+  return { notFound: true, revalidate: 3_600 };
+}
+export default () => null;\n`,
   'made.js': `import { cacheTag } from 'next/cache';
 export async function made(tag) {
   'use cache';
@@ -48,7 +86,7 @@ export async function made(tag) {
   'app/page.js': `import { made } from '../made.js';
 export default async () => <p>{await made('home')}</p>;\n`,
   'app/item/[id]/page.js': `import { made } from '../../../made.js';
-export const generateStaticParams = () => ['a', 'b'].map((id) => ({ id }));
+export const generateStaticParams = () => ['a', 'b', 'c', 'd', 'e', 'f'].map((id) => ({ id }));
 export default async ({ params }) => <p>{await made((await params).id)}</p>;\n`,
   'app/bytes/route.js': `import { made } from '../../made.js';
 export const GET = async () =>
@@ -62,6 +100,8 @@ const CALLS = {
   stale: (tag) => revalidateTag(tag, 'max'),
   path: (path) => revalidatePath(path),
   keys: () => [...globalThis.appCache.sync.keys()],
+  has: (key) => globalThis.appCache.has(key),
+  searches: () => globalThis.searches,
   clear: () => globalThis.appCache.clear(),
 };
 export async function POST(request) {
@@ -78,6 +118,8 @@ const node = new CacheNode({ maxTimeout: LONG_TIMEOUT_MS });
 /** The app on a `TTLCache`, and the same build on a `DistributedCache`. */
 let local;
 let shared;
+/** The cache of `shared`, as another instance of the app has it. */
+let elsewhere;
 
 /** Starts the app; resolves with its `url`, and what it has `said`. */
 function start(more) {
@@ -100,14 +142,19 @@ function start(more) {
 
 before(async () => {
   const { url } = await node.listen({ port: 0, host: '127.0.0.1' });
+  elsewhere = new DistributedCache({ nodes: [url], defaultTtl: '1h', timeout: LONG_TIMEOUT_MS });
   await rm(folder, { recursive: true, force: true });
   await write(folder, APP);
-  await run(process.execPath, [next, 'build'], { cwd: folder, env });
+  await run(process.execPath, [next, 'build', `--${process.env.APP_BUNDLER ?? 'turbopack'}`], {
+    cwd: folder,
+    env,
+  });
   [local, shared] = await Promise.all([start({}), start({ CACHE_NODE: url })]);
 });
 
 after(async () => {
   for (const server of servers) server.removeAllListeners('exit').kill();
+  await elsewhere.close();
   await node[Symbol.asyncDispose]();
 });
 
@@ -123,8 +170,8 @@ async function visit(app, at, headers = {}) {
   const response = await fetch(app.url + at, { headers });
   const body = Buffer.from(await response.arrayBuffer());
   assert.equal(response.status, 200, app.said);
-  const isHit = response.headers.get('x-nextjs-cache') === 'HIT';
-  return { body, isHit, made: /made by the \w+ [\d.]+/.exec(body)?.[0] };
+  const state = response.headers.get('x-nextjs-cache');
+  return { body, state, isHit: state === 'HIT', made: /made by the \w+ [\d.]+/.exec(body)?.[0] };
 }
 
 /** Resolves with the first hit that is not `old`. Next revalidates after it has answered. */
@@ -201,6 +248,59 @@ test("a stale result of 'use cache' is served once more, and renewed", async () 
   );
   assert.equal(await call(local, 'use', 'soft'), value);
   await until('it is renewed', async () => (await call(local, 'use', 'soft')) !== value);
+});
+
+test('caches work in middleware, and every import builds there', async () => {
+  for (const count of [1, 2]) {
+    const { body } = await visit(shared, '/edge');
+    assert.deepEqual(JSON.parse(body), ['string', count, count, count, count]);
+  }
+});
+
+test('a page that uses a cache with the clock `performance` is prerendered', async () => {
+  const { body, isHit } = await visit(local, '/clock');
+  assert.match(String(body), /ebb and flood/);
+  assert.ok(isHit);
+});
+
+test('notFound is cached', async () => {
+  for (const app of [local, shared]) {
+    for (const _ of [1, 2, 3]) assert.equal((await fetch(`${app.url}/gone/a`)).status, 404);
+    assert.equal(await call(app, 'searches'), 1);
+  }
+});
+
+/** Revalidates a tag as another instance of `shared` does. */
+async function revalidateElsewhere(tag, durations) {
+  await new (nextCacheHandler(elsewhere, { profiles: true }))().revalidateTag(tag, durations);
+  await nextUseCacheHandler(elsewhere).updateTags([tag], durations);
+}
+
+test('after a profile the old page is served while it is renewed, in all instances', async () => {
+  const here = async (tag) => {
+    await call(local, 'stale', tag);
+    await until('the tag is stale', () => call(local, 'has', `next-tag:${tag}`));
+  };
+  const there = (tag) => revalidateElsewhere(tag, { expire: 31_536_000 });
+  // The last page is an entry, the others are files.
+  for (const [app, tag, revalidate] of [
+    [local, 'c', here],
+    [shared, 'd', there],
+    [shared, 'd', there],
+  ]) {
+    const old = await visit(app, `/item/${tag}`);
+    await revalidate(tag);
+    const { state, made } = await visit(app, `/item/${tag}`);
+    assert.deepEqual([state, made], ['STALE', old.made]);
+    await renewed(app, `/item/${tag}`, old);
+  }
+});
+
+test("the build's page is not served after another instance's revalidation is evicted", async () => {
+  await revalidateElsewhere('e');
+  assert.equal(await elsewhere.deleteMany(['next-tag:e', 'next-tag:@tidecache:tag:e']), 2);
+  assert.match((await visit(shared, '/item/e')).made, /the server/);
+  assert.match((await visit(shared, '/item/f')).made, /the build/);
 });
 
 test('a DistributedCache serves pages, navigations, prefetches and routes', async () => {

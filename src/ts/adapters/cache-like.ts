@@ -34,9 +34,14 @@ export async function put<V>(
     await cache.delete(key);
     return true;
   }
-  const hooks = cache as unknown as Record<symbol, (() => number | undefined) | undefined>;
-  const span = ttl || hooks[Symbol.for('tidecache.forEver')]?.();
+  const span = ttl || forEver(cache);
   return span === undefined ? cache.set(key, value) : cache.set(key, value, span);
+}
+
+/** Returns the TTL for an entry without a deadline; `undefined` for the cache's default. */
+export function forEver(cache: object): number | undefined {
+  const hooks = cache as Record<symbol, (() => number | undefined) | undefined>;
+  return hooks[Symbol.for('tidecache.forEver')]?.();
 }
 
 /** Returns the keys with the prefix `start`. */

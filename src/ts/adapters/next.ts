@@ -2,12 +2,21 @@
  * The two cache handlers of Next.js 16: one for pages and data, one for `'use cache'`.
  *
  * Next creates a page handler for each request. All handlers of a class share one cache, which also
- * has the times at which tags were revalidated. Next itself decides which entries are stale. Pages
- * that the build has prerendered are in files, which answer if the cache has no entry.
+ * knows when tags were revalidated (next-tags.ts). Next itself decides which entries are stale.
+ * Pages that the build has prerendered are in files, which answer if the cache has no entry.
  */
 
+import { checkNames, readFlag } from '../base/options.js';
 import { buffers, isA, isBuffer, nodeBuiltin } from '../base/platform.js';
-import { put, type CacheLike } from './cache-like.js';
+import type { CacheLike } from './cache-like.js';
+import {
+  outside,
+  preciseNow,
+  TagMarkers,
+  type Entries,
+  type Marker,
+  type Times,
+} from './next-tags.js';
 
 /** An entry as the cache stores it: the value, and the time of its `set`. */
 export interface NextEntry {
@@ -24,13 +33,22 @@ export interface NextContext {
   cacheControl?: unknown;
 }
 
+/** Options of {@link nextCacheHandler}. */
+export interface NextCacheOptions {
+  /**
+   * Whether `revalidateTag(tag, 'max')` and other profiles let Next serve the old entry while it
+   * makes the new one. Otherwise the next visitor waits. @defaultValue `false`
+   */
+  profiles?: boolean;
+}
+
 /** An instance of the class that {@link nextCacheHandler} returns. */
 export interface NextCacheHandler {
   get(key: string, context?: NextContext): Promise<NextEntry | null>;
   set(key: string, value: unknown, context?: NextContext): Promise<void>;
   /**
-   * Invalidates the older entries that have one of the tags. That takes effect at once, also if
-   * `durations` would allow stale entries.
+   * Invalidates the older entries that have one of the tags. That takes effect at once, unless
+   * `profiles` is set and `durations` allows stale entries.
    */
   revalidateTag(tags: string | readonly string[], durations?: { expire?: number }): Promise<void>;
   resetRequestCache(): void;
@@ -46,24 +64,20 @@ export interface NextCacheHandler {
  *
  * const cache = new TTLCache({ maxSize: 10_000 });
  * export { CacheHandler as default };
- * const CacheHandler = nextCacheHandler(cache);
+ * const CacheHandler = nextCacheHandler(cache, { profiles: true });
  * ```
  *
- * With a `DistributedCache` all instances share the entries. The times at which tags were
- * revalidated are entries, too. They are read after each entry with the tag, so `'lru'` evicts them
- * later than these.
+ * With a `DistributedCache` all instances share entries and revalidations. Each tag in use takes a
+ * small entry, too.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is unknown or has the wrong type.
  */
 export function nextCacheHandler(
   cache: CacheLike<NextEntry | number>,
+  options: NextCacheOptions = {},
 ): new (options?: unknown) => NextCacheHandler {
-  const entries = outside(cache);
-  const revalidated = async (tags: readonly string[], since: number): Promise<boolean> => {
-    const moments = await Promise.all(tags.map((tag) => entries.get(TAG + tag)));
-    return moments.some((moment) => typeof moment === 'number' && moment >= since);
-  };
-  const now = (): number => entries.run(() => Date.now());
-  /** How long the cache remembers a revalidation, in milliseconds. */
-  let lifetimeMs: number | undefined;
+  // `caches.map(nextCacheHandler)` passes an index.
+  checkNames(typeof options === 'number' ? {} : options, ['profiles']);
+  const pages = new Pages(cache, readFlag(options.profiles ?? false, 'profiles'));
   return class CacheHandler implements NextCacheHandler {
     readonly #built: BuiltPages | undefined;
 
@@ -71,45 +85,18 @@ export function nextCacheHandler(
       this.#built = builtPages(options);
     }
 
-    async get(key: string, context: NextContext = {}): Promise<NextEntry | null> {
-      const entry = (await entries.get(KEY + key)) ?? (await this.#getBuilt(key, context));
-      if (typeof entry !== 'object') {
-        return null;
-      }
-      const tags = [...entry.tags, ...(context.tags ?? []), ...(context.softTags ?? [])];
-      return (await revalidated(tags, entry.lastModified)) ? null : withBuffers(entry);
-    }
-
-    async #getBuilt(key: string, context: NextContext): Promise<NextEntry | undefined> {
-      const page = await this.#built?.get(key, context);
-      if (!page?.value) {
-        return undefined;
-      }
-      // The record of another instance's revalidation may have expired for an old page.
-      lifetimeMs ??=
-        cache.keys === undefined ? await entries.run(() => lifetimeIn(cache)) : Infinity;
-      const isKnown = lifetimeMs === Infinity || now() - page.lastModified < lifetimeMs;
-      return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
+    get(key: string, context: NextContext = {}): Promise<NextEntry | null> {
+      return pages.get(key, context, this.#built);
     }
 
     async set(key: string, value: unknown, context: NextContext = {}): Promise<void> {
-      const { cacheControl } = context;
-      const stored =
-        value === null || value === undefined
-          ? entries.delete(KEY + key)
-          : entries.keep(KEY + key, {
-              lastModified: now(),
-              value,
-              tags: [...(context.tags ?? []), ...tagsOf(value)],
-              ...(cacheControl !== undefined && { cacheControl }),
-            });
-      await Promise.all([stored, this.#built?.set(key, value, context)]);
+      await Promise.all([pages.set(key, value, context), this.#built?.set(key, value, context)]);
     }
 
     async revalidateTag(tags: string | readonly string[], durations?: object): Promise<void> {
       const all = typeof tags === 'string' ? [tags] : tags;
-      const stored = all.map((tag) => entries.keep(TAG + tag, now()));
-      await Promise.all([...stored, this.#built?.revalidateTag(all, durations)]);
+      const stored = pages.revalidate(all, durations);
+      await Promise.all([stored, this.#built?.revalidateTag(all, durations)]);
     }
 
     resetRequestCache(): void {
@@ -118,7 +105,139 @@ export function nextCacheHandler(
   };
 }
 
+/** An entry with the epoch of its tags' markers, which older versions neither write nor read. */
+type Stored<Entry> = Entry & { epoch?: number };
+
+/** The pages and data in a cache, for all handlers of one class. */
+class Pages {
+  readonly #cache: CacheLike<NextEntry | number>;
+  readonly #entries: Entries;
+  readonly #markers: TagMarkers;
+  readonly #hasProfiles: boolean;
+  /** How long the cache remembers a revalidation, in milliseconds. */
+  #lifetimeMs: number | undefined;
+
+  constructor(cache: CacheLike<NextEntry | number>, hasProfiles: boolean) {
+    this.#cache = cache;
+    this.#entries = outside(cache);
+    this.#markers = new TagMarkers(this.#entries, TAG, {
+      wrap: (value): NextEntry => ({ lastModified: 0, value, tags: [] }),
+      unwrap: (entry: NextEntry) => entry.value,
+    });
+    this.#hasProfiles = hasProfiles;
+  }
+
+  async get(key: string, context: NextContext, built?: BuiltPages): Promise<NextEntry | null> {
+    const held = await this.#entries.get(KEY + key);
+    const found =
+      typeof held === 'number'
+        ? await this.#getNotFound(key)
+        : (held ?? (await this.#getBuilt(key, context, built)));
+    if (typeof found !== 'object') {
+      return null;
+    }
+    const { epoch, ...entry } = found as Stored<NextEntry>;
+    const { lastModified } = entry;
+    const tags = [...new Set([entry.tags, context.tags ?? [], context.softTags ?? []].flat())];
+    const [markers, moments] = await Promise.all([
+      this.#markers.read(tags),
+      Promise.all(tags.map((tag) => this.#entries.get(TAG + tag))),
+    ]);
+    // Next has checked a file against all revalidations of this process.
+    const isChecked = held === undefined && this.#cache.keys !== undefined;
+    if (!isChecked && !(await this.#markers.cover(markers, lastModified, epoch))) {
+      return null;
+    }
+    const states = markers.map(({ times }, at) => this.#stateOf(lastModified, times, moments[at]));
+    if (states.includes('expired')) {
+      return null;
+    }
+    const staleTag = tags[states.indexOf('stale')];
+    return withBuffers(staleTag === undefined ? entry : asStale(entry, staleTag, built));
+  }
+
+  async set(key: string, value: unknown, context: NextContext): Promise<void> {
+    const { cacheControl } = context;
+    if (value === undefined || (value === null && cacheControl === undefined)) {
+      await this.#entries.delete(KEY + key);
+      return;
+    }
+    const tags = [...(context.tags ?? []), ...tagsOf(value ?? {})];
+    const entry: Stored<NextEntry> = {
+      lastModified: this.#now(),
+      value: value ?? {},
+      tags,
+      ...(cacheControl !== undefined && { cacheControl }),
+      epoch: await this.#markers.prepare(tags),
+    };
+    // `null` is `notFound`. Older versions throw for such an entry, and read a number as a miss.
+    if (value === null) {
+      await this.#entries.keep(NOT_FOUND + key, entry);
+    }
+    await this.#entries.keep(KEY + key, value === null ? 404 : entry);
+  }
+
+  revalidate(tags: readonly string[], durations?: { expire?: number }): Promise<void> {
+    const expire = this.#hasProfiles && durations ? durations.expire : 0;
+    return this.#markers.revalidate(tags, this.#now(), expire, (tag, [time]) =>
+      this.#entries.keep(TAG + tag, time),
+    );
+  }
+
+  /** Judges an entry by one tag. A `moment` after the marker's is from an older version. */
+  #stateOf(lastModified: number, times: Times, moment: unknown): 'fresh' | 'stale' | 'expired' {
+    const [stale, expired] =
+      typeof moment === 'number' && moment > times[0] ? [moment, moment] : times;
+    if (stale === 0 || stale < lastModified) {
+      return 'fresh';
+    }
+    // Another instance's clock may be ahead, so `stale` has passed whatever this one says.
+    const hasExpired = expired >= lastModified && expired <= Math.max(stale, this.#now());
+    return hasExpired || !this.#hasProfiles ? 'expired' : 'stale';
+  }
+
+  async #getNotFound(key: string): Promise<NextEntry | undefined> {
+    const entry = (await this.#entries.get(NOT_FOUND + key)) as NextEntry | undefined;
+    return entry && { ...entry, value: null };
+  }
+
+  async #getBuilt(
+    key: string,
+    context: NextContext,
+    built?: BuiltPages,
+  ): Promise<NextEntry | undefined> {
+    const page = await built?.get(key, context);
+    if (!page?.value) {
+      return undefined;
+    }
+    // The record of another instance's revalidation may have expired for an old page.
+    const cache = this.#cache;
+    this.#lifetimeMs ??=
+      cache.keys === undefined ? await this.#entries.run(() => lifetimeIn(cache)) : Infinity;
+    const isKnown = this.#now() - page.lastModified < this.#lifetimeMs;
+    return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
+  }
+
+  #now(): number {
+    return this.#entries.run(() => Date.now());
+  }
+}
+
+/**
+ * Returns an entry that Next serves while it makes a new one. A handler has no way to say so: Next
+ * asks its own table of tags, which lacks the revalidations of other instances. Where that table is
+ * out of reach, the entry is dated back beyond any `revalidate`.
+ */
+function asStale(entry: NextEntry, tag: string, built?: BuiltPages): NextEntry {
+  if (built === undefined) {
+    return { ...entry, lastModified: -(2 ** 32) * 1000, cacheControl: { revalidate: 1 } };
+  }
+  built.markStale(tag, entry.lastModified + 1);
+  return entry;
+}
+
 const KEY = 'next:';
+const NOT_FOUND = 'next:@tidecache:not-found:';
 const TAG = 'next-tag:';
 const PROBE = 'next-lifetime';
 
@@ -141,10 +260,10 @@ const BYTE_FIELDS = ['rscData', 'segmentData', 'body', 'buffer'];
  * `Uint8Array`s, which Next cannot send.
  */
 function withBuffers(entry: NextEntry): NextEntry {
-  let value = entry.value as Record<string, unknown>;
+  let value = entry.value as Record<string, unknown> | null;
   for (const name of BYTE_FIELDS) {
-    const field = toBuffers(value[name]);
-    if (field !== value[name]) {
+    const field = toBuffers(value?.[name]);
+    if (field !== value?.[name]) {
       value = { ...value, [name]: field };
     }
   }
@@ -206,32 +325,53 @@ export interface NextUseCacheHandler {
  * export { handler as default };
  * ```
  *
- * With a `DistributedCache` all instances share results and revalidations. The times of tags are
- * entries, too. They are read after each result with the tag, so `'lru'` evicts them later.
+ * With a `DistributedCache` all instances share results and revalidations. Each tag in use takes a
+ * small entry, too.
  */
 export function nextUseCacheHandler(cache: CacheLike<NextUseCacheValue>): NextUseCacheHandler {
   const entries = outside(cache);
   /** The last `set` of each key that has not ended. */
   const sets = new Map<string, Promise<unknown>>();
-  const timesOf = async (tag: string): Promise<[stale: number, expired: number]> =>
-    ((await entries.get(RESULT_TAG + tag)) as [number, number] | undefined) ?? [0, 0];
+  const markers = new TagMarkers(entries, RESULT_TAG, {
+    wrap: (record) => [0, 0, record],
+    unwrap: (value: unknown[]) => value[2],
+  });
+  // Older versions write only the times.
+  const markerOf = async (tag: string): Promise<Marker> => {
+    const [[marker], held] = await Promise.all([
+      markers.read([tag]),
+      entries.get(RESULT_TAG + tag),
+    ]);
+    const times = held as Times | undefined;
+    return times && times[0] >= marker!.times[0] ? { ...marker!, times } : marker!;
+  };
   const store = async (key: string, pending: Promise<NextUseCacheEntry>): Promise<void> => {
     const entry = await pending;
     // A stream that fails is a render that has failed, which Next reports itself.
     const bytes = await new Response(entry.value).arrayBuffer().catch(() => undefined);
     if (bytes !== undefined && entry.expire !== 0) {
-      await entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes) });
+      const epoch = await markers.prepare(entry.tags);
+      await entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch });
     }
   };
   return {
-    async get(key) {
+    async get(key, softTags = []) {
       await sets.get(key);
-      const entry = (await entries.get(RESULT + key)) as NextUseCacheEntry<Uint8Array> | undefined;
-      if (!entry || entry.expire < 0 || preciseNow() > entry.timestamp + entry.revalidate * 1000) {
+      const held = (await entries.get(RESULT + key)) as StoredResult | undefined;
+      if (!held || held.expire < 0 || preciseNow() > held.timestamp + held.revalidate * 1000) {
         return undefined;
       }
-      const times = await Promise.all(entry.tags.map(timesOf));
-      if (times.some(([, expired]) => expired > entry.timestamp && expired <= preciseNow())) {
+      const { epoch, ...entry } = held;
+      // Next compares the times of soft tags itself, by `getExpiration`.
+      const [soft, ...own] = await Promise.all([
+        markers.read(softTags),
+        ...entry.tags.map(markerOf),
+      ]);
+      const times = own.map((marker) => marker.times);
+      if (
+        !(await markers.cover([...soft, ...own], entry.timestamp, epoch)) ||
+        times.some(([, expired]) => expired > entry.timestamp && expired <= preciseNow())
+      ) {
         return undefined;
       }
       // With -1 Next serves the result once more, and renews it in the background.
@@ -248,49 +388,34 @@ export function nextUseCacheHandler(cache: CacheLike<NextUseCacheValue>): NextUs
     // Tags are read from the cache each time.
     refreshTags: () => Promise.resolve(),
     async getExpiration(tags) {
-      return Math.max(0, ...(await Promise.all(tags.map(timesOf))).map(([, expired]) => expired));
+      return Math.max(0, ...(await Promise.all(tags.map(markerOf))).map(({ times }) => times[1]));
     },
     async updateTags(tags, { expire } = { expire: 0 }) {
-      const time = preciseNow();
-      const update = async (tag: string): Promise<boolean> => {
-        const expired = expire === undefined ? (await timesOf(tag))[1] : time + expire * 1000;
-        return entries.keep(RESULT_TAG + tag, [time, expired]);
-      };
-      await Promise.all(tags.map(update));
+      await markers.revalidate(tags, preciseNow(), expire, async (tag, [stale, expired]) => {
+        const kept =
+          expire === undefined && ((await entries.get(RESULT_TAG + tag)) as Times | undefined);
+        return entries.keep(RESULT_TAG + tag, [stale, kept ? kept[1] : expired]);
+      });
     },
   };
 }
+
+type StoredResult = Stored<NextUseCacheEntry<Uint8Array>>;
 
 const RESULT = 'next-use:';
 const RESULT_TAG = 'next-use-tag:';
 
-/** Returns the time as Next measures it for `'use cache'`, in milliseconds since the epoch. */
-function preciseNow(): number {
-  return performance.timeOrigin + performance.now();
-}
-
-/**
- * Returns a cache whose calls run in the asynchronous context of this call. Caches call `Date.now`,
- * and with `cacheComponents` Next stops prerendering a page if that happens in the page's context.
- */
-function outside<V>(cache: CacheLike<V>) {
-  type Run = <R>(work: () => R) => R;
-  const { AsyncLocalStorage } = globalThis as { AsyncLocalStorage?: { snapshot?(): Run } };
-  const run: Run = AsyncLocalStorage?.snapshot?.() ?? ((work) => work());
-  return {
-    run,
-    get: (key: string) => run(() => cache.get(key)),
-    /** Stores a value for as long as the cache allows, so that no entry outlives a later one. */
-    keep: (key: string, value: V) => run(() => put(cache, key, value)),
-    delete: (key: string) => run(() => cache.delete(key)),
-  };
-}
-
 /** The part of Next's own cache handler that is used here. */
-interface BuiltPages {
+interface FileCache {
   get(key: string, context: object): Promise<{ lastModified: number; value: unknown } | null>;
   set(key: string, value: unknown, context: object): Promise<void>;
   revalidateTag(tags: readonly string[], durations?: object): Promise<void>;
+}
+
+/** Next's own handler and its table of tags. */
+interface BuiltPages extends FileCache {
+  /** Makes the entries with a tag stale that are older than `time`. */
+  markStale(tag: string, time: number): void;
 }
 
 /** The options that Next passes to the constructor of a handler. */
@@ -300,10 +425,14 @@ interface HandlerOptions {
   fs?: { existsSync(path: string): boolean };
 }
 
-type Files = new (options: unknown) => BuiltPages;
+/** The modules of Next that are used here. */
+interface Internals {
+  default: new (options: unknown) => FileCache;
+  tagsManifest: Map<string, { stale?: number }>;
+}
 
-/** Next's own handler; `null` if it cannot be loaded. */
-let Files: Files | null | undefined;
+/** `null` if they cannot be loaded. */
+let internals: Internals | null | undefined;
 
 /** The prerendered pages that this process has rendered again. */
 const replaced = new Set<string>();
@@ -318,10 +447,11 @@ function builtPages(options: unknown): BuiltPages | undefined {
   if (dev === true || fs === undefined || folder === undefined) {
     return undefined;
   }
-  Files = Files === undefined ? loadFiles(folder) : Files;
-  if (Files === null) {
+  internals = internals === undefined ? loadInternals(folder) : internals;
+  if (internals === null) {
     return undefined;
   }
+  const { default: Files, tagsManifest } = internals;
   const files = new Files(options);
   const isBuilt = (key: string): boolean => {
     // Newer versions put the route of a page before its path. Other keys are hashes.
@@ -340,16 +470,22 @@ function builtPages(options: unknown): BuiltPages | undefined {
       }
     },
     revalidateTag: (tags, durations) => files.revalidateTag(tags, durations),
+    markStale(tag, time) {
+      const known = tagsManifest.get(tag);
+      tagsManifest.set(tag, { ...known, stale: Math.max(known?.stale ?? 0, time) });
+    },
   };
 }
 
 /** Loads the file cache of the Next version that built `folder`, which knows the file layout. */
-function loadFiles(folder: string): Files | null {
+function loadInternals(folder: string): Internals | null {
   const builtin = nodeBuiltin('module') as
-    { createRequire(from: string): (name: string) => { default: Files } } | undefined;
+    { createRequire(from: string): (name: string) => Internals } | undefined;
   try {
     const load = builtin!.createRequire(`${folder}/`);
-    return load('next/dist/server/lib/incremental-cache/file-system-cache.js').default;
+    const from = 'next/dist/server/lib/incremental-cache';
+    const { tagsManifest } = load(`${from}/tags-manifest.external.js`);
+    return { default: load(`${from}/file-system-cache.js`).default, tagsManifest };
   } catch {
     // Pages are rendered at their first request.
     return null;

@@ -166,8 +166,20 @@ async function revalidated(stored, asked) {
   return (await handler.get('a', asked)) === null;
 }
 
+/** Resolves with whether an entry is still served after a revalidation with a profile. */
+async function isServed(options, durations) {
+  const handler = new (nextCacheHandler(new TTLCache({ maxSize: 10 }), options))();
+  await handler.set('a', { kind: 'FETCH' }, { tags: ['t'] });
+  await handler.revalidateTag('t', durations);
+  return (await handler.get('a')) !== null;
+}
+
 const NEXT = {
-  nextCacheHandler: { ...NOT_ASKED, keys: 'it lists nothing' },
+  nextCacheHandler: {
+    ...NOT_ASKED,
+    keys: 'it lists nothing',
+    profiles: (option) => isServed(option(true), { expire: 3_600 }),
+  },
   'NextCacheHandler.get': {
     tags: (option) => revalidated({}, option(['t'])),
     softTags: (option) => revalidated({}, option(['t'])),
@@ -182,7 +194,7 @@ const NEXT = {
       return (await handler.get('a')).cacheControl;
     },
   },
-  'NextCacheHandler.revalidateTag': { expire: 'tags are revalidated at once: docs/adapters.md' },
+  'NextCacheHandler.revalidateTag': { expire: (option) => isServed({ profiles: true }, option(0)) },
   nextUseCacheHandler: { ...NOT_ASKED, keys: 'it lists nothing' },
   'NextUseCacheHandler.updateTags': {
     expire: async (option) => {

@@ -33,7 +33,7 @@ pub(super) enum Tier {
     /// `cargo xtask test --all` alone.
     Wide,
     /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate and its
-    /// dependencies once more each.
+    /// dependencies once more each, and a second build of the Next.js app.
     Matrix,
 }
 

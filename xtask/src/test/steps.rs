@@ -244,7 +244,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
         tier: Wide, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
         from: &[PACKAGE, &["tests/adapters"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters}"],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
@@ -388,6 +388,13 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
         from: &[RUST, &["tests/package"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
+    },
+    Step {
+        name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
+        tier: Matrix, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
+        // `--changed` must not run it beside `adapters`, whose folder it uses.
+        from: &[],
+        commands: &["{node-test} {tests:tests/adapters/next-webpack}"],
     },
 ];
 
