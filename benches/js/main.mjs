@@ -8,7 +8,8 @@
  *     node benches/js/main.mjs --only sync,size   some parts: sync, promise, memory, native, startup,
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
- *                                                 rust-client, worker, bytes, lru, browser, playground
+ *                                                 rust-client, worker, bytes, lru, browser, playground,
+ *                                                 shared
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -50,6 +51,7 @@ import { runPlayground } from './playground.mjs';
 import { runBrowser, runSync } from './programs.mjs';
 import { runPromise } from './promise.mjs';
 import { runRustClient } from './rust-client.mjs';
+import { runShared } from './shared.mjs';
 import { runSize } from './size.mjs';
 import { runStartup } from './startup.mjs';
 import { ROUNDS_MIN } from './statistics.mjs';
@@ -72,6 +74,7 @@ const PARTS = {
   node: runServer,
   'rust-client': runRustClient,
   'client-cost': runClientCost,
+  shared: runShared,
   http: runHttp,
   worker: runWorker,
   bytes: runBytes,
@@ -86,6 +89,7 @@ const ASKED_FOR = [
   'node',
   'rust-client',
   'client-cost',
+  'shared',
   'http',
   'worker',
   'bytes',
