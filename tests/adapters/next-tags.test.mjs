@@ -69,7 +69,7 @@ async function search(open, random, loses) {
   const [TAGS, PATHS] = [range(6).map((at) => `t${at}`), range(12).map((at) => `_N_T_/${at}`)];
   const cache = new TTLCache({ maxSize: 1_000 });
   const entries = new Map();
-  for (const _ of range(400)) {
+  for (let count = 0; count < 400; count++) {
     const [handler, key] = [open(cache), random.pick(['a', 'b', 'c'])];
     const [tag, soft] = [random.pick(TAGS), random.pick(PATHS)];
     const action = random.pick(['set', 'revalidate', 'lose', 'get', 'get']);
@@ -118,7 +118,9 @@ for (const [name, open] of Object.entries(HANDLERS)) {
       const handler = open(new TTLCache({ maxSize: 100, evictionPolicy }));
       for (const id of range(10)) {
         await handler.set(`/${id}`, [`${id}`]);
-        for (const _ of range(10)) assert.equal(await handler.state(`/${id}`), 'fresh');
+        for (let count = 0; count < 10; count++) {
+          assert.equal(await handler.state(`/${id}`), 'fresh');
+        }
         await handler.revalidate([`${id}`]);
       }
       for (const id of range(200)) await handler.set(`/other/${id}`, [`other ${id}`]);

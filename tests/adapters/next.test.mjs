@@ -265,7 +265,9 @@ test('a page that uses a cache with the clock `performance` is prerendered', asy
 
 test('notFound is cached', async () => {
   for (const app of [local, shared]) {
-    for (const _ of [1, 2, 3]) assert.equal((await fetch(`${app.url}/gone/a`)).status, 404);
+    for (let count = 0; count < 3; count++) {
+      assert.equal((await fetch(`${app.url}/gone/a`)).status, 404);
+    }
     assert.equal(await call(app, 'searches'), 1);
   }
 });
