@@ -280,8 +280,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Removes an entry on a write quorum; resolves with whether any of those nodes held an entry, even
-   * a stale or invalidated one. An earlier value never reappears.
+   * Removes an entry on a write quorum; resolves with whether any of those nodes held an entry,
+   * even a stale or invalidated one. An earlier value never reappears.
    */
   delete(key: Key, options?: CallOptions): Promise<boolean>;
   async delete(key: Key, options?: CallOptions, list?: unknown): Promise<boolean> {
@@ -315,8 +315,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Returns a part of this cache with its own keys, statistics and `clear`, whose entries have these
-   * `defaults`. All clients that use the name share it. The connections are those of this cache.
+   * Returns a part of this cache with its own keys, statistics and `clear`, whose entries have
+   * these `defaults`. All clients that use the name share it. The connections are those of this
+   * cache.
    */
   namespace<W extends V = V>(
     name: string,

@@ -85,8 +85,8 @@ export class Entries<V> {
   }
 
   /**
-   * Reads an entry and checks its tags. The markers `expected` are read in the same round trip. With
-   * `copies`, a fresh entry may leave a near copy.
+   * Reads an entry and checks its tags. The markers `expected` are read in the same round trip.
+   * With `copies`, a fresh entry may leave a near copy.
    */
   async look(
     target: Target<V>,
@@ -136,7 +136,7 @@ export class Entries<V> {
     return abortable(current, reading.signal).then((isValid) => ({ held, isValid, copy }));
   }
 
-  /** Resolves with the near copy of a fresh entry that `load` need not refresh, if there may be one. */
+  /** Resolves with the near copy of a fresh entry that `load` need not refresh, if any. */
   copy({ stored }: Target<V>, load?: CheckedLoad<V>): Promise<V | undefined> | undefined {
     const { near, backend } = this;
     if (near === undefined || !backend.hasValidCopy(stored) || near.unstored.has(stored.key)) {

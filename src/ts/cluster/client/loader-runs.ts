@@ -225,7 +225,7 @@ export class LoaderRun<V> extends Flight<V> {
     }
   }
 
-  /** Reads the tokens of the call's tags, and of those that the last loader of the key has added. */
+  /** Reads the tokens of the call's tags, and of those that the key's last loader has added. */
   #readTokens(): Promise<void> | undefined {
     const { scope, loading } = this.request;
     const { lifetime, markers } = this.storing;
@@ -236,8 +236,8 @@ export class LoaderRun<V> extends Flight<V> {
     const { ttl, tail } = this.#entries.spansOf(lifetime.ttl, lifetime);
     const read = (some: string[]) =>
       this.#entries.markers.tokens(some, ttl + tail, scope.settings.timeout);
-    const any = this.#runs.hasAddedTags ? read([ANY_TAG]).catch(() => NO_TOKENS) : NO_TOKENS;
-    return Promise.all([read([...new Set(names)]), any]).then(
+    const anyTag = this.#runs.hasAddedTags ? read([ANY_TAG]).catch(() => NO_TOKENS) : NO_TOKENS;
+    return Promise.all([read([...new Set(names)]), anyTag]).then(
       (all) => {
         this.#tokens = new Map(all.flatMap((tokens) => [...tokens]));
       },
@@ -374,8 +374,8 @@ export class LoaderRun<V> extends Flight<V> {
         return false;
       }
     }
-    const any = new Map([[ANY_TAG, this.#tokenOf(ANY_TAG)]]);
-    this.#isDoubtful = added.length > 0 && !(await markers.areCurrent(any, reading));
+    const anyTag = new Map([[ANY_TAG, this.#tokenOf(ANY_TAG)]]);
+    this.#isDoubtful = added.length > 0 && !(await markers.areCurrent(anyTag, reading));
     for (const name of this.#isDoubtful ? added : []) {
       tokens.set(name, VOID);
     }

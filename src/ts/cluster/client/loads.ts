@@ -217,7 +217,7 @@ export class Loads<V> {
       return this.#loadAlone(call);
     }
     try {
-      // The loader of a missing key leaves nothing to serve, so the check of rule 1 is the one read.
+      // A missing key has nothing to serve, so the check of rule 1 is the one read.
       const isMissing = run?.claim.lease !== undefined && run.claim.over === undefined;
       return await (isMissing ? this.#join(call, run) : this.#read(call));
     } catch (error) {
@@ -358,7 +358,7 @@ export class Loads<V> {
     return this.#entries.read(refreshKey(this.#settings.stem, 'f', stored), reading);
   }
 
-  /** Takes the lease of a key that has an entry. Backends lease only missing keys, so it has another. */
+  /** Takes the lease of a refresh, under a key of its own: backends lease only missing keys. */
   #claimOver(call: LoadCall<V>, entry: Checked<V>, background: boolean): Promise<Claim<V> | Retry> {
     const { backend } = this.#entries;
     const { stem, timeout } = this.#settings;

@@ -1,8 +1,8 @@
 /**
  * Tags in a cluster. Each tag in use has a *marker*: an ordinary entry with a random token. An
  * entry records the tokens of its tags, and is valid only while every marker still has its token.
- * Invalidating a tag deletes its marker. So an evicted or lost marker causes a miss, no list of keys
- * grows, and a full engine can still invalidate.
+ * Invalidating a tag deletes its marker. So an evicted or lost marker causes a miss, no list of
+ * keys grows, and a full engine can still invalidate.
  *
  * A marker's name is `t` and a tag, `n` and the path of a namespace, or {@link ANY_TAG}.
  */
@@ -50,7 +50,7 @@ export class Markers {
     this.#writes = new SharedCalls(settings.isolatesRequests);
   }
 
-  /** Starts to read the markers that an entry is expected to have. A failed read is repeated later. */
+  /** Starts to read the markers that an entry should have. A failed read is repeated later. */
   readAhead(names: readonly string[], reading: Reading): MarkerReads | undefined {
     return names.length === 0
       ? undefined

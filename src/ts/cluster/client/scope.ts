@@ -107,7 +107,8 @@ export class Scope<V> {
       throw wrongKey(key);
     }
     if (this.prefix === '' && key.startsWith(this.settings.stem)) {
-      const message = `the key ${describe(key)} begins like those of tags and namespaces; give another`;
+      const message =
+        `the key ${describe(key)} begins like those of tags and namespaces; ` + 'give another';
       throw new CacheKeyError('ERR_CACHE_INVALID_KEY', message, { key });
     }
     return encodedKey(this.prefix + key);

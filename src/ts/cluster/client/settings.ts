@@ -31,7 +31,7 @@ export interface Settings<V>
   readonly stem: string;
   /** The marker of the namespace, if this is one. */
   readonly ownMarkers: readonly string[];
-  /** The longest life of an entry with a tail. Nodes count `maxTtl` from a version that is dated back. */
+  /** The longest life of an entry with a tail. Nodes count `maxTtl` from a backdated version. */
   readonly lifeMax: number;
   /** In edge workers: whether no call may wait for work that another request began. */
   readonly isolatesRequests: boolean;
