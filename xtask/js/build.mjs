@@ -51,7 +51,11 @@ const ENTRIES = [
     variants: ['client-source-workerd', 'node-source-workerd'],
   },
   { entry: 'http', outputs: ['http.js', 'http.cjs'], types: 'http' },
-  { entry: 'http', outputs: ['http-browser.js'], variants: ['file-store-none', 'slot-index-none'] },
+  {
+    entry: 'http',
+    outputs: ['http-browser.js'],
+    variants: ['file-store-none', 'slot-index-none', 'shortcut-none'],
+  },
   {
     entry: 'http',
     outputs: ['http-slim.js', 'http-slim.cjs'],
@@ -65,7 +69,7 @@ const ENTRIES = [
     types: 'http-lite',
     variants: [
       ...['rules-lite', 'module-lite', 'semantics-lite', 'any-fetch-lite'],
-      ...['file-store-none', 'slot-index-none'],
+      ...['file-store-none', 'slot-index-none', 'shortcut-none'],
     ],
   },
   {

@@ -9,6 +9,8 @@
  * async hook that refuses a client without `return reply` would no longer stop the request.
  */
 
+import { headPairs } from '../http/rules/fields.js';
+import { blockOfNode, FieldMap } from './field-map.js';
 import {
   BodyCopy,
   lookUp,
@@ -19,15 +21,16 @@ import {
   BACKGROUND_HEADER,
   storeResponse,
   ownRequests,
+  passUnstored,
+  type ClientRequest,
+  type Found,
   type HandlerRun,
   type ResponseCacheLike,
 } from './origin.js';
 import {
   earlyForCache,
   fromCache,
-  headersOf,
-  kindOf,
-  namesOf,
+  type BodyKind,
   type HandlerResponse,
   type Head,
 } from './own-fields.js';
@@ -86,9 +89,17 @@ export interface FastifyCacheOptions {
 
 type Hook = (request: FastifyRequestLike, reply: FastifyReplyLike, payload: unknown) => unknown;
 
+/** A hook before the handler. It calls `done` or returns a promise, unless it has answered. */
+type EarlyHook = (
+  request: FastifyRequestLike,
+  reply: FastifyReplyLike,
+  done?: () => void,
+) => unknown;
+
 /** The further methods that Fastify's own apps have. */
 interface App {
   addHook(name: 'onRoute', hook: (this: App | undefined, route: Route) => void): unknown;
+  addHook(name: 'onRequest', hook: EarlyHook): unknown;
   addHook(name: 'onSend', hook: Hook): unknown;
   after?(work: () => void): unknown;
 }
@@ -106,22 +117,30 @@ interface NodeStream {
 
 /** A request whose handler runs. */
 interface Miss {
+  readonly client: FastifyClient;
   readonly run: HandlerRun;
   readonly copy: BodyCopy;
   /** The reply's fields before the handler. */
-  readonly before: Headers;
+  readonly before: FieldMap;
   /** The client's values of the request fields that the cache has changed. */
   readonly conditions: RequestFields;
   /** The handler's reply, once there is one. */
   made?: HandlerResponse;
   /** The fields of the reply when it was offered to the cache. */
-  offered?: Headers;
+  offered?: FieldMap;
 }
+
+/** The last valid origin. With a plain target, its URLs need not be parsed. */
+let valid: { readonly protocol?: string; readonly host?: string } = {};
+const PLAIN_TARGET = /^\/[\w/-]*(\?[\w=&%+,.-]+)?$/;
 
 const misses = new WeakMap<FastifyRequestLike, Miss>();
 
 /** For a hit, the function that puts the stored response into the reply and returns its payload. */
 const hits = new WeakMap<FastifyRequestLike, () => unknown>();
+
+/** The payload of a hit until the first `onSend` hook. */
+let noBytes: Uint8Array | undefined;
 
 /** The pending invalidations of each cache. Lookups wait for them, so that writes need not. */
 const removals = new WeakMap<ResponseCacheLike, Promise<unknown>>();
@@ -143,8 +162,16 @@ export async function responseCache(
 ): Promise<void> {
   const whole = app as unknown as App;
   const [first, last] = [hookOf(copyReply), hookOf(offerReply)];
-  const preHandler = (request: FastifyRequestLike, reply: FastifyReplyLike): Promise<unknown> =>
-    serveIfCached(app, cache, request, reply);
+  const preHandler: EarlyHook = (request, reply, done) => {
+    const isServed = serveIfCached(app, cache, request, reply);
+    if (typeof isServed !== 'boolean') {
+      return isServed.then((is) => (is ? reply : undefined));
+    }
+    if (!isServed) {
+      done?.();
+    }
+    return undefined;
+  };
   // Fastify has no public way to add a hook before those of earlier plugins.
   const key = Object.getOwnPropertySymbols(app).find((one) => one.description === 'fastify.hooks');
   if (key === undefined) {
@@ -166,27 +193,29 @@ export async function responseCache(
     // An object that only imitates Fastify may not run the `onSend` hooks of routes.
     whole.addHook('onSend', last);
   }
-  watchRequests(app, cache);
+  watchRequests(whole, cache);
 }
 
 // Makes the hooks apply to the whole app, not only to routes inside the plugin.
 Object.assign(responseCache, { [Symbol.for('skip-override')]: true });
 
 /** Adds the hooks for all routes, also for those that are not cached. */
-function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
+function watchRequests(app: App, cache: ResponseCacheLike): void {
   const ended = new WeakSet<FastifyRequestLike>();
   const endWrite: Hook = (request, reply, payload) => {
     const url = isWrite(request.method) && !ended.has(request) ? urlOf(request, false) : undefined;
     if (url !== undefined) {
       ended.add(request);
-      const asked = { url, headers: headersOf(request.headers) };
+      const fields = (): HeadersInit => FieldMap.ofNode(request.headers).toPairs();
       const earlier = removals.get(cache);
-      const removal = invalidate(cache, asked, headOf(reply, payload)).then(() => earlier);
+      const removal: Promise<unknown> = invalidate(cache, url, fields, headOf(reply, payload))
+        .then(() => earlier)
+        .then(() => removals.get(cache) === removal && removals.delete(cache));
       removals.set(cache, removal);
     }
     return payload;
   };
-  app.addHook('onRequest', async (request, reply?: FastifyReplyLike) => {
+  app.addHook('onRequest', (request, reply?: FastifyReplyLike, done?) => {
     const own = ownRequests.get(request.headers[BACKGROUND_HEADER]);
     if (own !== undefined) {
       // `inject` has no option for it.
@@ -196,88 +225,162 @@ function watchRequests(app: FastifyLike, cache: ResponseCacheLike): void {
       // For a handler that writes to `reply.raw`.
       afterCall(reply.raw, 'writeHead', () => endWrite(request, reply, null));
     }
+    done?.();
   });
-  (app as unknown as App).addHook('onSend', hookOf(endWrite));
+  app.addHook('onSend', hookOf(endWrite));
 }
 
-/** Answers a request from the cache, or prepares it for its handler. */
-async function serveIfCached(
+/** A GET request as the cache sees it. */
+class FastifyClient implements ClientRequest {
+  readonly isPlain = true;
+  readonly url: string;
+  readonly headers: string;
+  readonly mark: unknown;
+  readonly request: FastifyRequestLike;
+  readonly reply: FastifyReplyLike;
+  aborted = false;
+  readonly #app: FastifyLike;
+  readonly #remoteAddress: string;
+  #disconnect: AbortController | undefined;
+
+  constructor(app: FastifyLike, request: FastifyRequestLike, reply: FastifyReplyLike, url: string) {
+    this.url = url;
+    this.headers = blockOfNode(request.headers);
+    this.mark = request.headers[BACKGROUND_HEADER];
+    this.request = request;
+    this.reply = reply;
+    this.#app = app;
+    this.#remoteAddress = request.raw.socket.remoteAddress ?? '0.0.0.0';
+  }
+
+  toRequest(): Request {
+    const { signal } = (this.#disconnect ??= new AbortController());
+    return new Request(this.url, { headers: headPairs(this.headers), signal });
+  }
+
+  execution(): undefined {
+    return undefined;
+  }
+
+  send(own: Request): PromiseLike<unknown> {
+    const headers: Record<string, string> = {};
+    own.headers.forEach((value, name) => (headers[name] = value));
+    headers['host'] = this.request.host;
+    const url = targetOf(this.request);
+    return this.#app.inject({ method: 'GET', url, headers, remoteAddress: this.#remoteAddress });
+  }
+
+  isGone(): boolean {
+    // `handlerTimeout` may answer while the request waits for another.
+    return this.request.raw.socket.destroyed || (this.reply as { sent?: boolean }).sent === true;
+  }
+
+  /** Lets one of the requests that wait for this response take its place. */
+  abort(): void {
+    this.aborted = true;
+    this.#disconnect?.abort();
+  }
+}
+
+/** Answers a request from the cache, or prepares it for its handler and returns false. */
+function serveIfCached(
   app: FastifyLike,
   cache: ResponseCacheLike,
   request: FastifyRequestLike,
   reply: FastifyReplyLike,
-): Promise<unknown> {
+): boolean | Promise<boolean> {
   // An upgrade is a GET request, too.
   const isRead = request.method === 'GET' && request.headers['upgrade'] === undefined;
   const url = isRead && !misses.has(request) ? urlOf(request) : undefined;
   if (url === undefined) {
-    return undefined;
+    return false;
   }
-  const { socket } = request.raw;
-  const { remoteAddress = '0.0.0.0' } = socket;
-  const send = (own: Request): PromiseLike<unknown> => {
-    const headers: Record<string, string> = {};
-    own.headers.forEach((value, name) => (headers[name] = value));
-    headers['host'] = request.host;
-    return app.inject({ method: 'GET', url: targetOf(request), headers, remoteAddress });
-  };
-  await removals.get(cache);
-  const disconnect = new AbortController();
-  const asked = new Request(url, {
-    headers: headersOf(request.headers),
-    signal: disconnect.signal,
-  });
-  // `handlerTimeout` may answer while the request waits for another.
-  const isGone = (): boolean => socket.destroyed || Reflect.get(reply, 'sent') === true;
-  const found = await lookUp(cache, asked, { send, isGone });
-  const before = headersOf(reply.getHeaders());
-  if ('respond' in found) {
-    begin(request, reply, { run: found, before, disconnect });
-    return undefined;
-  }
-  const payload = await payloadOf(found);
-  const fill = (): unknown => (setHead(reply, found.status, fromCache(found, before)), payload);
-  // The first `onSend` hook sets the payload: `send` would guess a type and serialize a string.
-  hits.set(request, fill);
-  reply.send(payload === undefined ? undefined : Buffer.from(new ArrayBuffer(0)));
-  return reply;
+  const client = new FastifyClient(app, request, reply, url);
+  const found = removals.get(cache)?.then(() => lookUp(cache, client)) ?? lookUp(cache, client);
+  return 'then' in found
+    ? found.then((late) => serveFound(client, late))
+    : serveFound(client, found);
 }
 
-/** Records a miss, and cancels it in the cache if the reply bypasses `onSend`. */
-function begin(
-  request: FastifyRequestLike,
-  reply: FastifyReplyLike,
-  { run, before, disconnect }: { run: HandlerRun; before: Headers; disconnect: AbortController },
-): void {
+function serveFound(client: FastifyClient, found: Found): boolean | Promise<boolean> {
+  const before = FieldMap.ofNode(client.reply.getHeaders());
+  if ('respond' in found) {
+    begin(client, found, before);
+    return false;
+  }
+  if ('hit' in found) {
+    const { status, headers, body } = found.hit;
+    return serve(client, { status, headers: FieldMap.ofBlock(headers), before }, body);
+  }
+  const { response } = found;
+  const head = { status: response.status, headers: FieldMap.of(response.headers), before };
+  return response.arrayBuffer().then((body) => serve(client, head, new Uint8Array(body)));
+}
+
+/** Sends a stored response. */
+function serve(
+  { request, reply }: FastifyClient,
+  { status, headers, before }: HandlerResponse,
+  body: Uint8Array | null,
+): true {
+  const payload = payloadOf(status, body, fromCache(headers, before));
+  // The first `onSend` hook sets the payload: `send` would guess a type and serialize a string.
+  hits.set(request, () => (setHead(reply, status, headers), payload));
+  reply.send(payload === undefined ? undefined : (noBytes ??= Buffer.from(new Uint8Array(0))));
+  return true;
+}
+
+/** Records a miss. */
+function begin(client: FastifyClient, run: HandlerRun, before: FieldMap): void {
+  const { request, reply } = client;
   // The copy is whole when the body has ended and the head is written.
   const copy = new BodyCopy(run, 'writeHead' in reply.raw ? 2 : 1);
-  const miss: Miss = { run, before, copy, conditions: {} };
+  const miss: Miss = { client, run, before, copy, conditions: {} };
   for (const [name, value] of run.conditions) {
     miss.conditions[name] = request.raw.headers[name];
     request.raw.headers[name] = value;
   }
   misses.set(request, miss);
+  // If no request waits, the end matters only for a reply that is stored.
+  if (run.miss?.isAwaited !== false) {
+    watchEnd(miss);
+  }
+}
+
+/** Completes the copy when the head is written. Cancels the miss if the reply bypasses `onSend`. */
+function watchEnd(miss: Miss): void {
+  const { client, run, copy } = miss;
+  const { request, reply } = client;
   const giveUp = (status?: number): void => {
     skipStoring(run, status);
     copy.end(false);
   };
   afterCall(reply, 'hijack', giveUp);
   afterCall(reply.raw, 'writeHead', () => {
-    // Express middleware can still set fields during `writeHead`.
-    const raw = reply.raw as Partial<Pick<FastifyReplyLike, 'getHeaders'>>;
-    const written = headersOf({ ...reply.getHeaders(), ...raw.getHeaders?.() });
-    const isSame = (name: string): boolean => written.get(name) === miss.offered?.get(name);
     skipStoring(run);
-    copy.end(isSame('set-cookie') && isSame('cache-control'));
+    copy.end(miss.offered !== undefined && isWrittenAs(reply, miss.offered));
   });
   reply.raw.once('close', () => {
     if (misses.delete(request)) {
-      // One of the requests that wait for this response takes its place.
-      disconnect.abort();
+      client.abort();
       restore(request, miss);
     }
     giveUp(500);
   });
+  // The client may have left already.
+  if (run.miss !== undefined && client.isGone()) {
+    client.abort();
+    giveUp(500);
+  }
+}
+
+/** Whether cookies and caching are as offered. Express middleware can set them in `writeHead`. */
+function isWrittenAs(reply: FastifyReplyLike, offered: FieldMap): boolean {
+  const raw = reply.raw as Partial<Pick<FastifyReplyLike, 'getHeaders'>>;
+  const written = FieldMap.ofNode({ ...reply.getHeaders(), ...raw.getHeaders?.() });
+  return (
+    written.get('cache-control') === offered.get('cache-control') && written.hasCookiesOf(offered)
+  );
 }
 
 /** The first `onSend` hook. */
@@ -286,16 +389,20 @@ function copyReply(
   reply: FastifyReplyLike,
   payload: unknown,
 ): unknown {
-  const [fill, miss] = [hits.get(request), misses.get(request)];
-  if (hits.delete(request)) {
-    return fill!();
+  const fill = hits.get(request);
+  if (fill !== undefined) {
+    hits.delete(request);
+    return fill();
   }
+  const miss = misses.get(request);
   if (miss === undefined || miss.made !== undefined) {
     return payload;
   }
   const { run, copy, before } = miss;
   restore(request, miss);
-  const head = { ...headOf(reply, payload), before };
+  const { status, headers } = headOf(reply, payload);
+  const kind = typeof payload === 'string' ? 'text' : 'bytes';
+  const head: HandlerResponse = { status, headers, before, kind };
   if (head.status < 200) {
     misses.delete(request);
     return payload;
@@ -305,9 +412,10 @@ function copyReply(
     run.respond(earlyForCache(head));
     return ignoringSend(reply, replaceReply(reply, payload, head, run.answer!));
   }
-  miss.made = { ...head, body: copy.stream, kind: typeof payload === 'string' ? 'text' : 'bytes' };
+  miss.made = head;
   const body = isResponse(payload) ? payload.body : payload;
-  const stream = Object(body) as NodeStream & Partial<ReadableStream>;
+  const stream = (typeof body === 'string' ? {} : Object(body)) as NodeStream &
+    Partial<ReadableStream>;
   if (stream.getReader !== undefined) {
     const copying = copy.of(stream as ReadableStream<Uint8Array>);
     return isResponse(payload) ? new Response(copying, payload) : copying;
@@ -335,14 +443,22 @@ function offerReply(
   }
   misses.delete(request);
   const sent = headOf(reply, payload);
-  miss.offered = sent.headers;
   const report = (cacheStatus: string | null | undefined): unknown => {
     if (cacheStatus) {
       reply.header('cache-status', cacheStatus);
     }
     return payload;
   };
-  return ignoringSend(reply, storeResponse(miss.run, miss.made, sent).then(report));
+  const passed = passUnstored(miss.run, sent);
+  if (passed !== undefined) {
+    miss.copy.end(false);
+    return report(passed);
+  }
+  miss.offered = sent.headers;
+  if (miss.run.miss?.isAwaited === false) {
+    watchEnd(miss);
+  }
+  return ignoringSend(reply, storeResponse(miss.run, miss.made, sent, miss.copy).then(report));
 }
 
 /** Resolves with the payload to send in place of a 304 or an error: a stored one, or the same. */
@@ -356,8 +472,10 @@ async function replaceReply(
   const cacheStatus = answer.headers.get('cache-status');
   if (answer.status !== made.status) {
     (Object(payload) as NodeStream).destroy?.();
-    setHead(reply, answer.status, fromCache(answer, made.before, made));
-    return (await payloadOf(answer)) ?? null;
+    const headers = FieldMap.of(answer.headers);
+    const kind = fromCache(headers, made.before, made);
+    setHead(reply, answer.status, headers);
+    return payloadOf(answer.status, new Uint8Array(await answer.arrayBuffer()), kind) ?? null;
   }
   if (cacheStatus !== null) {
     reply.header('cache-status', cacheStatus);
@@ -389,19 +507,30 @@ function hookOf(work: Hook): Hook {
 
 /** Calls `listener` after each call of a method, if `target` has it. */
 function afterCall(target: object, name: string, listener: () => unknown): void {
-  const method = Reflect.get(target, name) as ((...given: unknown[]) => unknown) | undefined;
+  const methods = target as Record<string, ((...given: unknown[]) => unknown) | undefined>;
+  const method = methods[name];
   if (method !== undefined) {
-    Reflect.set(target, name, (...given: unknown[]) => {
-      const result = method.apply(target, given);
-      listener();
-      return result;
-    });
+    methods[name] = followedBy(method, target, listener);
   }
 }
 
+// Not written in the assignment above: V8 would take it for long-lived, and with it each request.
+function followedBy(
+  method: (...given: unknown[]) => unknown,
+  target: object,
+  listener: () => unknown,
+) {
+  return (...given: unknown[]): unknown => {
+    const result = method.apply(target, given);
+    listener();
+    return result;
+  };
+}
+
 /** Restores the client's conditional fields in a request. */
-function restore({ raw }: FastifyRequestLike, { conditions }: Miss): void {
-  for (const [name, value] of Object.entries(conditions)) {
+function restore({ raw }: FastifyRequestLike, { run, conditions }: Miss): void {
+  for (const [name] of run.conditions) {
+    const value = conditions[name];
     if (value === undefined) {
       Reflect.deleteProperty(raw.headers, name);
     } else {
@@ -420,54 +549,64 @@ function targetOf(request: FastifyRequestLike): string {
  */
 function urlOf(request: FastifyRequestLike, isExact = true): string | undefined {
   const { protocol, host } = request;
-  const whole = `${protocol}://${host}${targetOf(request)}`;
-  if (host.includes('@') || !URL.canParse(whole)) {
+  const target = targetOf(request);
+  const whole = `${protocol}://${host}${target}`;
+  if (host === valid.host && protocol === valid.protocol && PLAIN_TARGET.test(target)) {
+    return whole;
+  }
+  if (host.includes('@') || !/^https?$/i.test(protocol) || !URL.canParse(whole)) {
     return undefined;
   }
+  if (/^[^/\\?#\s]+$/.test(host) && target.startsWith('/')) {
+    valid = { protocol, host };
+  }
   const { pathname, search } = new URL(whole);
-  return !isExact || pathname + search === targetOf(request) ? whole : undefined;
+  return !isExact || pathname + search === target ? whole : undefined;
 }
 
 /** Returns the head of a reply. Fastify applies that of a `Response` only after all hooks. */
 function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
-  const headers = headersOf(reply.getHeaders());
+  const headers = FieldMap.ofNode(reply.getHeaders());
   if (!isResponse(payload)) {
     return { status: reply.statusCode, headers };
   }
   payload.headers.forEach((value, name) => {
-    headers[name === 'set-cookie' ? 'append' : 'set'](name, value);
+    headers.values.delete(name);
+    headers.append(name, value);
   });
   return { status: payload.status, headers };
 }
 
 /** Gives a reply this status and these fields. Those that it has already stay untouched. */
-function setHead(reply: FastifyReplyLike, status: number, headers: Headers): void {
+function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): void {
   reply.code(status);
-  const present = headOf(reply).headers;
-  for (const name of namesOf(present, headers)) {
-    const value = headers.get(name);
-    if (value !== present.get(name)) {
-      reply.removeHeader(name);
-      if (value !== null) {
-        reply.header(name, name === 'set-cookie' ? headers.getSetCookie() : value);
-      }
+  const present = FieldMap.ofNode(reply.getHeaders());
+  present.values.forEach((_, name) => headers.values.has(name) || reply.removeHeader(name));
+  headers.values.forEach((value, name) => value === present.get(name) || reply.header(name, value));
+  if (!present.hasCookiesOf(headers)) {
+    reply.removeHeader('set-cookie');
+    if (headers.cookies.length > 0) {
+      reply.header('set-cookie', [...headers.cookies]);
     }
   }
 }
 
-/** Resolves with the body of a stored response: a string if the handler's was one, else bytes. */
-async function payloadOf(response: Response): Promise<unknown> {
-  const bytes = Buffer.from(await response.arrayBuffer());
+/** Returns a copy of a stored body: a string if the handler's was one, else bytes. */
+function payloadOf(status: number, body: Uint8Array | null, kind: BodyKind): unknown {
   // A part of a string may end within a character.
-  if (kindOf(response) === 'text' && ![206, 304].includes(response.status)) {
-    return bytes.toString();
+  if (kind === 'text' && status !== 206 && status !== 304) {
+    return body === null ? '' : Buffer.from(body.buffer, body.byteOffset, body.length).toString();
   }
-  return bytes.length === 0 ? undefined : bytes;
+  return body?.length ? Buffer.from(body) : undefined;
 }
 
 function isResponse(payload: unknown): payload is Response {
-  return Object.prototype.toString.call(payload) === '[object Response]';
+  return (
+    typeof payload === 'object' && Object.prototype.toString.call(payload) === '[object Response]'
+  );
 }
 
 // The package has no dependency on Node's types.
-declare const Buffer: { from(bytes: ArrayBuffer): Uint8Array };
+declare const Buffer: {
+  from(bytes: ArrayBufferLike | Uint8Array, at?: number, length?: number): Uint8Array;
+};

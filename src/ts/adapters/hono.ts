@@ -5,6 +5,9 @@
  */
 
 import { warnOnce } from '../base/warning.js';
+import { fieldOf, headPairs, headText } from '../http/rules/fields.js';
+import type { Execution, Hit } from '../http/rules/shortcut-types.js';
+import { FieldMap, type NodeFields } from './field-map.js';
 import {
   BodyCopy,
   lookUp,
@@ -15,11 +18,13 @@ import {
   isWrite,
   BACKGROUND_HEADER,
   storeResponse,
-  type Execution,
+  isRefused,
+  passUnstored,
+  type ClientRequest,
   type HandlerRun,
   type ResponseCacheLike,
 } from './origin.js';
-import { earlyForCache, fromCache, headersOf, kindOf, type HandlerResponse } from './own-fields.js';
+import { earlyForCache, fromCache, type HandlerResponse, type Head } from './own-fields.js';
 
 export type { ResponseCacheLike };
 
@@ -47,7 +52,7 @@ export type HonoMiddleware = (
 
 /** The further properties that Hono's own contexts have. */
 interface Context extends HonoContext {
-  readonly req: { raw: Request; readonly routeIndex?: number };
+  readonly req: { raw: Request; readonly routeIndex?: number; readonly routePath?: string };
   readonly finalized?: boolean;
 }
 
@@ -55,16 +60,37 @@ interface Context extends HonoContext {
 interface NodeBindings {
   readonly outgoing?: {
     readonly headersSent: boolean;
-    getHeaders?(): Parameters<typeof headersOf>[0];
+    getHeaders?(): NodeFields;
   };
 }
 
 /** A call of `app.fetch`. */
 interface Call {
-  readonly name: string;
-  isOver?: boolean;
-  /** Takes the app's response, or nothing if it throws. Resolves with the response to send. */
-  finish?: (response?: Response) => Promise<Response | undefined>;
+  /** Unset when the call is over, so that a `WeakMap` keeps nothing large from being collected. */
+  request: Request | undefined;
+  /** Whether it has an `executionCtx`. Asking the context costs an exception if it has none. */
+  readonly hasExecution: boolean;
+  finish: Finish | undefined;
+}
+
+/** Takes the app's response, or nothing if it throws. Returns the response to send instead. */
+type Finish = (response?: Response) => Response | undefined | Promise<Response>;
+
+/** A request whose handler has run. */
+interface Handled {
+  readonly context: Context;
+  readonly run: HandlerRun;
+  /** The fields that were set before the handler ran. */
+  readonly before: FieldMap;
+  /** For each route so far: whether outer middleware has ever made its response storable. */
+  readonly routes: Map<unknown, boolean>;
+}
+
+/** A body that is being copied: the handler's stream, and the one that has taken its place. */
+interface Copying {
+  readonly copy: BodyCopy;
+  readonly source: ReadableStream<Uint8Array> | null;
+  readonly stream: ReadableStream<Uint8Array> | null;
 }
 
 /** Returns the call of `app.fetch` that a request belongs to. */
@@ -99,33 +125,64 @@ const taken = new WeakSet<HonoContext>();
  */
 export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddleware {
   const callOf = watched.get(app) ?? watch(app);
+  const routes: Handled['routes'] = new Map();
   return async (context: Context, next) => {
-    const { raw } = context.req;
-    const execution = executionOf(context);
+    const { raw, routeIndex } = context.req;
     if (isWrite(raw.method)) {
       await next();
-      if (context.finalized !== false) {
-        report(context, await invalidate(cache, raw, context.res, execution));
+      if (context.finalized !== false && canCopy(context.res)) {
+        const [head, execution] = [headOf(context.res), executionOf(context)];
+        report(context, await invalidate(cache, raw.url, () => raw.headers, head, execution));
       }
       return;
     }
-    if (!/^(GET|HEAD)$/.test(raw.method) || raw.headers.has('upgrade') || taken.has(context)) {
+    const isRead = raw.method === 'GET' || raw.method === 'HEAD';
+    if (!isRead || raw.headers.has('upgrade') || taken.has(context)) {
       return next();
     }
     taken.add(context);
-    const [call, isFirst] = [callOf(raw), !context.req.routeIndex];
-    const send = async (own: Request): Promise<void> =>
-      discard((await app.fetch(own, context.env as never, execution as never)).body);
-    // Drops the client's signal: a disconnect must not abort shared requests or revalidation.
-    const request = new Request(raw, { signal: new AbortController().signal });
-    const found = await lookUp(cache, request, { send, execution });
-    const before = new Headers(context.body?.(null).headers);
-    if (!('respond' in found)) {
-      serve(context, found, fromCache(found, before));
-      return;
+    const call = callOf(raw);
+    const finding = lookUp(cache, clientOf(app, context, call));
+    const found = 'then' in finding ? await finding : finding;
+    const before = FieldMap.of(context.body?.(null).headers);
+    if ('hit' in found) {
+      serve(context, found.hit, FieldMap.ofBlock(found.hit.headers), before);
+    } else if ('response' in found) {
+      serve(context, found.response, FieldMap.of(found.response.headers), before);
+    } else {
+      try {
+        await (found.conditions.length === 0 ? next() : runWithConditions(context, next, found));
+      } catch (error) {
+        skipStoring(found, 500);
+        throw error;
+      }
+      return conclude({ context, run: found, before, routes }, call, !routeIndex);
     }
-    await runHandler(context, next, found);
-    await conclude(context, found, before, { call, isFirst });
+  };
+}
+
+/** Returns a request as the cache sees it. */
+function clientOf(app: HonoApp, context: Context, call: Call | undefined): ClientRequest {
+  const { raw } = context.req;
+  const headers = headText(raw.headers);
+  // The stand-in of `@hono/node-server` has no cache mode, but would build a `Request` to say so.
+  const isOfServer =
+    outgoingOf(context) !== undefined && Object.getPrototypeOf(raw) !== raw.constructor.prototype;
+  const mode = isOfServer ? undefined : (raw as Partial<Request>).cache;
+  const execution = (): Execution | undefined =>
+    call?.hasExecution === false ? undefined : executionOf(context);
+  return {
+    url: raw.url,
+    headers,
+    mark: fieldOf(headers, BACKGROUND_HEADER),
+    isPlain: raw.method === 'GET' && (mode ?? 'default') === 'default',
+    // Without the client's signal: a disconnect must not abort shared requests or revalidation.
+    aborted: false,
+    toRequest: () =>
+      new Request(raw, { headers: headPairs(headers), signal: new AbortController().signal }),
+    execution,
+    send: async (own) =>
+      discard((await app.fetch(own, context.env as never, execution() as never)).body),
   };
 }
 
@@ -135,165 +192,231 @@ function watch(app: HonoApp): CallOf {
   const open = new Set<Call>();
   const fetch = app.fetch.bind(app);
   const nameOf = ({ url, headers }: Request): string => `${url} ${headers.get(BACKGROUND_HEADER)}`;
-  const end = async (call: Call, answering: Promise<Response>): Promise<Response> => {
-    const response = await answering.catch(() => undefined);
-    call.isOver = true;
+  const end = (call: Call, response?: Response): ReturnType<Finish> => {
+    const { finish } = call;
+    call.request = call.finish = undefined;
     open.delete(call);
-    return (await call.finish?.(response)) ?? answering;
+    return finish?.(response);
   };
   app.fetch = (request, ...rest) => {
     if (request.method !== 'GET') {
       return fetch(request, ...rest);
     }
-    const call = { name: nameOf(request) };
+    const call = { request, hasExecution: rest[1] !== undefined, finish: undefined };
     calls.set(request, call);
     if (open.add(call).size > OPEN_CALLS_MAX) {
       open.delete(open.values().next().value!);
     }
     const answering = fetch(request, ...rest);
     if ('then' in answering) {
-      return end(call, answering);
+      return answering.then(
+        (response) => end(call, response) ?? response,
+        () => end(call) ?? answering,
+      );
     }
-    open.delete(call);
+    void end(call);
     return answering;
   };
-  const callOf: CallOf = (request) => {
-    // Middleware may have replaced the request. Needs a unique match: a wrong call could deadlock.
-    const [known, wanted] = [calls.get(request), nameOf(request)];
-    const found = known ? [known] : [...open].filter(({ name }) => name === wanted);
+  // Middleware may have replaced the request. Needs a unique match: a wrong call could deadlock.
+  const byName = (wanted: string): Call | undefined => {
+    const found = [...open].filter(({ request }) => nameOf(request!) === wanted);
     return found.length === 1 ? found[0] : undefined;
   };
+  const callOf: CallOf = (request) => calls.get(request) ?? byName(nameOf(request));
   watched.set(app, callOf);
   return callOf;
 }
 
 /** Calls `next` with the cache's conditional fields, which outer middleware does not see. */
-async function runHandler(
+async function runWithConditions(
   { req }: Context,
   next: () => Promise<void>,
   run: HandlerRun,
 ): Promise<void> {
   const { raw } = req;
-  const isChanged = run.conditions.length > 0;
   try {
-    if (isChanged) {
-      req.raw = new Request(raw, { headers: new Headers(raw.headers) });
-      for (const [name, value] of run.conditions) {
-        req.raw.headers.set(name, value);
-      }
+    req.raw = new Request(raw, { headers: new Headers(raw.headers) });
+    for (const [name, value] of run.conditions) {
+      req.raw.headers.set(name, value);
     }
     await next();
-  } catch (error) {
-    skipStoring(run, 500);
-    throw error;
   } finally {
-    if (isChanged) {
-      req.raw = raw;
-    }
+    req.raw = raw;
   }
 }
 
 /** Passes the handler's response to the cache, now or when the app has finished with it. */
-async function conclude(
-  context: Context,
-  run: HandlerRun,
-  before: Headers,
-  { call, isFirst }: { call: Call | undefined; isFirst: boolean },
-): Promise<void> {
-  // `isOver` is set if middleware responded without waiting for the handler, as on a timeout.
-  if (context.finalized === false || call?.isOver === true || !canCopy(context.res)) {
+function conclude(
+  handled: Handled,
+  call: Call | undefined,
+  isFirst: boolean,
+): Promise<void> | undefined {
+  const { context, run } = handled;
+  // Middleware may have responded without waiting for the handler, as on a timeout.
+  const isOver = call !== undefined && call.request === undefined;
+  if (context.finalized === false || isOver || !canCopy(context.res)) {
     skipStoring(run, 500);
-    return;
-  }
-  const { res, req } = context;
-  if (isReplaceable(run, res.status) || req.raw.method === 'HEAD') {
-    run.respond(earlyForCache({ status: res.status, headers: res.headers, before }));
-    const answer = await run.answer;
-    if (answer === undefined || answer.status === res.status) {
-      report(context, answer?.headers.get('cache-status'));
-    } else {
-      res.body?.cancel().catch(() => undefined);
-      serve(context, answer, fromCache(answer, before, res));
-    }
-    return;
-  }
-  if (call !== undefined && call.finish === undefined) {
-    call.finish = prepare(context, run, before);
+  } else if (isReplaceable(run, context.res.status) || context.req.raw.method === 'HEAD') {
+    return concludeEarly(handled);
+  } else if (call !== undefined && call.finish === undefined) {
+    call.finish = prepare(handled);
   } else if (isFirst) {
     // No middleware is left to change the response.
-    const finish = prepare(context, run, before);
-    await finish(context.res);
+    const finish = prepare(handled);
+    return Promise.resolve(finish(context.res)).then(() => undefined);
   } else {
     warnOnce(
       'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
         'response. Give it the outermost app before you use `app.fetch`; do not replace `req.raw`',
     );
-    const control = res.headers.get('cache-control') ?? '';
+    const control = context.res.headers.get('cache-control') ?? '';
     if (run.repeat && /max-?age/i.test(control) && !/private|no-store/i.test(control)) {
       run.repeat();
     } else {
       skipStoring(run);
     }
   }
+  return undefined;
 }
 
-/** Starts copying the response body. Returns a function that passes the response to the cache. */
-function prepare(context: Context, run: HandlerRun, before: Headers): NonNullable<Call['finish']> {
-  const copy = new BodyCopy(run);
-  // In this order: `@hono/node-server` adds a default type when fields or body are first accessed.
-  const [{ status }, , source] = [context.res, context.res.headers, context.res.body];
-  const fields = new Headers(context.res.headers);
-  const kind = source === null ? 'none' : 'bytes';
-  const made: HandlerResponse = { status, headers: fields, before, body: copy.stream, kind };
-  const copying = source && copy.of(source);
-  if (copying === null) {
-    copy.end(true);
+/** Passes a 304, an error or the response to HEAD to the cache, which may replace it. */
+async function concludeEarly({ context, run, before }: Handled): Promise<void> {
+  const { res } = context;
+  const made = { ...headOf(res), before };
+  run.respond(earlyForCache(made));
+  const answer = await run.answer;
+  if (answer === undefined || answer.status === res.status) {
+    report(context, answer?.headers.get('cache-status'));
   } else {
-    replace(context, new Response(copying, context.res));
+    res.body?.cancel().catch(() => undefined);
+    serve(context, answer, FieldMap.of(answer.headers), before, made);
   }
-  return async (sent) => {
-    const { outgoing } = Object(context.env) as NodeBindings;
-    if (sent !== context.res || !canCopy(sent) || (run.answer && outgoing?.headersSent)) {
-      skipStoring(run);
-      copy.end(false);
-      return undefined;
+}
+
+/**
+ * Returns a function that passes the response to the cache. The copy of the body has to begin now,
+ * before outer middleware reads it. It is left out if the handler's fields forbid storing, and that
+ * middleware has never lifted this for the route.
+ */
+function prepare({ context, run, before, routes }: Handled): Finish {
+  const { res } = context;
+  // Before the body: `@hono/node-server` adds a default type when either is first accessed.
+  const made = headOf(res);
+  const wasRefused = isRefused(run, made);
+  const route = context.req.routePath;
+  let copying = wasRefused && routes.get(route) === false ? undefined : startCopy(context, run);
+  return (response) => {
+    const isSent = run.answer !== undefined && outgoingOf(context)?.headersSent === true;
+    if (response === context.res && canCopy(response) && !isSent) {
+      const sent = sentHead(context, run);
+      const passed = passUnstored(run, sent);
+      if (wasRefused && routes.get(route) !== true) {
+        routes.set(route, passed === undefined);
+      }
+      if (passed !== undefined) {
+        if (copying !== undefined) {
+          copying.copy.end(false);
+          replace(context, new Response(withoutCopy(response, copying), response));
+        }
+        report(context, passed);
+        return context.res;
+      }
+      copying ??= response.body === res.body ? startCopy(context, run) : undefined;
+      if (copying !== undefined) {
+        return store(context, run, { ...made, before }, sent, copying);
+      }
     }
-    const direct = outgoing?.getHeaders?.() ?? {};
-    // A background request shares `outgoing` with a client, so only its cookies are used.
-    const headers = headersOf(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
-    sent.headers.forEach((value, name) => {
-      headers.append(name, value);
-    });
-    const cacheStatus = await storeResponse(run, made, { status: sent.status, headers });
-    let body: ReadableStream<Uint8Array> | null = sent.body;
-    if (body === null) {
-      copy.end(false);
-    } else if (copy.stream.locked) {
-      // If middleware has replaced the body, the copy never completes, so it is aborted here.
-      const flush = (): void => {
-        copy.end(false);
-      };
-      const ahead = { highWaterMark: AHEAD_BYTES, size: (chunk: Uint8Array) => chunk.length };
-      body = body.pipeThrough(new TransformStream({ flush }, undefined, ahead));
-    } else if (body === copying && run.answer !== undefined && !source!.locked) {
-      // Sends the original stream, so that the platform can determine its length.
-      body = source;
-    }
-    replace(context, new Response(body, sent));
-    report(context, cacheStatus);
-    return context.res;
+    skipStoring(run);
+    copying?.copy.end(false);
+    return undefined;
   };
 }
 
-/** Answers with a response of the cache. */
-function serve(context: Context, response: Response, headers: Headers): void {
-  const { status, statusText } = response;
-  const body = kindOf(response) === 'none' ? null : response.body;
-  if (body === null) {
-    response.body?.cancel().catch(() => undefined);
+function startCopy(context: Context, run: HandlerRun): Copying {
+  const copy = new BodyCopy(run);
+  const source = context.res.body;
+  const stream = source && copy.of(source);
+  if (stream === null) {
+    copy.end(true);
+  } else {
+    replace(context, new Response(stream, context.res));
   }
-  replace(context, new Response(body, { status, statusText, headers }));
+  return { copy, source, stream };
 }
+
+/** Returns the handler's own stream if it is unread, so that the platform knows its length. */
+function withoutCopy({ body }: Response, { source, stream }: Copying): Copying['source'] {
+  return body === stream && source?.locked === false ? source : body;
+}
+
+/** Offers the copy to the cache. Resolves with the response to send. */
+async function store(
+  context: Context,
+  run: HandlerRun,
+  made: HandlerResponse,
+  sent: Head,
+  copying: Copying,
+): Promise<Response> {
+  const { res } = context;
+  const { copy, source } = copying;
+  const kind = source === null ? 'none' : 'bytes';
+  const cacheStatus = await storeResponse(run, { ...made, kind }, sent, copy);
+  let body: Copying['source'] = res.body;
+  if (body === null) {
+    copy.end(false);
+  } else if (copy.stream.locked) {
+    // If middleware has replaced the body, the copy never completes, so it is aborted here.
+    const flush = (): void => {
+      copy.end(false);
+    };
+    const ahead = { highWaterMark: AHEAD_BYTES, size: (chunk: Uint8Array) => chunk.length };
+    body = body.pipeThrough(new TransformStream({ flush }, undefined, ahead));
+  } else if (run.answer !== undefined) {
+    body = withoutCopy(res, copying);
+  }
+  replace(context, new Response(body, res));
+  report(context, cacheStatus);
+  return context.res;
+}
+
+/** Returns the head that the client gets, with the fields that were set on Node's response. */
+function sentHead(context: Context, run: HandlerRun): Head {
+  const direct = outgoingOf(context)?.getHeaders?.() ?? {};
+  // A background request shares `outgoing` with a client, so only its cookies are used.
+  const headers = FieldMap.ofNode(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
+  return { status: context.res.status, headers: headers.appendAll(context.res.headers) };
+}
+
+/** Answers with a response of the cache. See {@link fromCache} for the last arguments. */
+function serve(
+  context: Context,
+  { status, statusText, body }: Hit | Response,
+  fields: FieldMap,
+  before: FieldMap,
+  replaced?: Head,
+): void {
+  const hasBody = fromCache(fields, before, replaced) !== 'none';
+  if (!hasBody && body !== null && 'cancel' in body) {
+    body.cancel().catch(() => undefined);
+  }
+  const init = { status, statusText, headers: initOf(fields) };
+  replace(context, new Response(hasBody ? (body as BodyInit | null) : null, init));
+}
+
+/** Returns a plain object if it can hold the fields: `@hono/node-server` sends that as it is. */
+function initOf(fields: FieldMap): HeadersInit {
+  if (fields.cookies.length > 0 || fields.get('content-type') === null) {
+    return fields.toPairs();
+  }
+  const plain: Record<string, string> = {};
+  fields.values.forEach((value, name) => (plain[name] = value));
+  return plain;
+}
+
+const headOf = ({ status, headers }: Response): Head => ({ status, headers: FieldMap.of(headers) });
+
+const outgoingOf = ({ env }: Context): NodeBindings['outgoing'] =>
+  (env as NodeBindings | undefined)?.outgoing;
 
 /** Adds `Cache-Status` to the context's response. */
 function report(context: Context, cacheStatus: string | null | undefined): void {
@@ -301,12 +424,16 @@ function report(context: Context, cacheStatus: string | null | undefined): void 
     return;
   }
   try {
-    context.res.headers.set('cache-status', cacheStatus);
+    // A list that is there may belong to a `Headers` that the app uses again, and would grow.
+    if (!cacheStatus.includes(',')) {
+      context.res.headers.set('cache-status', cacheStatus);
+      return;
+    }
   } catch {
     // The fields of a response from `fetch` are immutable.
-    replace(context, new Response(context.res.body, context.res));
-    context.res.headers.set('cache-status', cacheStatus);
   }
+  replace(context, new Response(context.res.body, context.res));
+  context.res.headers.set('cache-status', cacheStatus);
 }
 
 /** Whether a response can be copied. The response to an upgrade cannot. */

@@ -7,11 +7,23 @@
  *    handler's response by {@link storeResponse}, when these layers have finished.
  * 3. Only a 304 or a server error goes to the cache at once, which may replace it by a stored one.
  *
+ * Where the cache offers a shortcut, a hit is bytes, and a response that is not stored ends with
+ * {@link passUnstored}, which needs only its head.
+ *
  * To revalidate a stale response after its client was answered, the cache sends a background
  * request to the app. A header field with a random value identifies that request.
  */
 
 import { nodeGlobals } from '../base/platform.js';
+import {
+  SHORTCUT,
+  type AppRequest,
+  type AppResponse,
+  type Execution,
+  type Hit,
+  type Miss,
+  type Shortcut,
+} from '../http/rules/shortcut-types.js';
 import { forCache, isFailure, type HandlerResponse, type Head } from './own-fields.js';
 
 /** A response cache: the result of `createCache` of `tidecache/http`. */
@@ -19,11 +31,6 @@ export interface ResponseCacheLike {
   fetch(
     network: (input: Request | string | URL) => Promise<Response>,
   ): (input: Request, init?: undefined, context?: Execution) => Promise<Response>;
-}
-
-/** The part of a platform's execution context that keeps a request alive. */
-export interface Execution {
-  waitUntil?(work: Promise<unknown>): void;
 }
 
 /** A request whose handler has to run. */
@@ -36,15 +43,25 @@ export interface HandlerRun {
   readonly answer?: Promise<Response>;
   /** Instead of `respond`: lets the cache send the request again. Set only if `answer` is. */
   readonly repeat?: () => void;
+  /** Set if the shortcut has found nothing stored. */
+  readonly miss?: Miss | undefined;
+  /** Whether the cache has got a response. */
+  isOver?: boolean;
 }
 
-/** The functions of a framework that {@link lookUp} needs. */
-interface Framework {
+/** The result of {@link lookUp}. */
+export type Found = { readonly hit: Hit } | { readonly response: Response } | HandlerRun;
+
+/** A request, with the functions of its framework that {@link lookUp} needs. */
+export interface ClientRequest extends AppRequest {
+  /** Whether it is a GET request with the default cache mode. */
+  readonly isPlain: boolean;
+  /** The value of its {@link BACKGROUND_HEADER}. */
+  readonly mark: unknown;
   /** Sends a request of the cache itself to the app. Settles when the app has answered. */
   send(request: Request): PromiseLike<unknown>;
   /** Whether the client's request is over, so that the handler cannot run within it. */
   isGone?(): boolean;
-  readonly execution?: Execution | undefined;
 }
 
 /** The field that identifies a request of the cache itself. */
@@ -60,52 +77,100 @@ const nextTask = (): Promise<undefined> => new Promise((resolve) => defer(resolv
 
 const nothing = (): undefined => undefined;
 
-/** Resolves with the cache's response, or with a run if the handler has to make one. */
-export function lookUp(
-  cache: ResponseCacheLike,
-  request: Request,
-  host: Framework,
-): Promise<Response | HandlerRun> {
-  const mark = request.headers.get(BACKGROUND_HEADER);
-  const own = ownRequests.get(mark);
+/** A `network` that asks for the shortcut. No request is sent to it. */
+const forShortcut = Object.assign(() => Promise.resolve(Response.error()), { [SHORTCUT]: true });
+
+/** Asks for each request, because a program's own `fetch` may choose between caches. */
+const shortcutOf = (cache: ResponseCacheLike): Shortcut | undefined => {
+  const cachedFetch: object = cache.fetch(forShortcut);
+  return cachedFetch === forShortcut
+    ? undefined
+    : (cachedFetch as { [SHORTCUT]?: Shortcut })[SHORTCUT];
+};
+
+/** Returns the cache's response, or a run if the handler has to make one. */
+export function lookUp(cache: ResponseCacheLike, client: ClientRequest): Found | Promise<Found> {
+  const own = ownRequests.get(client.mark);
   if (own !== undefined) {
-    ownRequests.delete(mark);
-    return Promise.resolve(own);
+    ownRequests.delete(client.mark);
+    return own;
   }
+  const found =
+    client.isPlain && !client.isGone?.() ? shortcutOf(cache)?.lookUp(client) : undefined;
+  return found !== undefined && 'then' in found
+    ? found.then((late) => afterShortcut(cache, client, late))
+    : afterShortcut(cache, client, found);
+}
+
+function afterShortcut(
+  cache: ResponseCacheLike,
+  client: ClientRequest,
+  found: Hit | Miss | undefined,
+): Found | Promise<Found> {
+  if (found === undefined) {
+    return lookUpByFetch(cache, client);
+  }
+  return 'status' in found ? { hit: found } : runOfMiss(found, client);
+}
+
+function runOfMiss(miss: Miss, client: ClientRequest): HandlerRun {
+  let resolve: (answer: Promise<Response>) => void;
+  const answer = new Promise<Response>((given) => (resolve = given));
+  const respond = (response: Response): void => {
+    if (!run.isOver) {
+      run.isOver = true;
+      resolve(miss.store(response));
+      answer.catch(nothing);
+    }
+  };
+  const repeat = (): void => {
+    sendAgain(run, client.toRequest(), client);
+  };
+  const run = { conditions: [], respond, answer, repeat, miss, isOver: false };
+  return run;
+}
+
+function lookUpByFetch(cache: ResponseCacheLike, client: ClientRequest): Promise<Found> {
+  const request = client.toRequest();
   return new Promise((resolve, reject) => {
     let isDecided = false;
     const ask = async (input: Request | string | URL): Promise<Response> => {
       const asked = new Request(input);
       // The cache returns a stale response within the task that starts to renew it.
       await nextTask();
-      if (isDecided || host.isGone?.() === true) {
-        return sendOwn(asked, host);
+      if (isDecided || client.isGone?.() === true) {
+        return sendOwn(asked, client);
       }
       isDecided = true;
       const conditions = conditionsOf(asked).filter(
         ([name, value]) => value !== request.headers.get(name),
       );
       return new Promise((respond) => {
-        const repeat = (): void =>
-          void sendOwn(asked, host).then(
-            (response) => pass(run, response),
-            () => {
-              skipStoring(run, 500);
-            },
-          );
+        const repeat = (): void => {
+          sendAgain(run, asked, client);
+        };
         const run = { conditions, respond, answer, repeat };
         resolve(run);
       });
     };
-    const answer = cache.fetch(ask)(request, undefined, host.execution);
+    const answer = cache.fetch(ask)(request, undefined, client.execution());
     answer.then((response) => {
       isDecided = true;
-      resolve(response);
+      resolve({ response });
     }, reject);
   });
 }
 
-function sendOwn(asked: Request, host: Framework): Promise<Response> {
+function sendAgain(run: HandlerRun, asked: Request, client: ClientRequest): void {
+  void sendOwn(asked, client).then(
+    (response) => pass(run, response),
+    () => {
+      skipStoring(run, 500);
+    },
+  );
+}
+
+function sendOwn(asked: Request, client: ClientRequest): Promise<Response> {
   return new Promise((respond, fail) => {
     const mark = crypto.randomUUID();
     const conditions = conditionsOf(asked);
@@ -119,7 +184,7 @@ function sendOwn(asked: Request, host: Framework): Promise<Response> {
       // No effect if the handler has answered. A hook's response must not reach other clients.
       fail(new Error('a hook or middleware responded instead of the handler'));
     };
-    host.send(asked).then(end, end);
+    client.send(asked).then(end, end);
   });
 }
 
@@ -130,13 +195,44 @@ function conditionsOf({ method, headers }: Request): HandlerRun['conditions'] {
 }
 
 /** Whether the cache may replace a response with this status by a stored one. */
-export function isReplaceable({ answer }: HandlerRun, status: number): boolean {
-  return answer !== undefined && (status === 304 || isFailure(status));
+export function isReplaceable({ answer, miss }: HandlerRun, status: number): boolean {
+  return miss === undefined && answer !== undefined && (status === 304 || isFailure(status));
 }
 
 /** Tells the cache that there is no response to store, so that no request waits for one. */
-export function skipStoring({ respond }: HandlerRun, status = 200): void {
-  respond(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
+export function skipStoring(run: HandlerRun, status = 200): void {
+  if (!run.isOver) {
+    run.respond(new Response(null, { status, headers: { 'cache-control': 'no-store' } }));
+  }
+}
+
+/** Whether the head of a response shows that it will not be stored. */
+export const isRefused = ({ miss }: HandlerRun, head: Head): boolean =>
+  miss?.refuses(asBlock(head)) === true;
+
+/**
+ * Ends a run if the head that the client gets shows that nothing is stored. Returns the value of
+ * `Cache-Status` or `''` then; with `undefined`, call {@link storeResponse}.
+ */
+export function passUnstored(run: HandlerRun, sent: Head): string | undefined {
+  const response = asBlock(sent);
+  if (run.isOver || !run.miss?.refuses(response)) {
+    return undefined;
+  }
+  run.isOver = true;
+  return withMember(sent, run.miss.pass(response));
+}
+
+const asBlock = ({ status, headers }: Head): AppResponse => ({
+  status,
+  headers: headers.toBlock(),
+});
+
+/** Returns the `Cache-Status` of a response with this cache's member; `''` without a member. */
+function withMember({ headers }: Head, member: string): string {
+  const earlier = headers.get('cache-status');
+  // An app may use one `Headers` for many responses, so the member may be there already.
+  return member && earlier !== null && earlier !== member ? `${earlier}, ${member}` : member;
 }
 
 /**
@@ -147,9 +243,10 @@ export function storeResponse(
   run: HandlerRun,
   made: HandlerResponse,
   sent: Head,
+  copy: BodyCopy,
 ): Promise<string | null | undefined> {
   // A strategy may wait for the body, which only flows when the client gets it.
-  return Promise.race([pass(run, forCache(made, sent)), nextTask()]);
+  return Promise.race([pass(run, forCache(made, sent, copy.stream)), nextTask()]);
 }
 
 /** Passes the cache a response that no client reads. Resolves with `Cache-Status`. */
@@ -169,19 +266,25 @@ export async function discard(body: ReadableStream<Uint8Array> | null): Promise<
 
 /** Whether requests with this method may change something. */
 export const isWrite = (method: string): boolean =>
-  !/^(GET|HEAD|OPTIONS|TRACE|QUERY)$/.test(method);
+  method !== 'GET' && !/^(HEAD|OPTIONS|TRACE|QUERY)$/.test(method);
 
 /** Removes the responses that a write has made invalid. Resolves with `Cache-Status`. */
 export async function invalidate(
   cache: ResponseCacheLike,
-  { url, headers }: Pick<Request, 'url' | 'headers'>,
+  url: string,
+  fields: () => HeadersInit,
   head: Head,
-  execution?: Framework['execution'],
+  execution?: Execution,
 ): Promise<string | null | undefined> {
   try {
-    const response = new Response(null, { status: head.status, headers: head.headers });
+    const removal = shortcutOf(cache)?.invalidate(url, asBlock(head));
+    if (removal !== undefined) {
+      execution?.waitUntil?.(removal);
+      return withMember(head, await removal);
+    }
+    const response = new Response(null, { status: head.status, headers: head.headers.toPairs() });
     // The cache treats all writes alike, and `Request` does not accept all methods.
-    const request = new Request(url, { method: 'PUT', headers });
+    const request = new Request(url, { method: 'PUT', headers: fields() });
     const answer = await cache.fetch(() => Promise.resolve(response))(
       request,
       undefined,
@@ -196,8 +299,11 @@ export async function invalidate(
 
 /** The cache's copy of a body. It grows as the original is sent. */
 export class BodyCopy {
-  readonly stream: ReadableStream<Uint8Array>;
   readonly #hasClient: boolean;
+  /** The chunks that are not in the stream yet. */
+  readonly #chunks: (string | Uint8Array)[] = [];
+  #state: 'open' | 'whole' | 'dropped' = 'open';
+  #stream: ReadableStream<Uint8Array> | undefined;
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   #ends: number;
 
@@ -205,34 +311,52 @@ export class BodyCopy {
   constructor({ answer }: HandlerRun, ends = 1) {
     this.#ends = ends;
     this.#hasClient = answer !== undefined;
-    this.stream = new ReadableStream({
-      start: (controller) => void (this.#controller = controller),
-      cancel: () => void (this.#controller = undefined),
+  }
+
+  /** The copy. It is made at its first use, so a body that is not stored needs no stream. */
+  get stream(): ReadableStream<Uint8Array> {
+    this.#stream ??= new ReadableStream({
+      start: (controller) => {
+        this.#controller = controller;
+        this.#flush();
+      },
+      cancel: () => void (this.#state = 'dropped'),
     });
+    return this.#stream;
   }
 
   /** Adds a chunk. Returns whether a client or the cache wants more. */
   add(chunk: unknown): boolean {
-    if (typeof chunk === 'string') {
-      this.#controller?.enqueue(new TextEncoder().encode(chunk));
-    } else if (ArrayBuffer.isView(chunk)) {
-      this.#controller?.enqueue(new Uint8Array(chunk as Uint8Array));
-    } else {
+    if (typeof chunk !== 'string' && !ArrayBuffer.isView(chunk)) {
       this.end(false);
+    } else if (this.#state === 'open') {
+      this.#chunks.push(typeof chunk === 'string' ? chunk : new Uint8Array(chunk as Uint8Array));
+      this.#flush();
     }
-    return this.#hasClient || this.#controller !== undefined;
+    return this.#hasClient || this.#state === 'open';
   }
 
   /** Ends the copy. Only a complete copy is stored. Later calls have no effect. */
   end(isWhole: boolean): void {
-    if (!isWhole) {
-      this.#controller?.error(new Error('the body was not sent'));
-    } else if (--this.#ends > 0) {
-      return;
-    } else {
-      this.#controller?.close();
+    if (this.#state === 'open' && (!isWhole || --this.#ends === 0)) {
+      this.#state = isWhole ? 'whole' : 'dropped';
+      this.#flush();
     }
-    this.#controller = undefined;
+  }
+
+  #flush(): void {
+    const controller = this.#controller;
+    if (this.#state === 'dropped') {
+      this.#chunks.length = 0;
+      controller?.error(new Error('the body was not sent'));
+    } else if (controller !== undefined) {
+      for (const chunk of this.#chunks.splice(0)) {
+        controller.enqueue(typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk);
+      }
+      if (this.#state === 'whole') {
+        controller.close();
+      }
+    }
   }
 
   /** Returns a stream that copies `source`. `source` is not locked until the first read. */

@@ -40,6 +40,13 @@ const NO_LIMITS = { maxBytes: Number.MAX_SAFE_INTEGER, maxEntries: Infinity, pol
 /** The limits that a strategy sets for its bucket. */
 type OwnLimits = Pick<StrategyConfig, 'maxBytes' | 'maxEntries'>;
 
+/** The parts of the response to a write that say what it makes invalid. */
+interface WriteResponse extends Partial<Pick<Response, 'redirected' | 'type'>> {
+  readonly status: number;
+  readonly url: string;
+  readonly headers: HeadersInit;
+}
+
 /** The counters of a cache. */
 type Counts = Record<Exclude<keyof HttpCacheStats, 'entries' | 'bytes' | 'hitRate'>, number>;
 
@@ -122,7 +129,7 @@ export class CacheState implements BucketHost {
         `two strategies set different limits for '${cacheName}'; use equal limits or two names`,
       );
     }
-    if (JSON.stringify(own) !== JSON.stringify(before)) {
+    if (!before || own.maxBytes !== before.maxBytes || own.maxEntries !== before.maxEntries) {
       this.#ownLimits.set(cacheName, own);
       const bucket = this.buckets.get(cacheName) ?? this.#opening.get(cacheName);
       if (bucket !== undefined) {
@@ -177,12 +184,13 @@ export class CacheState implements BucketHost {
   /** Returns a strategy's rules. They are more permissive for responses private to one user. */
   rulesOf(strategy: StrategyConfig, isOfUser = false): Rules {
     const { shared, targets, permissive } = this.config;
-    const both =
-      this.#rules.get(strategy) ??
-      [permissive, true].map(
+    let both = this.#rules.get(strategy);
+    if (both === undefined) {
+      both = [permissive, true].map(
         (allowsAll) => new Rules({ ...strategy.rules, shared, targets, permissive: allowsAll }),
       );
-    this.#rules.set(strategy, both);
+      this.#rules.set(strategy, both);
+    }
     return both[Number(isOfUser)]!;
   }
 
@@ -287,7 +295,11 @@ export class CacheState implements BucketHost {
   }
 
   /** Removes responses that an unsafe request has made invalid, from all buckets. */
-  async forgetOutdated(rules: Rules, { method, url }: Request, response: Response): Promise<void> {
+  async forgetOutdated(
+    rules: Rules,
+    { method, url }: Pick<Request, 'method' | 'url'>,
+    response: WriteResponse,
+  ): Promise<void> {
     // A redirect may lead to the resource that was changed.
     const targets = response.redirected ? [url, response.url] : [url];
     // For a form's navigation, browsers reveal that there was a redirect, but not where to.

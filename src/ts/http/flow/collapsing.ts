@@ -27,21 +27,23 @@ export class Turn {
   onAwaited = nothing;
   /** Announces the head that is being stored, so that requests that cannot use it stop waiting. */
   announce: (head: StoredHead) => void = nothing;
-  /** Ends the turn. Further calls have no effect. */
-  leave = nothing;
+  #end = nothing;
+  #onLeave: () => void;
   readonly announced = new Promise<StoredHead>((resolve) => (this.announce = resolve));
-  readonly ended: Promise<void>;
+  readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
   readonly begunAt = performance.now();
 
   /** Without `onLeave`, the turn blocks no other request. Requests that have waited get those. */
   constructor(onLeave = nothing) {
-    this.ended = new Promise((resolve) => {
-      this.leave = () => {
-        onLeave();
-        resolve();
-      };
-    });
+    this.#onLeave = onLeave;
   }
+
+  /** Ends the turn, and drops its reference to the request. Further calls have no effect. */
+  readonly leave = (): void => {
+    this.#onLeave();
+    this.#onLeave = nothing;
+    this.#end();
+  };
 }
 
 /** How long a request waits, and for which responses. */
@@ -83,6 +85,16 @@ export class Collapsing {
     return turn;
   }
 
+  /** Returns the turn for a key that no request has, without regard to other tabs. */
+  take(key: string, request?: { readonly aborted: boolean }): Turn {
+    const turn = new Turn(() => {
+      turn.isAborted = request?.aborted === true;
+      endFlight(this.#turns, key, turn);
+    });
+    this.#turns.set(key, turn);
+    return turn;
+  }
+
   /**
    * Resolves with a turn. If a request for `key` is in progress, waits until its response is
    * stored, its head turns out to be unusable, or the time is up. The turn after such a wait blocks
@@ -103,11 +115,7 @@ export class Collapsing {
       const turn = other.isAborted ? await this.enter(key, options) : new Turn();
       return Object.assign(turn, { hasWaited: true });
     }
-    const turn = new Turn(() => {
-      turn.isAborted = options?.signal.aborted === true;
-      endFlight(this.#turns, key, turn);
-    });
-    this.#turns.set(key, turn);
+    const turn = this.take(key, options?.signal);
     turn.hasWaited = await lock(`tidecache/${this.#name}/${key}`, turn.ended, ms);
     return turn;
   }

@@ -7,7 +7,7 @@ import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
-import type { StrategyConfig } from '../storage/options.js';
+import type { HttpConfig, StrategyConfig } from '../storage/options.js';
 import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { requestTime } from '../storage/removal.js';
@@ -27,7 +27,23 @@ export interface Incoming {
   readonly timeoutMs?: number;
   /** Whether it is for a precached file, which does not belong to a user. */
   readonly isListed?: boolean;
+  /** Its user, if that is known already. */
+  readonly user?: User;
 }
+
+/** The user of a request. */
+export interface User {
+  /** The first part of the key; `''` for anybody. */
+  readonly name: string;
+  /** Whether the option `partition` has returned it. */
+  readonly isPartitioned: boolean;
+}
+
+/** The user of the responses that all may get. */
+export const ANYBODY: User = { name: '', isPartitioned: false };
+
+/** The reason in the event for a miss. */
+export const ASKED = 'asked the network';
 
 /** The handling of one request. */
 export class Exchange {
@@ -44,6 +60,7 @@ export class Exchange {
   readonly #deadline: number;
   readonly #context: HandlerContext | undefined;
   readonly #network: Network;
+  readonly #user: User | undefined;
   readonly #tasks: Promise<unknown>[] = [];
   /** A request whose body is never sent, for plugins to read. */
   readonly #spareRequest: Request | undefined;
@@ -74,6 +91,7 @@ export class Exchange {
     this.#deadline = performance.now() + this.timeoutMs;
     this.#context = context;
     this.#network = network;
+    this.#user = isListed ? ANYBODY : incoming.user;
     this.#preload = context?.preloadResponse;
     const { method, url, headers } = request;
     // The clone holds the whole body in memory, so it is made only if a plugin may read it.
@@ -89,7 +107,7 @@ export class Exchange {
 
   /** The key under which equal requests wait for each other. */
   get flight(): string {
-    return `${this.bucket.name}\n${this.key}`;
+    return flightOf(this);
   }
 
   /** Runs a strategy. Resolves with its response; the rest continues in the background. */
@@ -164,7 +182,7 @@ export class Exchange {
     await this.bucket.ready();
     const { maxAgeMs } = this.config;
     const now = this.now();
-    const fitting = this.variants().filter((record) => {
+    const fitting = variantsOf(this).filter((record) => {
       const isYoung = this.config.isSemantic || now - record.receivedAt <= maxAgeMs;
       // Browsers reject an opaque response to a request with CORS.
       return (
@@ -174,16 +192,6 @@ export class Exchange {
     });
     const isWhole = ({ part }: StoredRecord): boolean => part === undefined;
     return fitting.find(isWhole) ?? fitting.find((record) => this.#isCovered(record));
-  }
-
-  /** Returns the stored responses whose `Vary` matches the request. */
-  variants(): StoredRecord[] {
-    const { bucket, config, head, key, rules } = this;
-    const variantOf: VariantOf = (vary) => rules.variantKey(vary, head.headers);
-    const found = bucket.find(key, config.ignoreVary ? undefined : variantOf);
-    return found.filter(
-      ({ headers, variant }) => config.ignoreVary || this.variantOf(headers) === variant,
-    );
   }
 
   /** Whether a stored part contains the range of the request. */
@@ -214,7 +222,7 @@ export class Exchange {
       ? { ...config.fetchOptions, cache: 'no-store' as const }
       : config.fetchOptions;
     if (!this.isServed) {
-      this.emit('miss', conditional === '' ? 'asked the network' : 'asked for a revalidation');
+      this.emit('miss', conditional === '' ? ASKED : 'asked for a revalidation');
     }
     try {
       const times = { requestedAt: this.now(), askedAt: requestTime() };
@@ -279,15 +287,9 @@ export class Exchange {
     if (this.isQuery) {
       this.head = { ...this.head, method: 'GET' };
     }
-    return keyOf(this.isListed ? '' : await this.#user(), url.href);
-  }
-
-  /** Resolves with the user by `partition`, or else by the credentials of the request. */
-  async #user(): Promise<string> {
-    const { partition, shared } = this.state.config;
-    const user = await partition?.(this.request);
-    this.isPartitioned = Boolean(user);
-    return user || (shared ? '' : credentialsOf(this.request.headers));
+    const user = this.#user ?? (await userOf(this.state.config, this.request));
+    this.isPartitioned = user.isPartitioned;
+    return keyOf(user.name, url.href);
   }
 
   /** Counts an event and calls the listener. */
@@ -323,6 +325,29 @@ export class Exchange {
       await Promise.allSettled(this.#tasks);
     }
   }
+}
+
+/** Resolves with the user by `partition`, or else by the credentials of the request. */
+export async function userOf({ partition, shared }: HttpConfig, request: Request): Promise<User> {
+  const named = await partition?.(request);
+  const name = named || (shared ? '' : await credentialsOf(request.headers));
+  return { name, isPartitioned: Boolean(named) };
+}
+
+/** Returns the key under which equal requests wait for each other. */
+export function flightOf({ bucket, key }: Pick<Exchange, 'bucket' | 'key'>): string {
+  return `${bucket.name}\n${key}`;
+}
+
+/** Returns the stored responses whose `Vary` matches a request. */
+export function variantsOf(
+  exchange: Pick<Exchange, 'bucket' | 'config' | 'head' | 'key' | 'rules'>,
+): readonly StoredRecord[] {
+  const { bucket, config, head, key, rules } = exchange;
+  const variantOf: VariantOf = (vary) => rules.variantKey(vary, head.headers);
+  const matches = ({ headers, variant }: StoredRecord): boolean =>
+    variantOf(fieldOf(headers, 'vary')) === variant;
+  return config.ignoreVary ? bucket.find(key) : bucket.find(key, variantOf).filter(matches);
 }
 
 /** Returns a function that tells whether the body of a request or of a clone was read. */

@@ -37,6 +37,7 @@ import { Pages } from './pages.js';
 import { Precache } from './precache.js';
 import { withoutRedirectFlag, isRead } from './responses.js';
 import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
+import { withShortcut } from './shortcut.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
 
 /** Options of {@link HttpCache.handler}. */
@@ -163,7 +164,7 @@ export class HttpCache {
     }
     this.#register(strategy);
     // The third argument is for adapters whose runtime has `waitUntil`.
-    return async (input, init, context?: HandlerContext) => {
+    const cachedFetch: FetchFunction = async (input, init, context?: HandlerContext) => {
       const { isClosing } = this.#state;
       const request = await requestOf(input, init);
       if (request === undefined) {
@@ -176,6 +177,7 @@ export class HttpCache {
       const incoming = { request, context, network: ask };
       return isClosing ? this.#pass(incoming) : this.#answer(incoming, strategy);
     };
+    return withShortcut(cachedFetch, network, this.#state, planOf(strategy).config);
   }
 
   /**

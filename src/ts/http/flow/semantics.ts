@@ -5,7 +5,7 @@ import { COOKIES, fieldOf, variesUnseen, type ForwardReason } from '../rules/fie
 import { SERVER_ERRORS, type Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
 import { requestTime } from '../storage/removal.js';
-import type { Exchange } from './exchange.js';
+import { variantsOf, type Exchange } from './exchange.js';
 import { bypass, collapse, refresh, type Flow } from './flows.js';
 import type { Answer } from './network.js';
 import { gatewayTimeout, passOn, serve } from './serve.js';
@@ -233,7 +233,7 @@ function forwardReason(exchange: Exchange, found: Found | undefined): ForwardRea
   if (found !== undefined) {
     return found.plan.ageMs < found.plan.lifetimeMs ? 'request' : 'stale';
   }
-  const fitting = exchange.variants();
+  const fitting = variantsOf(exchange);
   if (fitting.some(({ part }) => part !== undefined)) {
     return 'partial';
   }

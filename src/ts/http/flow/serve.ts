@@ -24,7 +24,7 @@ interface StatusParts extends CacheStatusParts {
 }
 
 /** Fields about the length of the body, which are wrong for a part of it or for no body. */
-const OF_THE_BODY = ['content-length', 'content-range', 'transfer-encoding'];
+export const OF_THE_BODY = ['content-length', 'content-range', 'transfer-encoding'];
 
 /**
  * Resolves with the stored response for a request; `undefined` if its body is missing or a plugin

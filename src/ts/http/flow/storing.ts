@@ -149,10 +149,10 @@ async function refuse(exchange: Exchange, answer: Answer, reason: string): Promi
 /** The parts of an exchange that decide on the response of an app. */
 type Decider = Pick<Exchange, 'state' | 'config' | 'head' | 'key' | 'isPartitioned' | 'emit'>;
 
-/** Emits the event for a refusal. After one in an app, requests do not wait for each other. */
-export function reportRefusal(exchange: Decider, reason: string, isInApp: boolean): void {
+/** Emits the event for a refusal. With `endsWaiting`, later requests for the key do not wait. */
+export function reportRefusal(exchange: Decider, reason: string, endsWaiting: boolean): void {
   exchange.emit('refused', reason);
-  if (isInApp) {
+  if (endsWaiting) {
     exchange.state.noteStorable(exchange.key, false);
   }
   if (HAS_STANDARD && reason === FOR_COOKIE) {

@@ -7,16 +7,21 @@
  *    demands for `Authorization`.
  */
 
-import { BY_COOKIE, fieldOf, members } from './fields.js';
+import { BY_COOKIE, fieldOf } from './fields.js';
 
 /** The field that the adapters add to the responses of an app's handlers. No client gets it. */
 export const HANDLER_FIELD = 'tidecache-handler';
 
-const NO_LIFETIME = 'no explicit lifetime, and the cache of the app is shared';
+/** The reason for a refusal by the first rule. */
+export const NO_LIFETIME = 'no explicit lifetime, and the cache of the app is shared';
 
 /** The reason for a refusal by the second rule. */
 export const FOR_COOKIE =
   'the request has a Cookie, and the response has none of s-maxage, public and Vary: Cookie';
+
+const QUOTED = /"([^"\\]|\\.)*"?/g;
+const LIFETIME = /(^|,)\s*(max-age|s-maxage)=/i;
+const FOR_ALL = /(^|,)\s*(public\s*(,|$)|s-maxage=)/i;
 
 /** The options that the rules depend on. */
 export interface AppRuleOptions {
@@ -36,23 +41,20 @@ export const isOfApp = ({ headers }: { readonly headers: string }): boolean =>
 
 /** Returns why a response may not be shared, or `''`. Takes the header blocks of both messages. */
 export function whyNotShared(request: string, response: string, options: AppRuleOptions): string {
-  const has = (name: string): boolean => fieldOf(response, name) !== undefined;
-  const targeted = options.targets.map((one) => fieldOf(response, one.toLowerCase())).find(Boolean);
-  const directives = directivesOf(targeted ?? fieldOf(response, 'cache-control'));
-  const says = (pattern: RegExp): boolean => directives.some((one) => pattern.test(one));
+  let targeted: string | undefined;
+  for (const name of options.targets) {
+    targeted ||= fieldOf(response, name.toLowerCase());
+  }
+  const directives = (targeted || fieldOf(response, 'cache-control'))?.replace(QUOTED, '') ?? '';
   const hasLifetime =
-    says(/^(max-age|s-maxage)=/) ||
-    (targeted === undefined && has('expires')) ||
-    (has('last-modified') ? options.hasHeuristic : options.hasDefaultTtl);
+    LIFETIME.test(directives) ||
+    (!targeted && fieldOf(response, 'expires') !== undefined) ||
+    (fieldOf(response, 'last-modified') === undefined
+      ? options.hasDefaultTtl
+      : options.hasHeuristic);
   if (!hasLifetime) {
     return NO_LIFETIME;
   }
-  const isAllowed =
-    options.isPartitioned || says(/^(public$|s-maxage=)/) || BY_COOKIE.test(response);
+  const isAllowed = options.isPartitioned || FOR_ALL.test(directives) || BY_COOKIE.test(response);
   return isAllowed || fieldOf(request, 'cookie') === undefined ? '' : FOR_COOKIE;
-}
-
-/** Returns the directives of a field in lower case, without quoted arguments. */
-function directivesOf(field: string | undefined): string[] {
-  return field ? members(field.toLowerCase().replace(/"([^"\\]|\\.)*"?/g, '')) : [];
 }

@@ -20,14 +20,12 @@ export function headText(headers: Headers): string {
 /** Returns the value of a field, or `undefined`. Several values are joined by commas. */
 export function fieldOf(text: string, name: string): string | undefined {
   let joined: string | undefined;
-  for (let start = 0; start < text.length;) {
-    const next = text.indexOf('\n', start) + 1 || text.length;
-    const colon = start + name.length;
-    if (text[colon] === ':' && text.startsWith(name, start)) {
-      const value = text.slice(colon + 1, next).trim();
+  for (let at = text.indexOf(name); at >= 0 && at < text.length; at = text.indexOf(name, at + 1)) {
+    const colon = at + name.length;
+    if (text[colon] === ':' && (at === 0 || text[at - 1] === '\n')) {
+      const value = text.slice(colon + 1, text.indexOf('\n', colon) + 1 || text.length).trim();
       joined = joined === undefined ? value : `${joined}, ${value}`;
     }
-    start = next;
   }
   return joined;
 }
@@ -170,11 +168,13 @@ export function cacheStatus(cache: string, parts: CacheStatusParts): string {
 
 /** Returns a value as a token, else as a string; `''` if it is neither (RFC 8941, 3.3). */
 function item(name: string, value: string | undefined): string {
-  if (value === undefined || !/^[ -~]*$/.test(value)) {
+  if (value === undefined) {
     return '';
   }
-  const isToken = /^[a-z*][\w!#$%&'*+.^`|~:/-]*$/i.test(value);
-  return name + (isToken ? value : `"${value.replace(/["\\]/g, '\\$&')}"`);
+  if (/^[a-z*][\w!#$%&'*+.^`|~:/-]*$/i.test(value)) {
+    return name + value;
+  }
+  return /^[ -~]*$/.test(value) ? `${name}"${value.replace(/["\\]/g, '\\$&')}"` : '';
 }
 
 /**

@@ -148,7 +148,8 @@ export class Rules {
     const isKnown = isDirect && !variesUnseen(stored);
     const asked = isKnown ? headers : `${headers}cache-control:min-fresh=2147483648\n`;
     const code = this.#call(codes.PLAN, [method, asked], place, now);
-    const [ageMs, lifetimeMs] = this.#numbers as unknown as [number, number];
+    const ageMs = this.#numbers[0]!;
+    const lifetimeMs = this.#numbers[1]!;
     const conditional = isDirect ? this.#resultText() : '';
     return {
       verdict: codes.VERDICTS[code & codes.VERDICT_MASK]!,
@@ -183,7 +184,12 @@ export class Rules {
   /** Returns the header lines with which a stored response is served, with the current `Age`. */
   headersToServe(stored: StoredHead, now: number): string {
     this.#call(codes.AGE, [], this.#keep(stored), now);
-    const age = Math.floor(this.#numbers[0]! / 1000);
+    return this.headersAtAge(stored, this.#numbers[0]!);
+  }
+
+  /** The same, for the age that a plan has. */
+  headersAtAge(stored: StoredHead, ageMs: number): string {
+    const age = Math.floor(ageMs / 1000);
     // Version 0.1.0 may have stored a user's cookie.
     const isChecked = this.#options.shared && stored.headers.includes('set-cookie:');
     const headers = isChecked ? this.headersToStore(stored) : stored.headers;
@@ -289,10 +295,10 @@ export class Rules {
 
   /** Returns the text of the last result. */
   #resultText(): string {
-    const [at, length] = this.#text as unknown as [number, number];
+    const length = this.#text[1];
     return length === 0
       ? ''
-      : decoder.decode(new Uint8Array(httpModule.linearMemory!.buffer, at, length));
+      : decoder.decode(new Uint8Array(httpModule.linearMemory!.buffer, this.#text[0], length));
   }
 
   /** Returns the text of the reason for the last decision, whose number is `code`. */

@@ -50,6 +50,8 @@ export class Bucket {
   limits: Limits;
   /** The records in memory. Only the bucket changes them. */
   records: Records<StoredRecord>;
+  /** Whether the records are loaded. */
+  isReady = false;
   readonly #host: BucketHost;
   /** Recent removals, which also apply to responses that are still being stored. */
   #removals: readonly Removal[] = [];
@@ -97,6 +99,11 @@ export class Bucket {
   /** Returns how many written records a key has. */
   count(key: string): number {
     return this.records.count(key) - [...this.#unwritten].filter((one) => one.key === key).length;
+  }
+
+  /** Returns a body if it is in memory. */
+  peek(record: StoredRecord): Uint8Array | undefined {
+    return this.#store.peek?.(record);
   }
 
   /** Resolves with a body and records a use. Removes the entry if its body is missing. */
@@ -232,6 +239,7 @@ export class Bucket {
       this.#host.reportError(error, '', this.name);
       this.#store = new MemoryStore();
     }
+    this.isReady = true;
   }
 
   /** Adds records from the store, and deletes those that do not fit. */

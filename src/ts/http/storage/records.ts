@@ -62,6 +62,11 @@ export class Records<R extends Variant> {
     return this.#bySlot.get(slotOf(record));
   }
 
+  /** Whether a key has a record. */
+  has(key: string): boolean {
+    return this.#byKey.has(key);
+  }
+
   /** Returns how many records a key has. */
   count(key: string): number {
     const { whole, parts } = this.#variantsOf(key);
@@ -81,7 +86,9 @@ export class Records<R extends Variant> {
         found.push(record);
       }
     }
-    return [...found, ...parts].reverse().sort(newestFirst);
+    return found.length < 2 && parts.size === 0
+      ? found
+      : [...found, ...parts].reverse().sort(newestFirst);
   }
 
   /** Returns the oldest whole response of a key that has more than `count`. */

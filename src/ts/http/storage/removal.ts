@@ -52,9 +52,14 @@ export function matchesRemoval(
 
 /** Returns the removals with `removal` appended, replacing any with the same filter. */
 export function withRemoval(removals: readonly Removal[], removal: Removal): readonly Removal[] {
-  const textOf = (one: Removal): string => JSON.stringify({ ...one, at: 0 });
-  const text = textOf(removal);
-  const others = removals.filter((one) => textOf(one) !== text);
+  const { urls, prefix, tag, partition } = removal;
+  const isSame = (one: Removal): boolean =>
+    one.prefix === prefix &&
+    one.tag === tag &&
+    one.partition === partition &&
+    one.urls?.length === urls?.length &&
+    !urls?.some((url, at) => url !== one.urls![at]);
+  const others = removals.filter((one) => !isSame(one));
   return [...others, removal].slice(-REMEMBERED_MAX);
 }
 

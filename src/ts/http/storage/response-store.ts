@@ -47,6 +47,8 @@ export interface ResponseStore {
   writeRecords(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]>;
   /** Resolves with a body or a part of it; `undefined` if it is missing or incomplete. */
   read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | undefined>;
+  /** Returns a body at once and without a copy, if the store is in memory. */
+  peek?(record: StoredRecord): Uint8Array | undefined;
   /** Stores a removal for other contexts. Resolves like `refresh`. */
   writeRemoval?(removal: Removal): Promise<readonly JournalEntry[]>;
   /** Resolves with whether a program has deleted the whole storage. */
@@ -131,6 +133,10 @@ export class MemoryStore implements ResponseStore {
     const body = this.#bodies.get(id);
     // Not copied, because the `Response` copies it.
     return part === undefined ? body : body?.subarray(part.start, part.end);
+  }
+
+  peek({ id }: StoredRecord): Uint8Array | undefined {
+    return this.#bodies.get(id);
   }
 
   async remove(ids: readonly string[]): Promise<void> {

@@ -1,0 +1,235 @@
+/**
+ * `HttpSemantics` for the usual requests to a Hono or Fastify app: a fresh response in memory, a
+ * response that is not stored, and a write. A `Request`, a `Response` and a stream cost several
+ * times what a small route does, and these cases need none.
+ *
+ * It has no rules of its own, and leaves all other cases to `semantics.ts`. Tests compare the two.
+ */
+
+import { NO_LIFETIME } from '../rules/app-rules.js';
+import { cacheStatus, headPairs, without, type CacheStatusParts } from '../rules/fields.js';
+import type { RequestHead, Rules } from '../rules/rules.js';
+import {
+  SHORTCUT,
+  type AppRequest,
+  type AppResponse,
+  type Hit,
+  type Miss,
+  type Shortcut,
+} from '../rules/shortcut-types.js';
+import type { FetchFunction, HttpCacheEvent } from '../rules/types.js';
+import type { Bucket } from '../storage/bucket.js';
+import type { StrategyConfig } from '../storage/options.js';
+import { keyOf, urlOf } from '../storage/record.js';
+import { requestTime } from '../storage/removal.js';
+import { cacheStorage } from '../storage/storage.js';
+import type { CacheState } from './cache-state.js';
+import type { Turn } from './collapsing.js';
+import { ANYBODY, ASKED, Exchange, flightOf, userOf, variantsOf, type User } from './exchange.js';
+import { answerOf } from './network.js';
+import { NULL_BODY } from './responses.js';
+import { OF_THE_BODY } from './serve.js';
+import { appRefusal, reportRefusal, store } from './storing.js';
+
+const CREDENTIALS = /^(authorization|cookie):/m;
+
+/** Returns `cachedFetch`, with a shortcut if `network` asks for one and the cache is ready. */
+export function withShortcut(
+  cachedFetch: FetchFunction,
+  network: FetchFunction,
+  state: CacheState,
+  config: StrategyConfig,
+): FetchFunction {
+  const bucket = SHORTCUT in network ? state.buckets.get(config.cacheName) : undefined;
+  if (
+    bucket?.isReady &&
+    !state.isClosing &&
+    isPlain(config) &&
+    !cacheStorage(state.config.storage)
+  ) {
+    (cachedFetch as { [SHORTCUT]?: Shortcut })[SHORTCUT] = new AppCache(state, bucket, config);
+  }
+  return cachedFetch;
+}
+
+/** Whether a strategy is `HttpSemantics` without an option that changes requests or keys. */
+function isPlain(config: StrategyConfig): boolean {
+  const { plugins, fetchOptions, ignoreSearch, maxAgeMs } = config;
+  const changesRequests = plugins.length > 0 || fetchOptions !== undefined || maxAgeMs !== Infinity;
+  return config.isSemantic && !changesRequests && !ignoreSearch;
+}
+
+/** A cache and a strategy, as an adapter sees them. */
+class AppCache implements Shortcut {
+  readonly state: CacheState;
+  readonly bucket: Bucket;
+  readonly config: StrategyConfig;
+
+  constructor(state: CacheState, bucket: Bucket, config: StrategyConfig) {
+    this.state = state;
+    this.bucket = bucket;
+    this.config = config;
+  }
+
+  lookUp(request: AppRequest): ReturnType<Shortcut['lookUp']> {
+    const { config } = this.state;
+    if (request.headers.includes('range:') || /only-if-cached/i.test(request.headers)) {
+      return undefined;
+    }
+    if (config.partition === undefined && (config.shared || !CREDENTIALS.test(request.headers))) {
+      return new AppExchange(this, request, ANYBODY).begin();
+    }
+    const finding = userOf(config, request.toRequest());
+    return finding.then((user) => new AppExchange(this, request, user).begin());
+  }
+
+  async invalidate(target: string, { status, headers }: AppResponse): Promise<string> {
+    const { state, bucket, config } = this;
+    const url = new URL(target).href;
+    state.emit('miss', url, bucket.name, ASKED);
+    const response = { status, headers: headPairs(headers), url };
+    await state.forgetOutdated(state.rulesOf(config), { method: 'PUT', url }, response);
+    return statusOf(state, { fwd: 'method', fwdStatus: status });
+  }
+}
+
+/** The handling of one GET request. Its properties are those of an {@link Exchange}. */
+class AppExchange implements Miss {
+  readonly state: CacheState;
+  readonly bucket: Bucket;
+  readonly config: StrategyConfig;
+  readonly rules: Rules;
+  readonly head: RequestHead;
+  readonly key: string;
+  readonly isPartitioned: boolean;
+  readonly #request: AppRequest;
+  readonly #user: User;
+  readonly #now: number;
+  #askedAt = 0;
+  #turn: Turn | undefined;
+  /** The last response that the rules have checked, and why they refuse it. */
+  #checked: AppResponse | undefined;
+  #reason = '';
+
+  constructor({ state, bucket, config }: AppCache, request: AppRequest, user: User) {
+    this.state = state;
+    this.bucket = bucket;
+    this.config = config;
+    this.rules = state.rulesOf(config, user.isPartitioned);
+    this.isPartitioned = user.isPartitioned;
+    this.#request = request;
+    this.#user = user;
+    this.#now = state.config.now();
+    const key = keyOf(user.name, request.url);
+    // The keys that the cache knows are normalised already.
+    const isKnown = bucket.records.has(key) || state.unstorable.has(key);
+    this.key = isKnown ? key : keyOf(user.name, new URL(request.url).href);
+    this.head = { method: 'GET', url: urlOf(this.key), headers: request.headers };
+  }
+
+  /** Returns the result of {@link Shortcut.lookUp}. */
+  begin(): Hit | Miss | undefined {
+    const { state, bucket, key } = this;
+    if (bucket.records.has(key)) {
+      return this.#hit();
+    }
+    if (!state.unstorable.has(key)) {
+      const flight = flightOf(this);
+      if (state.flights.pending(flight) !== undefined) {
+        return undefined;
+      }
+      this.#turn = state.flights.take(flight, this.#request);
+      this.#request.execution()?.waitUntil?.(this.#turn.ended);
+    }
+    this.#askedAt = requestTime();
+    this.emit('miss', ASKED);
+    return this;
+  }
+
+  get isAwaited(): boolean {
+    return this.#turn !== undefined;
+  }
+
+  refuses(response: AppResponse): boolean {
+    if (response.status !== this.#checked?.status || response.headers !== this.#checked.headers) {
+      this.#reason = this.#refusal(response);
+      this.#checked = response;
+    }
+    // If another request has stored a response meanwhile, `store` has to remove it.
+    return this.#reason !== '' && !this.bucket.records.has(this.key);
+  }
+
+  pass({ status }: AppResponse): string {
+    // Without a turn, the key is noted as unstorable already.
+    reportRefusal(this, this.#reason, this.isAwaited);
+    this.#turn?.leave();
+    return statusOf(this.state, { fwd: 'uri-miss', fwdStatus: status });
+  }
+
+  async store(response: Response): Promise<Response> {
+    const { state, bucket, config } = this;
+    const times = {
+      requestedAt: this.#now,
+      askedAt: this.#askedAt,
+      receivedAt: state.config.now(),
+    };
+    try {
+      const exchange = new Exchange(state, bucket, config, {
+        request: this.#request.toRequest(),
+        context: this.#request.execution(),
+        user: this.#user,
+        network: () => Promise.resolve(response),
+      });
+      exchange.turn = this.#turn;
+      return await exchange.run(async () =>
+        store(exchange, await answerOf(response, times, false), 'uri-miss'),
+      );
+    } catch (error) {
+      this.#turn?.leave();
+      response.body?.cancel().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  emit(type: HttpCacheEvent['type'], reason: string): void {
+    this.state.emit(type, this.head.url, this.bucket.name, reason);
+  }
+
+  #refusal(response: AppResponse): string {
+    const ofApp = appRefusal(this, response);
+    // Only a listener would see whether the standard has a reason, too.
+    if (ofApp === NO_LIFETIME && this.state.config.on === undefined) {
+      return ofApp;
+    }
+    const { storable, reason } = this.rules.storable(this.head, response, this.#now);
+    return storable ? ofApp : reason;
+  }
+
+  #hit(): Hit | undefined {
+    const { state, bucket, rules, head } = this;
+    const record = variantsOf(this).find(({ part }) => part === undefined);
+    const bytes = record && bucket.peek(record);
+    if (record === undefined || bytes === undefined) {
+      return undefined;
+    }
+    const { verdict, reason, lifetimeMs, ageMs } = rules.plan(head, record, this.#now);
+    if (verdict !== 'fresh' || ageMs >= lifetimeMs) {
+      return undefined;
+    }
+    const member = statusOf(state, { hit: true, ttlMs: lifetimeMs - ageMs });
+    const headers = rules.headersAtAge(record, ageMs) + (member && `cache-status:${member}\n`);
+    this.emit('hit', reason);
+    if (rules.validates(head, record)) {
+      return { status: 304, statusText: '', headers: without(headers, ...OF_THE_BODY), body: null };
+    }
+    const { status, statusText } = record;
+    bucket.records.touch(record);
+    state.counts.bytesServed += record.bytes;
+    return { status, statusText, headers, body: NULL_BODY.includes(status) ? null : bytes };
+  }
+}
+
+/** Returns the member of `Cache-Status`, or `''` if the field is turned off. */
+function statusOf({ config }: CacheState, parts: CacheStatusParts): string {
+  return config.cacheStatus === false ? '' : cacheStatus(config.cacheStatus, parts);
+}

@@ -1,0 +1,59 @@
+/**
+ * The interface between the adapters for Hono and Fastify and `flow/shortcut.ts`. It is not public.
+ * Adapters and caches are separate bundles, so a change of it needs another symbol.
+ */
+
+/**
+ * If a `network` has this property, so has `cache.fetch(network)`: a {@link Shortcut}. A program
+ * that wraps either function hides it, and so still sees every request.
+ */
+export const SHORTCUT: unique symbol = /* @__PURE__ */ Symbol.for('tidecache.shortcut.1');
+
+/** The part of a platform's execution context that keeps a request alive. */
+export interface Execution {
+  waitUntil?(work: Promise<unknown>): void;
+}
+
+/** A request to an app. */
+export interface AppRequest {
+  readonly url: string;
+  /** Its header block, before the handler could change it. */
+  readonly headers: string;
+  /** Whether its client has left. */
+  readonly aborted: boolean;
+  toRequest(): Request;
+  execution(): Execution | undefined;
+}
+
+/** The status and the header block of a response. */
+export interface AppResponse {
+  readonly status: number;
+  readonly headers: string;
+}
+
+/** A fresh response. */
+export interface Hit extends AppResponse {
+  readonly statusText: string;
+  /** The stored bytes themselves, which must not be changed. */
+  readonly body: Uint8Array | null;
+}
+
+/** A request for which nothing is stored. Equal ones may wait until `pass` or `store` ends it. */
+export interface Miss {
+  /** Whether equal requests wait for it. If not, it may be left without an end. */
+  readonly isAwaited: boolean;
+  /** Whether the rules refuse a response. */
+  refuses(response: AppResponse): boolean;
+  /** Ends the miss with a refused response. Returns the member of `Cache-Status`, or `''`. */
+  pass(response: AppResponse): string;
+  /** Ends the miss with any response. Resolves as `cache.fetch` does. */
+  store(response: Response): Promise<Response>;
+}
+
+/** The usual cases of `cache.fetch`, without `Request`, `Response` and streams. */
+export interface Shortcut {
+  /** Looks up a GET request. With `undefined`, `cache.fetch` has to answer it. */
+  lookUp(request: AppRequest): Hit | Miss | undefined | Promise<Hit | Miss | undefined>;
+  /** Removes what a write has made invalid. Resolves with the member of `Cache-Status`, or `''`. */
+  invalidate(url: string, response: AppResponse): Promise<string>;
+}
