@@ -9,7 +9,7 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 shared
+ *                                                 shared, apps
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -18,9 +18,9 @@
  *         --against A,B       libraries in `peers`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              with the other options: writes the tables of the parts that ran
- *         --before PATH       `loading`, `sync` and `browser` also measure this build: a folder or
- *                             a tarball, such as tests/released/0.2.0/tidecache.tgz; by default
- *                             `TIDECACHE_BENCH_BEFORE` of the environment
+ *         --before PATH       `loading`, `sync`, `browser` and `apps` also measure this build: a
+ *                             folder or a tarball, such as tests/released/0.2.0/tidecache.tgz; by
+ *                             default `TIDECACHE_BENCH_BEFORE` of the environment
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
@@ -32,6 +32,7 @@ import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 
+import { runApps } from './apps.mjs';
 import { runBytes } from './bytes.mjs';
 import { runClientCost } from './client-cost.mjs';
 import { runCluster } from './cluster.mjs';
@@ -76,6 +77,7 @@ const PARTS = {
   'client-cost': runClientCost,
   shared: runShared,
   http: runHttp,
+  apps: runApps,
   worker: runWorker,
   bytes: runBytes,
   lru: runLru,
@@ -91,6 +93,7 @@ const ASKED_FOR = [
   'client-cost',
   'shared',
   'http',
+  'apps',
   'worker',
   'bytes',
   'lru',
