@@ -18,6 +18,8 @@ import {
 /** The used part of a client, for a single server or a cluster. */
 export interface IoredisClient extends Emitter {
   readonly status: string;
+  /** Undocumented; `status` stays `reconnecting` if the program disconnects meanwhile. */
+  readonly manuallyClosing?: boolean;
   readonly options: {
     readonly host?: string;
     readonly port?: number;
@@ -117,7 +119,14 @@ function masterOf(node: IoredisClient, client: IoredisClient): RedisMaster {
         stream.once('data', listener);
       }
     },
-    reconnect: async () => stream?.destroy(),
+    reconnect: async () => {
+      if (node.status !== 'reconnecting') {
+        stream?.destroy();
+      } else if (node.manuallyClosing !== true) {
+        // Ends the library's backoff, which lasts seconds.
+        await node.connect();
+      }
+    },
     readSlots: () => client.refreshSlotsCache?.(),
   };
 }
