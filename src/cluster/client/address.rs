@@ -39,12 +39,24 @@ pub struct NodeAddress {
 /// The address of a node, by its transport.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Endpoint {
-    /// A URL of `ws` or `wss`, with its port and without a slash at its end.
+    /// A URL of `ws` or `wss`, with its port. It ends with a slash only if its path was given so.
     Socket(String),
     /// The same with `http` or `https`.
     Http(String),
     #[allow(dead_code, reason = "only browsers have ports")]
     Port(Port),
+}
+
+impl Endpoint {
+    /// Returns the endpoint without the slash at its end, if it has one. A proxy may route only one
+    /// of `/cache/` and `/cache`, so both are tried.
+    pub(super) fn without_slash(&self) -> Option<Self> {
+        match self {
+            Self::Socket(url) => Some(Self::Socket(url.strip_suffix('/')?.into())),
+            Self::Http(url) => Some(Self::Http(url.strip_suffix('/')?.into())),
+            Self::Port(_) => None,
+        }
+    }
 }
 
 impl NodeAddress {
@@ -174,10 +186,11 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
         return Err("has a path with dots or special characters; write those with % escapes");
     }
     let id = format!("{host}:{port}{path}");
+    let slash = if rest.ends_with('/') && !path.is_empty() { "/" } else { "" };
     let endpoint = match scheme.as_str() {
-        "" => Endpoint::Socket(format!("ws://{id}")),
-        "ws" | "wss" => Endpoint::Socket(format!("{scheme}://{id}")),
-        _ => Endpoint::Http(format!("{scheme}://{id}")),
+        "" => Endpoint::Socket(format!("ws://{id}{slash}")),
+        "ws" | "wss" => Endpoint::Socket(format!("{scheme}://{id}{slash}")),
+        _ => Endpoint::Http(format!("{scheme}://{id}{slash}")),
     };
     Ok((endpoint, id))
 }

@@ -10,13 +10,23 @@ use tidecache::cluster::{
     Cause, Client, ClientError, Consistency, NodeAddress, NodeState, QuorumFailure,
 };
 
-use crate::relay::Relay;
+use crate::relay::{Relay, route};
 use crate::support::{Node, TIMEOUT, connected, options, three_nodes, until};
 
 pub(crate) fn quorum_failure<T: std::fmt::Debug>(result: Result<T, ClientError>) -> QuorumFailure {
     match result {
         Err(ClientError::Quorum(failure)) => failure,
         other => panic!("{other:?} is no failure of a quorum"),
+    }
+}
+
+#[tokio::test]
+async fn an_address_with_a_final_slash_passes_a_proxy_that_routes_it_with_or_without() {
+    for path in ["/cache/", "/cache"] {
+        let node = Node::start(&[]);
+        let proxy = route(path, &node).await;
+        let options = Client::builder().nodes([format!("ws://{proxy}/cache/")]).timeout(TIMEOUT);
+        assert_eq!(connected(options).await.nodes()[0].id, format!("{proxy}/cache"));
     }
 }
 

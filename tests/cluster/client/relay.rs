@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::Node;
@@ -66,6 +67,24 @@ impl Relay {
     pub(crate) fn accepted(&self) -> usize {
         self.shared.accepted.load(SeqCst)
     }
+}
+
+/// Starts a proxy that passes only `path` on to a node, and redirects others. Returns `HOST:PORT`.
+pub(crate) async fn route(path: &str, node: &Node) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let (wanted, target) = (format!("GET {path} "), node.address.clone());
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut head = [0; 1024];
+            if stream.peek(&mut head).await.is_ok() && head.starts_with(wanted.as_bytes()) {
+                tokio::spawn(pass(stream, Some(target.clone())));
+            } else if stream.read(&mut head).await.is_ok_and(|length| length > 0) {
+                let _ = stream.write_all(b"HTTP/1.1 301 Moved\r\nContent-Length: 0\r\n\r\n").await;
+            }
+        }
+    });
+    address
 }
 
 async fn pass(mut client: TcpStream, target: Option<String>) {

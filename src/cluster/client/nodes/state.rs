@@ -10,11 +10,11 @@ use super::Membership;
 use super::calls::{Calls, Connects, Leases, LookupKey, Lookups, NO_CALL, store_waker};
 use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
-use crate::cluster::client::platform::{LOCKED_OUT, LinkFailure, Received};
+use crate::cluster::client::platform::{LinkFailure, Received};
 use crate::cluster::client::value::Encoded;
 use crate::cluster::client::{ClientStats, NodeStatus, platform};
 use crate::cluster::coordinator::link::{
-    ALONE, BUSY, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
+    ALONE, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
 };
 use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request, Version};
 use crate::cluster::{
@@ -475,10 +475,10 @@ impl State {
                 }
                 peer.link.receive(&mut reader, bytes)
             }
-            Received::Answer { frame, status, ref bytes } => {
+            Received::Answer { frame, status, ref bytes, ref reason } => {
                 peer.note_greeting(bytes);
-                if status == BUSY {
-                    peer.reason = Some(format!("it is overloaded, or {LOCKED_OUT}"));
+                if reason.is_some() {
+                    peer.reason.clone_from(reason);
                 }
                 peer.link.take_answer(&mut reader, frame, status, bytes)
             }

@@ -151,7 +151,14 @@ impl Link {
         let mut opening = pin!(async {
             let is_port = matches!(endpoint, Endpoint::Port(_));
             let token = if is_port { None } else { self.nodes.options.token.ask().await? };
-            self.nodes.connector.open(endpoint, token.as_deref()).await
+            let (connector, token) = (&self.nodes.connector, token.as_deref());
+            let first = match connector.open(endpoint, token).await {
+                Ok(connection) => return Ok(connection),
+                Err(failure) => failure,
+            };
+            let Some(other) = endpoint.without_slash() else { return Err(first) };
+            let opened = connector.open(&other, token).await;
+            opened.map_err(|second| if second == LinkFailure::Auth { second } else { first })
         });
         poll_fn(|context| match opening.as_mut().poll(context) {
             Poll::Pending => alarm.poll_until(end, context).map(|()| Err(lost(NO_HANDSHAKE))),
@@ -198,7 +205,8 @@ impl OpenLink<'_> {
             let is_late = alarm.poll_until(end, context).is_ready();
             if is_late {
                 self.connection.abandon(frame);
-                self.receive(&Received::Answer { frame, status: LATE, bytes: Vec::new() });
+                let (bytes, reason) = (Vec::new(), None);
+                self.receive(&Received::Answer { frame, status: LATE, bytes, reason });
             }
             // New requests begin when the connection is polled.
             if is_late || self.sent != sent {

@@ -66,6 +66,8 @@ pub(super) enum Received {
         status: u32,
         /// The replies, if the frame was answered.
         bytes: Vec<u8>,
+        /// Why it was not answered, if that is known.
+        reason: Option<String>,
     },
 }
 

@@ -176,6 +176,7 @@ async fn upgrade<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         Err(Error::Http(response)) => Err(match response.status().as_u16() {
             401 | 403 => LinkFailure::Auth,
             429 => lost(LOCKED_OUT),
+            status @ 300..=399 => lost(format!("it answers with the status {status}; {REDIRECT}")),
             status => lost(format!("it answers with the status {status}; {NO_NODE}")),
         }),
         // The library's text might quote the request, with the token.
@@ -183,6 +184,7 @@ async fn upgrade<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     }
 }
 
+const REDIRECT: &str = "give the address to which it redirects, with its final slash";
 const NO_NODE: &str = "give the address of the node's --ws, with wss if it has TLS";
 
 struct Socket<S>(WebSocketStream<S>);

@@ -66,7 +66,7 @@ impl Requests {
                 .map_err(|_| lost("the token has characters that no header can carry"))?;
         }
         Ok(Self {
-            url: format!("{url}/v1/frames"),
+            url: format!("{}/v1/frames", url.trim_end_matches('/')),
             headers,
             next: 0,
             under_way: Vec::new(),
@@ -179,9 +179,9 @@ async fn read(response: JsFuture) -> Result<(u16, Vec<u8>), JsValue> {
 /// Interprets a response. Frame 0 is the greeting: if it gets no valid answer, the whole link fails
 /// with a reason.
 fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailure> {
-    let status = match (status, frame) {
+    let result = match (status, frame) {
         (200, _) if !body.is_empty() => {
-            return Ok(Received::Answer { frame, status: ANSWERED, bytes: body });
+            return Ok(Received::Answer { frame, status: ANSWERED, bytes: body, reason: None });
         }
         (401, _) => NO_AUTH,
         (403, _) => NO_PERM,
@@ -198,5 +198,13 @@ fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailur
         }
         _ => FAILED,
     };
-    Ok(Received::Answer { frame, status, bytes: Vec::new() })
+    let remedy = match status {
+        401 | 403 => None,
+        413 => Some("let the proxy before it accept bodies of 2 MiB"),
+        429 => Some(LOCKED_OUT),
+        503 => Some("it is overloaded"),
+        _ => Some("check the proxy before it"),
+    };
+    let reason = remedy.map(|remedy| format!("it answers with status {status}; {remedy}"));
+    Ok(Received::Answer { frame, status: result, bytes: Vec::new(), reason })
 }
