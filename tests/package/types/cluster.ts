@@ -2,7 +2,7 @@
  * What users' code of the distributed cache must infer, and what must not compile. Never run:
  * tests/package/types.mjs copies it beside inference.ts and type-checks both.
  */
-import { CacheKeyError as LocalKeyError, TTLCache } from 'tidecache';
+import { CacheKeyError as LocalKeyError, TTLCache, withCache, type CommonCache } from 'tidecache';
 import {
   CacheConnectionError,
   CacheError,
@@ -73,8 +73,8 @@ export function writesAreTyped(users: DistributedCache<User>): void {
   void users.set('ada', undefined);
   // Engines compare; plain nodes say when they are called that they do not.
   is<Promise<boolean>>()(users.set('ada', { name: 'Ada' }, { ifAbsent: true }));
-  // @ts-expect-error neither knows tags
-  void users.set('ada', { name: 'Ada' }, { tags: ['a'] });
+  // @ts-expect-error neither has sliding TTLs
+  void users.set('ada', { name: 'Ada' }, { sliding: true });
 }
 
 export async function enginesAreTyped(connection: NatsConnection): Promise<void> {
@@ -130,8 +130,8 @@ export function loadsAreTyped(users: DistributedCache<User>): void {
   is<Promise<User | undefined>>()(any.get<User>('ada'));
   // @ts-expect-error the cache holds users
   void users.getOrSet('ada', () => 7);
-  // @ts-expect-error nodes keep nothing beyond its end
-  void users.getOrSet('ada', loader, { staleIfError: '1m' });
+  // @ts-expect-error nodes keep no errors
+  void users.getOrSet('ada', loader, { cacheErrors: '1m' });
 }
 
 export function nodesAreAddresses(transport: Transport): void {
@@ -204,4 +204,28 @@ export function errorsHaveCodesAndCauses(error: unknown): string | undefined {
   if (error instanceof CacheKeyError || error instanceof LocalKeyError) return error.key;
   if (error instanceof CacheError) is<`ERR_CACHE_${string}`>()(error.code);
   return undefined;
+}
+
+export async function takesEither(
+  local: TTLCache<User>,
+  shared: DistributedCache<User>,
+): Promise<void> {
+  const both: CommonCache<User>[] = [local, shared, shared.namespace('users', { tags: ['a'] })];
+  const find = async (id: number): Promise<User> => ({ name: `${id}` });
+  for (const cache of both) {
+    is<User>()(
+      await cache.getOrSet('7', () => find(7), {
+        staleIfError: '1h',
+        ttl: (user) => user.name.length,
+      }),
+    );
+    is<User>()(await withCache(cache, find, { keyPrefix: 'user' })(7));
+    // @ts-expect-error only local caches have it
+    void cache.set('7', { name: 'Ada' }, { sliding: true });
+  }
+  is<User>()(await withCache(shared, find, { keyPrefix: 'user' })(7));
+  // @ts-expect-error the cache holds users
+  withCache(shared, async () => 7, { keyPrefix: 'seven' });
+  is<Map<Key, User | null>>()(await shared.getMany(['7'], null));
+  is<Map<Key, User | undefined>>()(await shared.getMany(['7'], { consistency: 'one' }));
 }

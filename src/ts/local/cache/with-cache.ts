@@ -45,7 +45,7 @@ let wraps = 0;
  * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
  */
 export function withCache<A extends unknown[], V, R extends V | undefined>(
-  cache: CommonCache<V>,
+  cache: TTLCache<V> | CommonCache<V>,
   fn: (...args: A) => R | PromiseLike<R>,
   how?: WrapHow<A, R>,
 ): Wrapped<A, R> {
@@ -89,7 +89,7 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
  * ```
  */
 export function cached<A extends unknown[], V, R extends V | undefined>(
-  cache: CommonCache<V>,
+  cache: TTLCache<V> | CommonCache<V>,
   how?: WrapHow<A, R>,
 ): CachedDecorator<A, V, R> {
   const options: WrapOptions<A, R> = asOptions(how);
