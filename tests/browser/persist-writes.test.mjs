@@ -202,6 +202,34 @@ test('a new deadline in a tab that is out of date brings no replaced value back'
   assert.deepEqual(found, {});
 });
 
+test('a page stores sliding deadlines when it is left, and no idle tab shortens them', async () => {
+  const found = await inPage(async () => {
+    let time = 1000;
+    const open = () => cacheOf('slides', { clock: { now: () => time } });
+    const storedEnd = async () => (await open().getEntry('session'))?.expiresAt;
+    const [active, idle, expired] = [open(), open(), open()];
+    await active.set('session', 1, { ttl: 100, sliding: true });
+    await active.flush();
+    const ends = [];
+    for (time of [1010, 1020]) {
+      await active.get('session');
+      dispatchEvent(new Event('pagehide'));
+      ends.push(await storedEnd());
+    }
+    await expired.get('session');
+    time = 1090;
+    await Promise.all([idle.get('session'), active.get('session')]);
+    time = 1150;
+    await active.get('session');
+    for (const tab of [active, idle, expired]) {
+      await tab.close();
+      ends.push(await storedEnd());
+    }
+    return ends;
+  });
+  assert.deepEqual(found, [1110, 1120, 1250, 1250, 1250]);
+});
+
 test('if the database fails, a removal resolves, flush rejects, and close stores it', async () => {
   const found = await inPage(async () => {
     const cache = cacheOf('fails');

@@ -76,11 +76,12 @@ export interface ExtensionHost<V = unknown> {
   /** Adds a listener; returns a function that removes it. */
   tap(tap: ChangeListener): () => void;
   /**
-   * Sets the one listener for entries that get another deadline or are about to be set again, and
-   * with a `reason` for those that are removed, except by a `clear` of the whole cache. `createdAt`
-   * is the time of their `set`. Neither this listener nor a tap for a `set` may look up keys.
+   * Sets the one listener for entries that get another deadline or are removed, except by a `clear`
+   * of the whole cache, and without a `change` for those that are about to be set again. `change`
+   * is `touched`, `moved` (by sliding or `expire`) or the reason of the removal. `createdAt` is the
+   * time of their `set`. Neither this listener nor a tap for a `set` may look up keys.
    */
-  follow(listener?: (path: Path, createdAt: number, reason?: string) => void): void;
+  follow(listener?: (path: Path, createdAt: number, change?: string) => void): void;
   /** Emits `error` with a description of the failure, its cause, and the key if it is known. */
   report(what: string, cause: unknown, path?: Path): void;
 }

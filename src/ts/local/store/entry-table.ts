@@ -22,6 +22,9 @@ import type { KeyWatches } from './key-watches.js';
 import { windowOf, type Lifetime } from '../../base/lifetime.js';
 import { Sweeper, type Swept } from './sweeper.js';
 
+/** Why an entry got another deadline: by `touch`, or else by sliding or `expire`. */
+type DeadlineChange = 'touched' | 'moved';
+
 /** The lifetimes of the entries in a {@link SlotTable}. */
 export class EntryTable<V> implements Swept {
   readonly config: Config<V>;
@@ -45,7 +48,8 @@ export class EntryTable<V> implements Swept {
   missed: string | undefined = undefined;
   closed = false;
   /** Called when an entry gets another deadline, is about to be set again, or is removed. */
-  onChange: ((slot: number, reason?: RemovalReason) => void) | undefined = undefined;
+  onChange: ((slot: number, change?: RemovalReason | DeadlineChange) => void) | undefined =
+    undefined;
 
   constructor(config: Config<V>, callbacks: Callbacks<V>, slots: SlotTable<V>) {
     this.config = config;
@@ -340,14 +344,14 @@ export class EntryTable<V> implements Swept {
   }
 
   /** Changes when the TTL of an entry ends, and with it its stale windows. */
-  rearm(slot: number, deadline: number): void {
+  rearm(slot: number, deadline: number, change: DeadlineChange = 'moved'): void {
     const extra = this.extras.of(slot);
     if (extra !== undefined) {
       this.extras.fresh[slot] = deadline;
     }
     this.#setDeadline(slot, deadline + windowOf(extra));
     this.callbacks.subscriptions?.note(this.slots.keyAt(slot));
-    this.onChange?.(slot);
+    this.onChange?.(slot, change);
   }
 
   /** Restarts the TTL of an entry with `span`. */
@@ -356,7 +360,7 @@ export class EntryTable<V> implements Swept {
     if (extra !== undefined && extra.slide !== 0) {
       extra.slide = span;
     }
-    this.rearm(slot, this.exactNow() + span);
+    this.rearm(slot, this.exactNow() + span, 'touched');
     if (span < this.sweeper.armBelowMs) {
       this.sweeper.arm();
     }

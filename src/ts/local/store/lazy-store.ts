@@ -36,6 +36,7 @@ export class LazyStore<V> {
   readonly #persist: Extension | undefined;
   #stopped = false;
   #starting: Promise<Store<V>> | undefined;
+  #closing: Promise<void> | undefined;
 
   constructor(config: Config<V>) {
     this.config = config;
@@ -166,21 +167,26 @@ export class LazyStore<V> {
 
   /**
    * Closes the store, after calls that wait for its extensions. Resolves when the extensions have
-   * ended.
+   * ended, also if it was called before.
    */
   async close(): Promise<void> {
     if (!this.closed) {
       this.closed = true;
-      let { store } = this;
-      this.store = undefined;
-      if (this.#starting !== undefined) {
-        store = await this.#starting.catch(() => undefined);
-        await afterWaitingCalls();
-      }
-      const ends = this.config.extensions.map((extension) => extension.close());
-      store?.close();
-      await Promise.all(ends);
+      this.#closing = this.#end();
     }
+    await this.#closing;
+  }
+
+  async #end(): Promise<void> {
+    let { store } = this;
+    this.store = undefined;
+    if (this.#starting !== undefined) {
+      store = await this.#starting.catch(() => undefined);
+      await afterWaitingCalls();
+    }
+    const ends = this.config.extensions.map((extension) => extension.close());
+    store?.close();
+    await Promise.all(ends);
   }
 
   async #compileAsync(): Promise<void> {
@@ -224,11 +230,11 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
     follow(listener) {
       table.onChange =
         listener &&
-        ((slot, reason) => {
+        ((slot, change) => {
           listener(
             callbacks.path(slots.keyAt(slot)),
             table.created[slot]! - table.offset(),
-            reason,
+            change,
           );
         });
     },

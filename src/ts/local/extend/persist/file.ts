@@ -28,15 +28,26 @@ interface Handle {
   writeFile(bytes: Uint8Array): Promise<void>;
 }
 
+interface Stats {
+  readonly ino: number;
+  readonly mode: number;
+  readonly mtimeMs: number;
+  readonly size: number;
+  isFile(): boolean;
+}
+
 /** The part of `node:fs/promises` that is used here. */
 export interface FileSystem {
   mkdir(path: string, options: { recursive: true }): Promise<unknown>;
   open(path: string, flags: string, mode: number): Promise<Handle>;
   readFile(path: string): Promise<Uint8Array>;
   readdir(path: string): Promise<string[]>;
+  readlink(path: string): Promise<string>;
+  realpath(path: string): Promise<string>;
   rename(from: string, to: string): Promise<void>;
   rm(path: string, options: { force: true }): Promise<void>;
-  stat(path: string): Promise<{ ino: number; mode: number; mtimeMs: number; size: number }>;
+  stat(path: string): Promise<Stats>;
+  truncate(path: string): Promise<void>;
 }
 
 /** The part of `node:path` that is used here. */
@@ -44,7 +55,7 @@ export interface Paths {
   basename(path: string): string;
   dirname(path: string): string;
   join(...parts: string[]): string;
-  resolve(path: string): string;
+  resolve(...parts: string[]): string;
 }
 
 /** The state of the files after this cache last read or wrote them. */
@@ -64,6 +75,10 @@ const DRAFT = '.draft';
 const JOURNAL = '.tidecache-journal';
 /** The size of a disk block. For a smaller snapshot a journal saves nothing. */
 const BLOCK_BYTES = 4096;
+/** The longest chain of symbolic links, as on Linux. */
+const LINKS_MAX = 40;
+/** The codes of a full disk, an exhausted quota, and a limit on the size of files. */
+const NO_SPACE: readonly unknown[] = ['ENOSPC', 'EDQUOT', 'EFBIG'];
 
 /** Stores the entries at `path`. */
 export class FileStore implements Target {
@@ -71,8 +86,11 @@ export class FileStore implements Target {
   readonly path: string;
   readonly #files: FileSystem;
   readonly #paths: Paths;
-  readonly #snapshot: string;
-  readonly #journal: string;
+  /** The journal beside `path`, where version 0.2.0 puts it even if that is a symbolic link. */
+  readonly #journalAtPath: string;
+  /** The file itself, behind any symbolic links. */
+  #snapshot: string;
+  #journal: string;
   #known: Known | undefined;
 
   constructor(files: FileSystem, paths: Paths, path: string) {
@@ -81,7 +99,7 @@ export class FileStore implements Target {
     this.#paths = paths;
     // Resolved now, because the program may change its working directory.
     this.#snapshot = paths.resolve(path);
-    this.#journal = this.#snapshot + JOURNAL;
+    this.#journal = this.#journalAtPath = this.#snapshot + JOURNAL;
   }
 
   get hasJournal(): boolean {
@@ -89,6 +107,7 @@ export class FileStore implements Target {
   }
 
   async read(load: (entries: SavedEntry[]) => boolean): Promise<void> {
+    await this.#locate();
     await this.#removeDrafts(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
     const identity = await this.#identityOf(this.#snapshot);
     // Reads the journal first: if another process compacts meanwhile, the snapshot includes it.
@@ -103,7 +122,8 @@ export class FileStore implements Target {
         ? replay(base, journal)
         : { entries: base, isIntact: true };
       if (load(entries) && identity !== undefined) {
-        const mark = isIntact ? markOf(base) : undefined;
+        const mark =
+          isIntact && this.#journal === this.#snapshot + JOURNAL ? markOf(base) : undefined;
         const sizes = { snapshotBytes: snapshot.length, journalBytes: journal?.length };
         this.#known = { identity, mark, ...sizes };
       }
@@ -113,14 +133,74 @@ export class FileStore implements Target {
   async write(batch: Batch): Promise<void> {
     const { isCleared, isDue } = batch.changes;
     if (!isDue) {
-      // A cache without changes must not overwrite the data of another process.
+      // A cache that has only read must not overwrite the data of another process.
       await this.#compact(batch, () => this.#isAsKnown());
-    } else if (isCleared || batch.isLast || !(await this.#append(batch).catch(() => false))) {
+    } else if (isCleared) {
+      await this.#compactCleared(batch);
+    } else if (batch.isLast || !(await this.#append(batch).catch(() => false))) {
       await this.#compact(batch);
     }
-    if (isCleared) {
-      // A draft left by a killed process also contains the cleared values.
-      await this.#removeDrafts(Infinity).catch(() => undefined);
+  }
+
+  /** Finds the snapshot and its journal behind a symbolic link, which a rename would replace. */
+  async #locate(): Promise<void> {
+    this.#snapshot = await this.#followLinks(this.#snapshot);
+    const journal = this.#snapshot + JOURNAL;
+    if (
+      journal !== this.#journal &&
+      ((await this.#identityOf(journal)) || !(await this.#identityOf(this.#journal)))
+    ) {
+      this.#journal = journal;
+    }
+  }
+
+  /** Resolves with the regular or missing file that a symbolic link leads to, else with `path`. */
+  async #followLinks(path: string, linksLeft = LINKS_MAX): Promise<string> {
+    const files = this.#files;
+    const link = await files.readlink(path).catch(() => undefined);
+    if (link === undefined) {
+      return path;
+    }
+    try {
+      return (await files.stat(path)).isFile() ? await files.realpath(path) : path;
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') {
+        // Such as a loop of links; reading reports it.
+        return path;
+      }
+      const folder = await files.realpath(this.#paths.dirname(path));
+      const next = this.#paths.resolve(folder, link);
+      return linksLeft === 0 ? path : this.#followLinks(next, linksLeft - 1);
+    }
+  }
+
+  /**
+   * Compacts after a `clear`. Without space for a draft it first empties the files, since losing
+   * entries is better than restoring cleared ones.
+   */
+  async #compactCleared(batch: Batch): Promise<void> {
+    // A draft left by a killed process also contains the cleared values.
+    await this.#removeDrafts(Infinity).catch(() => undefined);
+    try {
+      await this.#compact(batch);
+    } catch (error) {
+      if (!NO_SPACE.includes(codeOf(error))) {
+        throw error;
+      }
+      this.#known = undefined;
+      // Unlike a removal, this keeps the file's permissions.
+      await this.#files.truncate(this.#snapshot).catch(() => {
+        throw error;
+      });
+      await this.#removeJournal();
+      await this.#compact(batch);
+    }
+  }
+
+  async #removeJournal(): Promise<void> {
+    this.#journal = this.#snapshot + JOURNAL;
+    for (const path of new Set([this.#journal, this.#journalAtPath])) {
+      await this.#files.rm(path, { force: true });
     }
   }
 
@@ -162,7 +242,7 @@ export class FileStore implements Target {
       this.#known = undefined;
       if (isStillWanted) {
         await this.#files.rename(draft, this.#snapshot);
-        await this.#files.rm(this.#journal, { force: true });
+        await this.#removeJournal();
         this.#known = identity
           ? { identity, mark, snapshotBytes, journalBytes: undefined }
           : undefined;
@@ -195,7 +275,7 @@ export class FileStore implements Target {
     try {
       return await this.#files.readFile(path);
     } catch (error) {
-      if ((error as { code?: unknown }).code === 'ENOENT') {
+      if (codeOf(error) === 'ENOENT') {
         return undefined;
       }
       // The error may be temporary, so the file must not be overwritten.
@@ -232,6 +312,10 @@ export class FileStore implements Target {
       }
     }
   }
+}
+
+function codeOf(error: unknown): unknown {
+  return (error as { code?: unknown }).code;
 }
 
 /** The journal's magic number: that of a snapshot, with `TDJ` for `TDC`. */

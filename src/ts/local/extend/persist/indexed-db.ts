@@ -344,12 +344,13 @@ function join(
           const isSame = known?.entry.createdAt === createdAt;
           const origin = isSame && !isTombstone(known.entry) ? known.origin : part;
           const isUpdate = part[3]?.has(text) === true && (!isSame || known.isUpdate);
+          const latest = isSame && part[3]?.has(text) ? laterSlide(known.entry, entry) : entry;
           newest.delete(text);
           newest.set(
             text,
             isRemoved(entry, others.get(origin)!)
               ? { entry: tombstone(path, createdAt), time: undefined, origin, isUpdate }
-              : { entry, time: part[2]?.get(text), origin, isUpdate },
+              : { entry: latest, time: part[2]?.get(text), origin, isUpdate },
           );
         }
       }
@@ -361,6 +362,12 @@ function join(
     }
   }
   return newest;
+}
+
+/** Returns the update of an entry, unless another tab has let the entry slide further. */
+function laterSlide(known: SavedEntry, update: SavedEntry): SavedEntry {
+  const isSameSlide = update.slide !== 0 && update.slide === known.slide;
+  return isSameSlide && known.expiresAt > update.expiresAt ? known : update;
 }
 
 /** Returns a time about a microsecond later. */

@@ -66,6 +66,8 @@ export class Persistence implements Extension {
   #isLast = false;
   /** Whether the last write that {@link onExit} started has failed. */
   #hasExitWriteFailed = false;
+  /** Whether the end of the process has already caused a write of deadlines. */
+  #hasExitDeadlines = false;
   #isClosed = false;
   /** Whether the cache is closed and its last write has begun. No further write may start. */
   #isOver = false;
@@ -112,12 +114,8 @@ export class Persistence implements Extension {
     const removeTap = host.tap((kind, path) => {
       this.#noteChange(kind, path);
     });
-    host.follow((path, createdAt, reason) => {
-      const isForgotten =
-        reason !== undefined && reason !== 'replaced' && this.#pending.forget(path);
-      if (!isForgotten && (reason !== 'expired' || this.#target.writes === 'journal')) {
-        this.#noteEntry(path, createdAt);
-      }
+    host.follow((path, createdAt, change) => {
+      this.#follow(path, createdAt, change);
     });
     const unwatchExit = watchExit(this);
     this.#stopListening = () => {
@@ -128,7 +126,9 @@ export class Persistence implements Extension {
   }
 
   async flush(): Promise<void> {
-    this.#pending.isDue ||= this.#pending.hasMore && !this.#isClosed;
+    // A write of deadlines alone that is in progress may fail without leaving a write due.
+    const hasMore = this.#pending.hasMore || this.#running?.hasDeadlines === true;
+    this.#pending.isDue ||= hasMore && !this.#isClosed;
     const failure = await this.#writeAll();
     if (failure !== undefined) {
       throw new CacheError('ERR_CACHE_CALLBACK', `${FAILED}: ${messageOf(failure.cause)}`, failure);
@@ -159,7 +159,7 @@ export class Persistence implements Extension {
     this.#isClosed = this.#isLast = true;
     this.#stopListening?.();
     this.#disarm();
-    this.#isOver = !this.#needsLastWrite();
+    this.#isOver = !this.#needsLastWrite(this.#pending.hasDeadlines);
     if (!this.#isOver) {
       // Reads the entries now, because the cache removes them after this call.
       const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
@@ -173,18 +173,21 @@ export class Persistence implements Extension {
 
   /**
    * Writes at once, unless such a write has failed before. A Node process that would end calls this
-   * again after each attempt, so a store that fails would keep it alive.
+   * again after each attempt, so a store that fails would keep it alive. So would a listener of
+   * `beforeExit` that reads a sliding entry, if deadlines counted more than once.
    */
-  onExit(): void {
-    if (!this.#hasExitWriteFailed && this.#needsLastWrite()) {
+  onExit(isProcess: boolean): void {
+    const hasDeadlines = this.#pending.hasDeadlines && !(isProcess && this.#hasExitDeadlines);
+    if (!this.#hasExitWriteFailed && this.#needsLastWrite(hasDeadlines)) {
+      this.#hasExitDeadlines ||= isProcess && hasDeadlines;
       this.#isLast = true;
       void this.#writeNow().then((failure) => (this.#hasExitWriteFailed = failure !== undefined));
     }
   }
 
-  #needsLastWrite(): boolean {
+  #needsLastWrite(hasDeadlines: boolean): boolean {
     const hasWork = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
-    return hasWork === true && this.#refusal === undefined;
+    return (hasWork === true || hasDeadlines) && this.#refusal === undefined;
   }
 
   /** Loads entries into the cache. Returns false, and loads none, if it is already in use. */
@@ -244,11 +247,28 @@ export class Persistence implements Extension {
     }
   }
 
+  /** The listener of {@link ExtensionHost.follow}. */
+  #follow(path: Path, createdAt: number, change: string | undefined): void {
+    const changes = this.#pending;
+    if (change === 'touched') {
+      changes.isDue = true;
+      this.#arm();
+    } else if (change === 'moved') {
+      // Reads of sliding entries start no write.
+      changes.hasDeadlines = true;
+    } else if (change !== undefined && change !== 'replaced' && changes.forget(path)) {
+      return;
+    }
+    if (change !== 'expired' || this.#target.writes === 'journal') {
+      this.#noteEntry(path, createdAt, change === 'moved');
+    }
+  }
+
   /** Notes that an entry was replaced or removed, or got another deadline. */
-  #noteEntry(path: Path, createdAt: number): void {
+  #noteEntry(path: Path, createdAt: number, isSlid = false): void {
     this.#pending.hasMore = true;
     if (this.#tracksKeys()) {
-      this.#pending.of(path).createdAt = createdAt;
+      this.#pending.of(path, false, isSlid).createdAt = createdAt;
     }
   }
 
@@ -310,7 +330,7 @@ export class Persistence implements Extension {
     const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
     this.#isLast = false;
     this.#isOver = this.#isClosed;
-    if (!changes.isDue && !(isLast && this.#target.hasJournal === true)) {
+    if (!changes.isDue && !(isLast && (changes.hasDeadlines || this.#target.hasJournal === true))) {
       return undefined;
     }
     if (this.#refusal !== undefined || isOver) {
@@ -347,7 +367,9 @@ export class Persistence implements Extension {
         const paths = [...gone.values()].map(({ path }) => path);
         const entries = this.#lastEntries ?? this.#host.entries(paths);
         const held = entries.filter(({ path }) => gone.delete(textOf(path)));
+        // An entry that has slid and then expired here may have slid further in another tab.
         return [...gone.values()]
+          .filter(({ isOnlySlid }) => !isOnlySlid || this.#target.writes !== 'parts')
           .map(({ path, createdAt }) => tombstone(path, createdAt))
           .concat(held);
       },
@@ -422,44 +444,52 @@ interface Scope extends EventSource {
 }
 
 /** The objects to notify. The references are weak, because a page may outlive its caches. */
-const waiting = new Set<WeakRef<{ onExit(): void }>>();
+const waiting = new Set<WeakRef<Persistence>>();
 const scope = globalThis as unknown as Scope;
 
 /**
  * Calls `one.onExit()` when the page is hidden or closed, and when the process has nothing more to
  * do. Returns a function to unsubscribe.
  */
-function watchExit(one: { onExit(): void }): () => void {
+function watchExit(one: Persistence): () => void {
   const reference = new WeakRef(one);
   if (waiting.size === 0) {
-    scope.addEventListener?.('pagehide', notifyAll);
+    scope.addEventListener?.('pagehide', notifyOfPage);
     scope.document?.addEventListener?.('visibilitychange', notifyIfHidden);
-    scope.process?.on?.('beforeExit', notifyAll);
+    scope.process?.on?.('beforeExit', notifyOfProcess);
   }
   waiting.add(reference);
   return () => {
     waiting.delete(reference);
     if (waiting.size === 0) {
-      scope.removeEventListener?.('pagehide', notifyAll);
+      scope.removeEventListener?.('pagehide', notifyOfPage);
       scope.document?.removeEventListener?.('visibilitychange', notifyIfHidden);
-      scope.process?.off?.('beforeExit', notifyAll);
+      scope.process?.off?.('beforeExit', notifyOfProcess);
     }
   };
 }
 
-function notifyAll(): void {
+function notifyOfPage(): void {
+  notifyAll(false);
+}
+
+function notifyOfProcess(): void {
+  notifyAll(true);
+}
+
+function notifyAll(isProcess: boolean): void {
   for (const reference of waiting) {
     const one = reference.deref();
     if (one === undefined) {
       waiting.delete(reference);
     } else {
-      one.onExit();
+      one.onExit(isProcess);
     }
   }
 }
 
 function notifyIfHidden(): void {
   if (scope.document?.visibilityState === 'hidden') {
-    notifyAll();
+    notifyOfPage();
   }
 }

@@ -33,7 +33,10 @@ export interface Target {
    * Calls `refuse` for each damaged part that is skipped.
    */
   read(load: (entries: SavedEntry[]) => boolean, refuse: (cause: unknown) => void): Promise<void>;
-  /** Stores all changes or none. The next call comes after this one has settled. */
+  /**
+   * Stores all changes or none; after a `clear`, a failure may leave the store empty. The next call
+   * comes after this one has settled.
+   */
   write(batch: Batch): Promise<void>;
 }
 
@@ -44,6 +47,8 @@ interface ChangedKey {
   isSet: boolean;
   /** Whether the store has no entry of the key from this cache. */
   isNew: boolean;
+  /** Whether sliding is its only change. */
+  isOnlySlid: boolean;
   /** The `set` time of the last changed or removed entry, in milliseconds since the epoch. */
   createdAt: number;
 }
@@ -58,10 +63,12 @@ export class Changes {
   /** Removals by this cache, and those that other caches have announced. See `Removals`. */
   removals = new Map<string, number>();
   remoteRemovals = new Map<string, number>();
-  /** Whether a write is due. Evictions and new deadlines alone wait for the next one. */
+  /** Whether a write is due. Evictions and sliding alone wait for the next one. */
   isDue = false;
   /** Whether an entry was evicted or got another deadline. */
   hasMore = false;
+  /** Whether an entry got another deadline, for which a last write is needed. */
+  hasDeadlines = false;
   /** Whether the cache or a namespace was cleared. */
   isCleared = false;
 
@@ -71,13 +78,14 @@ export class Changes {
   }
 
   /** Returns the record of a key, which is added if necessary. */
-  of(path: Path, isNew = false): ChangedKey {
+  of(path: Path, isNew = false, isSlid = false): ChangedKey {
     const text = textOf(path);
     let key = this.keys.get(text);
     if (key === undefined) {
-      key = { path, isSet: false, isNew, createdAt: 0 };
+      key = { path, isSet: false, isNew, isOnlySlid: true, createdAt: 0 };
       this.keys.set(text, key);
     }
+    key.isOnlySlid &&= isSlid;
     return key;
   }
 
@@ -100,12 +108,15 @@ export class Changes {
     for (const [text, earlier] of failed.keys) {
       const later = this.keys.get(text) ?? earlier;
       const createdAt = Math.max(earlier.createdAt, later.createdAt);
-      this.keys.set(text, { ...earlier, isSet: earlier.isSet || later.isSet, createdAt });
+      const isSet = earlier.isSet || later.isSet;
+      const isOnlySlid = earlier.isOnlySlid && later.isOnlySlid;
+      this.keys.set(text, { ...earlier, isSet, isOnlySlid, createdAt });
     }
     this.removals = joinRemovals([failed.removals, this.removals]);
     this.remoteRemovals = joinRemovals([failed.remoteRemovals, this.remoteRemovals]);
     this.isDue ||= failed.isDue;
     this.hasMore ||= failed.hasMore;
+    this.hasDeadlines ||= failed.hasDeadlines;
     this.isCleared ||= failed.isCleared;
     if (this.removals.size + this.remoteRemovals.size > this.keys.size + KEYS_MIN) {
       this.keys.clear();
