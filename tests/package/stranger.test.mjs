@@ -89,7 +89,10 @@ test('the tarball installs the package and nothing else, without a registry', as
 test("README's first examples give in Node what they say", async () => {
   const lib = new URL('./lib/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
-  const examples = examplesOf(readme).slice(0, FIRST);
+  // This folder has no Vite; readme.mjs runs that example.
+  const examples = examplesOf(readme)
+    .filter(({ code }) => !code.includes('tidecache/vite'))
+    .slice(0, FIRST);
   assert.ok(examples.every(({ language, reason }) => language === 'js' && reason === undefined));
   for (const { code, line } of examples) {
     const name = `line-${line}.mjs`;
