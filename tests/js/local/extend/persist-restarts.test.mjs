@@ -212,3 +212,17 @@ test('a namespace is cleared in the space of the old file, which stays private',
   assert.equal((await open(name).items()).length, 100);
   assert.equal(statSync(name).mode & 0o777, 0o600);
 });
+
+test('a cache that has only read leaves what another has written to its store', async () => {
+  const store = recordingStore();
+  const start = () => new TTLCache({ sliding: true, persist: persistIn(store, NEVER) });
+  const writer = start();
+  await writer.set('session', 1);
+  await writer.flush();
+  const reader = start();
+  await reader.get('session');
+  await writer.delete('session');
+  await writer.close();
+  await reader.close();
+  assert.equal(await start().get('session'), undefined);
+});

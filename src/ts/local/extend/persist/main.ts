@@ -9,7 +9,7 @@ import type { Duration } from '../../../base/types.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
 import { IndexedDbStore } from './indexed-db.js';
 import { Persistence } from './persistence.js';
-import { readSnapshot, writeSnapshot } from './snapshot.js';
+import { readSnapshot, sumOf, writeSnapshot } from './snapshot.js';
 import type { Target } from './target.js';
 
 export { CacheError, CacheSerializationError } from '../../../base/errors.js';
@@ -20,7 +20,10 @@ export type { Duration } from '../../../base/types.js';
  * Stores the bytes of one cache. A write replaces the previous bytes completely, or has no effect.
  */
 export interface PersistentStore {
-  /** Resolves with the bytes of the last write, `undefined` if there was none. */
+  /**
+   * Resolves with the bytes of the last write, `undefined` if there was none. Called at the start,
+   * and before a last write of deadlines that have only slid.
+   */
   read(): Promise<Uint8Array | undefined>;
   /** Resolves when the bytes are stored. The next call comes after this one has settled. */
   write(snapshot: Uint8Array): Promise<void>;
@@ -78,15 +81,24 @@ export function persistIn(store: PersistentStore, options?: PersistOptions): Att
   if (typeof store?.read !== 'function' || typeof store.write !== 'function') {
     throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
   }
+  let known: string | undefined;
   const target: Target = {
     writes: 'snapshots',
     async read(onEntries) {
       const snapshot = await store.read();
       if (snapshot !== undefined) {
         onEntries(readSnapshot(snapshot));
+        known = sumOf(snapshot);
       }
     },
-    write: async (batch) => store.write(batch.snapshot()),
+    async write(batch) {
+      const snapshot = batch.snapshot();
+      // A cache that has only read must not overwrite the data of another process.
+      if (batch.changes.isDue || sumOf(await store.read()) === known) {
+        known = sumOf(snapshot);
+        await store.write(snapshot);
+      }
+    },
   };
   return persistTo(target, options);
 }

@@ -279,3 +279,8 @@ function makeCrcTable(): Uint32Array {
     return crc;
   });
 }
+
+/** Returns the checksum of a snapshot as text, to tell it from others. */
+export function sumOf(snapshot: Uint8Array | undefined): string | undefined {
+  return plainBytes(snapshot)?.subarray(-SUM_BYTES).join();
+}
