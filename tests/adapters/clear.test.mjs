@@ -82,3 +82,13 @@ test('cache-manager on a whole cluster clears nothing, and a warning has the rem
   assert.equal(await manager.get('key'), 1);
   assert.match(mock.calls[0].arguments[0], /for clear\(\), use keyvStore\(cache\.namespace/);
 });
+
+test('a Keyv does not clear a namespace of a cluster that it shares with another', async (t) => {
+  const part = clients(t)[0].namespace('app');
+  const [pages, sessions] = ['pages', 'sessions'].map(
+    (namespace) => new Keyv({ store: keyvStore(part), namespace }),
+  );
+  await sessions.set('ada', 1);
+  await pages.clear();
+  assert.equal(await sessions.get('ada'), 1);
+});

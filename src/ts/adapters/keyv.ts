@@ -304,11 +304,12 @@ class Namespaces {
   }
 
   /**
-   * Whether `clear` may clear the whole cache: it is a namespace of a cluster, no other namespaces
-   * are known, or there is no namespace and the cache cannot list its keys.
+   * Whether `clear` may clear the whole cache: no other namespaces are known, or there is no
+   * namespace and the cache cannot list its keys.
    */
   get isAll(): boolean {
     const isUnnamed = this.last === undefined && !this.#canList;
-    return this.#isPart || (this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed));
+    const isOwnPart = this.#isPart && [...this.#all].every((name) => this.#own.has(name));
+    return isOwnPart || (this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed));
   }
 }
