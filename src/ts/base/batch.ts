@@ -1,6 +1,6 @@
 /**
- * `getOrSetMany`. Each key goes through `getOrSet`, with a load of its own that other calls may
- * join. The loads that one call starts share one call of its loader.
+ * The loader of `getOrSetMany`: its types and the checks of its result. A distributed cache also
+ * uses {@link Batch}, in which each key goes through `getOrSet` and the loads share a loader's call.
  */
 
 import { describe, wrongType } from './errors.js';

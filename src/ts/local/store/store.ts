@@ -233,9 +233,11 @@ export class Store<V> implements SyncCache<V> {
     if (slot === undefined) {
       return undefined;
     }
-    const isFresh = table.isPlainIfFresh && table.isFresh(slot, coarse);
+    const isFresh =
+      doubles[slots.records + 2 * slot]! > coarse &&
+      (table.isPlain || (table.isPlainIfFresh && table.isFresh(slot, coarse)));
     if (isFresh && (slots.stamp & (READINGS - 1)) !== 0 && Date.now === platformDateNow) {
-      slots.use(slot);
+      slots.mark(slot);
       this.hits++;
       counts.hits++;
       return slots.pairs[2 * slot + 1] as V;
