@@ -1,6 +1,6 @@
 /**
  * The loader of `getOrSetMany`: its types and the checks of its result. A distributed cache also
- * uses {@link Batch}, in which each key goes through `getOrSet` and the loads share a loader's call.
+ * uses {@link Batch}, where each key goes through `getOrSet` and the loads share a loader's call.
  */
 
 import { describe, wrongType } from './errors.js';
