@@ -11,6 +11,8 @@ const TTL_MS = 3_600_000;
 const SLICE = 5_000;
 /** The keys of one call for several keys. */
 const BATCH = 100;
+/** The least time of a workload, so that the compiler finishes during the warm-up of a fast call. */
+const WORKLOAD_US = 250_000;
 
 const load = async (key) => ({ key });
 const loadList = async (keys) => keys.map((key) => ({ key }));
@@ -65,7 +67,7 @@ const MANY = {
   },
 };
 
-/** Returns for each workload how it draws an id, and its number of slices. Half of them warm up. */
+/** Returns for each workload how it draws an id, and its least number of slices. Half warm up. */
 function workloads() {
   const random = seeded(20261228);
   let unused = 3 * SIZE;
@@ -90,7 +92,8 @@ export async function runLoads({ entry, call: name }, { cpu, turn }) {
   const measured = {};
   for (const [workload, [draw, slices]] of Object.entries(workloads())) {
     const times = [];
-    while (times.length < slices) {
+    const end = cpu() + WORKLOAD_US;
+    while (times.length < slices || cpu() < end) {
       const drawn = Array.from({ length: SLICE }, () => `user:${1e6 + 7_919 * draw()}`);
       const keys = JSON.parse(JSON.stringify(drawn));
       const start = cpu();
@@ -98,7 +101,7 @@ export async function runLoads({ entry, call: name }, { cpu, turn }) {
       await turn();
       times.push((1e3 * (cpu() - start)) / SLICE);
     }
-    measured[workload] = median(times.slice(slices / 2));
+    measured[workload] = median(times.slice(times.length >> 1));
   }
   return measured;
 }
