@@ -92,12 +92,12 @@ export function isOnlyForLoads<V>(how: LoadHow<V>): boolean {
     isEmpty = false;
   }
   // The loop does not see the getters of a class.
-  const { fresh, refreshAhead, signal } = how as LoadingOptions<V>;
+  const { fresh, refreshAhead, signal } = given;
   return (
     !isEmpty &&
     fresh === undefined &&
     refreshAhead === undefined &&
-    (signal === undefined || signal?.aborted === false)
+    (signal === undefined || (signal as AbortSignal | null)?.aborted === false)
   );
 }
 
