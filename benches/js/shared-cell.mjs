@@ -200,7 +200,8 @@ async function measure({ call, fill, check, isHot = false, misses = 0 }) {
 }
 
 const results = {};
-for (const { name, contestants } of cases) {
+// Plain calls come first, so that both of our versions have run the same code before each.
+for (const { name, contestants } of cases.toReversed()) {
   if (contestants.includes(who)) results[name] = await measure(CASES[name]);
 }
 process.stdout.write(`${JSON.stringify(results)}\n`, () => process.exit());
