@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt;
 use futures::future::{join_all, try_join_all};
 use gloo_timers::future::TimeoutFuture;
 use js_sys::{Array, JSON, Promise};
@@ -49,6 +50,31 @@ async fn what_is_written_by_one_transport_is_read_by_the_other() {
     assert_eq!(requests.get("k").await, Ok(Some("by socket".to_string())));
     assert_eq!(requests.get_with("loaded", async { 7 }).await, Ok(7));
     assert_eq!(sockets.get_with("loaded", async { 8 }).await, Ok(7));
+}
+
+#[wasm_bindgen_test]
+async fn stale_values_are_refreshed_and_tags_invalidated_by_both_transports() {
+    let hosts = start_nodes("").await;
+    for key @ scheme in SCHEMES {
+        let nodes = hosts.iter().map(|host| format!("{scheme}://{host}"));
+        let options = Client::builder().nodes(nodes).token(TOKEN).timeout(TIMEOUT);
+        let cache = options.stale_while_revalidate(TIMEOUT * 60).build().expect("they are valid");
+        let (tagged, other) = (cache.with_tags([scheme]), client("ws", &hosts, TOKEN));
+        let becomes = async |value: Option<u8>| {
+            while cache.get(key).await.expect("the nodes answer") != value {
+                TimeoutFuture::new(10).await;
+            }
+        };
+        tagged.set_with_ttl(key, &1, Duration::from_millis(1)).await.expect("it is stored");
+        TimeoutFuture::new(50).await;
+        becomes(None).await;
+        // This loader is not `Send`.
+        assert_eq!(tagged.get_or_load(key, TimeoutFuture::new(0).map(|()| 2)).await, Ok(1));
+        becomes(Some(2)).await;
+        assert_eq!(other.get_js(key).await, Ok(Some(2.into())));
+        assert_eq!(other.invalidate_tag(scheme).await, Ok(true));
+        assert_eq!(tagged.get_with(key, async { 3 }).await, Ok(3));
+    }
 }
 
 #[wasm_bindgen_test]

@@ -10,6 +10,8 @@ mod engines;
 mod faults;
 #[path = "client/guarantees.rs"]
 mod guarantees;
+#[path = "client/languages.rs"]
+mod languages;
 #[path = "client/loads.rs"]
 mod loads;
 #[path = "client/manual.rs"]
@@ -20,6 +22,8 @@ mod options;
 mod relay;
 #[path = "client/secrets.rs"]
 mod secrets;
+#[path = "client/stale.rs"]
+mod stale;
 #[path = "client/support.rs"]
 mod support;
 #[path = "client/values.rs"]

@@ -170,7 +170,8 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
     if rest.contains(',') {
         return Err("has a comma in its URL; give each node by itself, as list.split(',') does");
     }
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let parts = rest.find('/').and_then(|slash| rest.split_at_checked(slash));
+    let (authority, path) = parts.unwrap_or((rest, ""));
     let (host, port) = match authority.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => (host, port.parse::<u16>().ok()),
         _ => (authority, default_port),

@@ -1,7 +1,8 @@
 //! The interface of the storage behind a client: a quorum of nodes, or an engine.
 //!
-//! The client checks keys, encodes and decodes values, counts, and lets calls for one key share a
-//! load. The backend does everything else, including the near cache.
+//! The client checks keys, encodes and decodes values, counts, lets calls for one key share a
+//! load, and has the rules of tags and stale values. The backend does everything else, including
+//! the near cache.
 
 use core::pin::Pin;
 use core::time::Duration;
@@ -10,7 +11,8 @@ use super::address::NodeAddress;
 use super::error::ClientError;
 use super::value::Encoded;
 use super::{ClientStats, NodeStatus};
-use crate::cluster::Consistency;
+use crate::cluster::wire::Version;
+use crate::cluster::{Consistency, Now, ReplaceKind};
 
 /// The result of a call to a backend. Dropping it cancels the call; a write may still take effect.
 pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
@@ -21,13 +23,25 @@ pub(super) type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientErro
 /// connects. Keys have at most `KEY_BYTES_MAX` bytes. TTLs and timeouts are whole milliseconds, at
 /// least one. The backend checks the length of values.
 pub(super) trait Backend: Send + Sync {
-    /// Returns the value of a key. Only a read of [`Consistency::One`] may use a near copy.
+    /// Returns the near copy of a key, if there is a valid one.
+    fn near_copy(&self, key: &str) -> Option<Stored>;
+
+    /// Reads a key from the servers, and may keep a near copy.
     fn get<'a>(
         &'a self,
         key: &'a str,
         consistency: Consistency,
         timeout: Duration,
-    ) -> Answer<'a, Option<Encoded>>;
+    ) -> Answer<'a, Option<Stored>>;
+
+    /// As a quorum read, but with the deadline also of a value that is no envelope.
+    fn get_with_deadline<'a>(
+        &'a self,
+        key: &'a str,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Stored>> {
+        self.get(key, Consistency::Quorum, timeout)
+    }
 
     /// Stores a value.
     fn put<'a>(
@@ -37,6 +51,16 @@ pub(super) trait Backend: Send + Sync {
         ttl: Duration,
         timeout: Duration,
     ) -> Answer<'a, ()>;
+
+    /// Writes over an entry. Returns `false` if the key was written since `held` was read.
+    fn replace<'a>(
+        &'a self,
+        key: &'a str,
+        held: Held,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, bool>;
 
     /// Removes a key; returns whether it had a live entry.
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool>;
@@ -51,6 +75,21 @@ pub(super) trait Backend: Send + Sync {
     /// which may take longer than `timeout`.
     fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup>;
 
+    /// Takes the lease of a key that never has a value; `None` while another client holds it.
+    fn try_lease<'a>(
+        &'a self,
+        key: &'a str,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Box<dyn Lease>>>;
+
+    /// Returns the time by the clock of [`Stored::deadline_ms`].
+    fn now_ms(&self) -> u64;
+
+    /// Returns the longest TTL, as far as it is known.
+    fn max_ttl(&self) -> Duration {
+        Duration::MAX
+    }
+
     /// Fails if this TTL is known to be too long.
     fn check_ttl(&self, _ttl: Duration) -> Result<(), ClientError> {
         Ok(())
@@ -62,8 +101,8 @@ pub(super) trait Backend: Send + Sync {
     /// Returns the nodes or servers as they are known, without asking them.
     fn nodes(&self) -> Vec<NodeStatus>;
 
-    /// Fills in the counters of the backend: `near_hits`, and those of the coordinator.
-    fn count(&self, stats: &mut ClientStats);
+    /// Fills in the counters of the coordinator.
+    fn count(&self, _stats: &mut ClientStats) {}
 
     /// Switches to another set of nodes.
     fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError>;
@@ -75,10 +114,28 @@ pub(super) trait Backend: Send + Sync {
     fn drain(&self) -> Answer<'_, ()>;
 }
 
+/// What a backend has under a key.
+#[derive(Clone)]
+pub(super) struct Stored {
+    pub(super) value: Encoded,
+    pub(super) version: Version,
+    /// `u64::MAX` if there is none. Engines may also leave it out for a value that is no envelope.
+    pub(super) deadline_ms: u64,
+}
+
+/// The entry that [`Backend::replace`] writes over, from a quorum read.
+#[derive(Clone, Copy)]
+pub(super) struct Held {
+    pub(super) version: Version,
+    /// The time just before the read was sent.
+    pub(super) read_at: Now,
+    pub(super) kind: ReplaceKind,
+}
+
 /// The result of [`Backend::load`].
 pub(super) enum Lookup {
     /// The key has a value.
-    Found(Encoded),
+    Found(Stored),
     /// The key has no value, and this client has the lease to load it.
     Lease(Box<dyn Lease>),
 }

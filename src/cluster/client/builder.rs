@@ -4,13 +4,13 @@ use core::fmt;
 use core::time::Duration;
 use std::sync::Arc;
 
-use super::Client;
 use super::address::NodeAddress;
-use super::backend::Backend;
 use super::error::ClientError;
+use super::markers::RESERVED_PREFIX_BYTES_MAX;
 use super::nodes::Nodes;
 use super::options::{Options, TTL_MAX, Token, whole_timeout, whole_ttl};
 use super::value::Codec;
+use super::{AnyBackend, Client};
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::MaybeSend;
 
@@ -153,6 +153,27 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets how long after its TTL [`Client::get_or_load`] and [`Client::get_with`] may return an
+    /// entry while it is refreshed. The window is stored with each entry; the default is none.
+    pub const fn stale_while_revalidate(mut self, window: Duration) -> Self {
+        self.0.stale_while_revalidate = window;
+        self
+    }
+
+    /// Sets how long after its TTL an entry is returned in place of a loader's error. The window is
+    /// stored with each entry; the default is none.
+    pub const fn stale_if_error(mut self, window: Duration) -> Self {
+        self.0.stale_if_error = window;
+        self
+    }
+
+    /// Sets the prefix of the keys that tags and refreshes need, for a token that allows only keys
+    /// with a prefix. It has up to 256 bytes, and all clients that share entries need the same one.
+    pub fn reserved_prefix(mut self, prefix: impl Into<String>) -> Self {
+        self.0.reserved_prefix = prefix.into();
+        self
+    }
+
     /// Sets the longest TTL on nodes; the default is 24 hours. They have to allow it, too.
     pub const fn max_ttl(mut self, ttl: Duration) -> Self {
         self.0.max_ttl = ttl;
@@ -184,6 +205,11 @@ impl ClientBuilder {
         self.0.timeout = whole_timeout(self.0.timeout)?;
         self.0.default_ttl = whole_ttl(self.0.default_ttl)?;
         self.0.max_ttl = self.0.max_ttl.min(TTL_MAX);
+        let (bytes, limit) = (self.0.reserved_prefix.len(), RESERVED_PREFIX_BYTES_MAX);
+        if bytes > limit {
+            let text = format!("reserved_prefix has {bytes} bytes; give at most {limit}");
+            return Err(ClientError::invalid(text));
+        }
         let backend = match &self.0.engine {
             Some(_) if !self.0.nodes.is_empty() => {
                 return Err(ClientError::invalid("there are nodes and an engine; give only one"));
@@ -203,7 +229,7 @@ impl ClientBuilder {
 
 /// Returns the backend for the engine at `url`, which connects when it is first used.
 #[allow(unused_variables, reason = "without an engine there are no options to read")]
-fn open_engine(url: &str, options: &Options) -> Result<Box<dyn Backend>, ClientError> {
+fn open_engine(url: &str, options: &Options) -> Result<Box<AnyBackend>, ClientError> {
     #[cfg(all(
         any(feature = "redis", feature = "nats"),
         not(all(target_arch = "wasm32", target_os = "unknown"))

@@ -62,6 +62,8 @@ pub enum ClientError {
     NoRuntime,
     /// The client is closed.
     Closed,
+    /// The key begins like those that the client keeps for tags and refreshes. Nothing was sent.
+    ReservedKey,
 }
 
 /// Too few replicas answered.
@@ -112,6 +114,7 @@ impl ClientError {
                 "ERR_CACHE_INVALID_ARGUMENT"
             }
             Self::KeyTooLong { .. } | Self::ValueTooLarge { .. } => "ERR_CACHE_TOO_LARGE",
+            Self::ReservedKey => "ERR_CACHE_INVALID_KEY",
             Self::Busy { .. } => "ERR_CACHE_BUSY",
             Self::Value { .. } => "ERR_CACHE_SERIALIZATION",
             Self::Unsupported(_) | Self::NoRuntime => "ERR_CACHE_UNSUPPORTED",
@@ -139,6 +142,10 @@ impl fmt::Display for ClientError {
             Self::KeyTooLong { bytes, limit } => {
                 write!(out, "the key has {bytes} bytes, and the limit is {limit}; use a hash of it")
             }
+            Self::ReservedKey => out.write_str(
+                "keys that begin with reserved_prefix, U+FFFF and \"tidecache:\" are reserved; \
+                 give another key",
+            ),
             Self::ValueTooLarge { bytes, limit } => write!(
                 out,
                 "the value has {bytes} bytes, and the limit is {limit}; store it in parts"
@@ -147,12 +154,12 @@ impl fmt::Display for ClientError {
                 out,
                 "the TTL is longer than {} ms; give a shorter one, or raise max_ttl here and on \
                  the nodes (tidecache-node: --max-ttl)",
-                longest.as_millis()
+                longest.as_millis() as u64
             ),
             Self::TimeoutTooLong { longest } => write!(
                 out,
                 "the timeout is longer than the nodes allow; give at most {} ms",
-                longest.as_millis()
+                longest.as_millis() as u64
             ),
             Self::Busy { limit } => write!(
                 out,

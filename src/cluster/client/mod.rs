@@ -3,23 +3,31 @@
 //! A call passes through these steps:
 //! 1. [`Client`] checks the arguments, and `value/` encodes or decodes the value.
 //! 2. In `loads.rs`, the calls of `get_with` for one key share a load.
-//! 3. A [`Backend`] reads or writes the entry: `nodes/` with the coordinator and a task for each
+//! 3. `entry.rs` and `markers.rs` decide whether an entry is fresh, stale or invalidated.
+//! 4. A [`Backend`] reads or writes the entry: `nodes/` with the coordinator and a task for each
 //!    connection, or `engine/` in Redis, Valkey or NATS.
-//! 4. `platform/` has the tasks, timers and connections of tokio or of a browser.
+//! 5. `platform/` has the tasks, timers and connections of tokio or of a browser.
 
 mod address;
 mod backend;
+mod base64;
+mod breaker;
 mod builder;
 #[cfg(all(
     any(feature = "redis", feature = "nats"),
     not(all(target_arch = "wasm32", target_os = "unknown"))
 ))]
 mod engine;
+mod entry;
+mod envelope;
 mod error;
+mod flights;
 mod loads;
+mod markers;
 mod nodes;
 mod options;
 mod platform;
+mod refresh;
 mod value;
 
 use core::fmt;
@@ -41,10 +49,12 @@ use super::{Consistency, NodeState};
 
 pub use address::NodeAddress;
 use backend::Backend;
+use breaker::Breaker;
 pub use builder::ClientBuilder;
+use entry::{Entry, Freshness};
 pub use error::{ClientError, LoadError, NodeFailure, QuorumFailure};
-use loads::{Breaker, Flights};
-use options::{Options, whole_timeout, whole_ttl};
+use flights::Flights;
+use options::{Options, rounded_up, whole_timeout, whole_ttl};
 use value::Encoded;
 pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 
@@ -73,20 +83,30 @@ pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 /// the first call, restored when they are lost, and closed with the last clone.
 ///
 /// A call ends within its timeout. The timeout pauses while a write is queued behind large values.
+/// In a load, and for an entry with tags or a stale window, it applies to each request.
 /// Dropping the future cancels the call, but a write that has started may still take effect.
 /// Keys have up to 1 KiB, and encoded values on nodes up to 1 MiB.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
+    /// In whole milliseconds. Each call checks its range first.
     timeout: Duration,
     ttl: Duration,
     consistency: Consistency,
+    /// The names of the markers of its tags.
+    tags: Arc<[String]>,
 }
 
 /// The state that the clones of a client share.
 struct Inner {
-    backend: Box<dyn Backend>,
+    backend: Box<AnyBackend>,
     flights: Flights,
+    /// The markers that are being created or extended.
+    marker_writes: Flights,
+    /// The beginning of all reserved keys.
+    stem: String,
+    /// `stale_while_revalidate` and `stale_if_error`, in whole milliseconds.
+    windows: [Duration; 2],
     counts: Counts,
     /// Resolves when `closer` is dropped.
     closed: Shared<oneshot::Receiver<()>>,
@@ -96,10 +116,19 @@ struct Inner {
     breaker: Option<Breaker>,
 }
 
+/// The backend of a client.
+#[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
+type AnyBackend = dyn Backend;
+/// Browsers reach only nodes. Without a vtable, a page downloads only the methods that it calls.
+#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
+type AnyBackend = Arc<nodes::Nodes>;
+
 #[derive(Default)]
 struct Counts {
     hits: AtomicU64,
     misses: AtomicU64,
+    near_hits: AtomicU64,
+    stale_hits: AtomicU64,
     coalesced: AtomicU64,
     loads: AtomicU64,
     load_errors: AtomicU64,
@@ -107,19 +136,22 @@ struct Counts {
 }
 
 impl Client {
-    fn with_backend(backend: Box<dyn Backend>, options: &Options) -> Self {
+    fn with_backend(backend: Box<AnyBackend>, options: &Options) -> Self {
         let Options { codec, loads_when_unavailable, timeout, consistency, .. } = *options;
         let (sender, receiver) = oneshot::channel();
         let inner = Arc::new(Inner {
             backend,
             flights: Flights::default(),
+            marker_writes: Flights::default(),
+            stem: options.reserved_prefix.clone() + markers::STEM,
+            windows: [options.stale_while_revalidate, options.stale_if_error].map(rounded_up),
             counts: Counts::default(),
             closed: receiver.shared(),
             closer: Mutex::new(Some(sender)),
             codec,
             breaker: loads_when_unavailable.then(Breaker::new),
         });
-        Self { inner, timeout, ttl: options.default_ttl, consistency }
+        Self { inner, timeout, ttl: options.default_ttl, consistency, tags: Arc::new([]) }
     }
 
     /// Returns a clone whose calls have another timeout.
@@ -133,7 +165,7 @@ impl Client {
     /// ```
     #[must_use = "this client keeps its timeout"]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
-        Self { timeout, ..self.clone() }
+        Self { timeout: rounded_up(timeout), ..self.clone() }
     }
 
     /// Returns a clone whose `set` and `get_with` store with another TTL.
@@ -149,7 +181,7 @@ impl Client {
         Self { consistency, ..self.clone() }
     }
 
-    /// Returns the value of a key; `None` if it has none.
+    /// Returns the value of a key; `None` if it has none, or a stale or invalidated one.
     ///
     /// # Errors
     /// [`ClientError::Quorum`] or [`ClientError::Engine`] if the cache does not answer;
@@ -201,23 +233,40 @@ impl Client {
         self.write(key, self.encode(key, value)?, ttl).await
     }
 
-    /// Removes a key; returns whether it had a value.
+    /// Removes a key; returns whether it had a value, even a stale or invalidated one.
     ///
     /// # Errors
     /// As [`set_with_ttl`](Self::set_with_ttl).
     pub async fn delete(&self, key: &str) -> Result<bool, ClientError> {
         let timeout = self.check(key)?;
         self.inner.flights.detach(key);
-        self.inner.backend.delete(key, timeout).await
+        self.backend().delete(key, timeout).await
     }
 
-    /// Sets an entry to expire `ttl` from now; returns whether it exists. On nodes the deadline
-    /// never moves earlier, or later than `max_ttl` after the write.
+    /// Sets an entry to expire `ttl` from now; returns whether there is a fresh one. On nodes the
+    /// deadline never moves earlier, or later than `max_ttl` after the write.
     ///
     /// # Errors
     /// As [`set_with_ttl`](Self::set_with_ttl).
     pub async fn touch(&self, key: &str, ttl: Duration) -> Result<bool, ClientError> {
-        self.inner.backend.touch(key, whole_ttl(ttl)?, self.check(key)?).await
+        let (mut life, timeout, backend) = (whole_ttl(ttl)?, self.check(key)?, self.backend());
+        backend.check_ttl(life)?;
+        let end = platform::now().instant + timeout;
+        match self.read_entry(key, Consistency::Quorum).await {
+            Ok(Some(entry)) if entry.freshness != Freshness::Fresh => return Ok(false),
+            Ok(Some(Entry { envelope, .. })) => {
+                let tail = Duration::from_millis(envelope.lifetime.tail as u64);
+                life = life.saturating_add(tail).min(backend.max_ttl()).max(life);
+                let names: Vec<_> = envelope.tags.into_iter().map(|(name, _)| name).collect();
+                self.tokens(&names, life).await?;
+            }
+            // The backend checks the TTL, and decides about another program's data.
+            Ok(None) | Err(ClientError::Value { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        // If the read has outlasted the timeout, the runtime was blocked, which does not count.
+        let left = rounded_up(end.saturating_since(platform::now().instant));
+        backend.touch(key, life, if left.is_zero() { timeout } else { left }).await
     }
 
     /// Removes all entries, for all clients.
@@ -227,7 +276,7 @@ impl Client {
     pub async fn clear(&self) -> Result<(), ClientError> {
         let timeout = whole_timeout(self.timeout)?;
         self.inner.flights.detach_all();
-        self.inner.backend.clear(timeout).await
+        self.backend().clear(timeout).await
     }
 
     /// Waits until reads and writes can succeed. Other calls connect automatically; use this method
@@ -236,7 +285,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Quorum`] or [`ClientError::Engine`], with the cause, after the timeout.
     pub async fn connect(&self) -> Result<(), ClientError> {
-        self.inner.backend.connect(whole_timeout(self.timeout)?).await
+        self.backend().connect(whole_timeout(self.timeout)?).await
     }
 
     /// Returns the counters of this client and its clones.
@@ -245,20 +294,22 @@ impl Client {
         let mut stats = ClientStats {
             hits: counts.hits.load(Relaxed),
             misses: counts.misses.load(Relaxed),
+            near_hits: counts.near_hits.load(Relaxed),
+            stale_hits: counts.stale_hits.load(Relaxed),
             coalesced: counts.coalesced.load(Relaxed),
             loads: counts.loads.load(Relaxed),
             load_errors: counts.load_errors.load(Relaxed),
             unstored: counts.unstored.load(Relaxed),
             ..ClientStats::default()
         };
-        self.inner.backend.count(&mut stats);
+        self.backend().count(&mut stats);
         stats
     }
 
     /// Returns the nodes as this client last saw them, without asking them. Before the first call
     /// all are down.
     pub fn nodes(&self) -> Vec<NodeStatus> {
-        self.inner.backend.nodes()
+        self.backend().nodes()
     }
 
     /// Switches to another set of nodes, which requires a higher epoch. A new epoch starts empty,
@@ -272,7 +323,7 @@ impl Client {
         nodes: impl IntoIterator<Item: Into<NodeAddress>>,
         epoch: u64,
     ) -> Result<(), ClientError> {
-        self.inner.backend.reconfigure(nodes.into_iter().map(Into::into).collect(), epoch)
+        self.backend().reconfigure(nodes.into_iter().map(Into::into).collect(), epoch)
     }
 
     /// Closes this client and its clones: calls in progress and later ones fail with
@@ -282,15 +333,24 @@ impl Client {
     /// the last replica. Call it before the runtime ends, which would drop those.
     pub async fn close(&self) {
         self.inner.flights.detach_all();
-        self.inner.backend.close();
+        self.backend().close();
         // Cancels loaders after the backend is closed, so that no waiting call starts a new load.
         lock(&self.inner.closer).take();
-        let _ = self.inner.backend.drain().await;
+        let _ = self.backend().drain().await;
+    }
+
+    fn backend(&self) -> &(impl Backend + ?Sized) {
+        &*self.inner.backend
     }
 
     /// Reads a key, and counts the hit or miss.
     async fn read(&self, key: &str) -> Result<Option<Encoded>, ClientError> {
-        let found = self.inner.backend.get(key, self.consistency, self.check(key)?).await?;
+        self.check(key)?;
+        let mut found = self.near_hit(key).await;
+        if found.is_none() {
+            let entry = self.read_entry(key, self.consistency).await?;
+            found = entry.filter(|it| it.freshness == Freshness::Fresh).map(|it| it.value);
+        }
         let counts = &self.inner.counts;
         count(if found.is_some() { &counts.hits } else { &counts.misses });
         Ok(found)
@@ -298,8 +358,11 @@ impl Client {
 
     async fn write(&self, key: &str, value: Encoded, ttl: Duration) -> Result<(), ClientError> {
         let (timeout, ttl) = (self.check(key)?, whole_ttl(ttl)?);
+        markers::check_tags(&self.tags)?;
+        let tags = self.tokens(&self.tags, self.life(ttl)).await?;
+        let (value, life) = self.wrap(value, ttl, tags);
         self.inner.flights.detach(key);
-        self.inner.backend.put(key, value, ttl, timeout).await
+        self.backend().put(key, value, life, timeout).await
     }
 
     fn encode<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<Encoded, ClientError> {
@@ -316,6 +379,9 @@ impl Client {
     fn check(&self, key: &str) -> Result<Duration, ClientError> {
         if key.len() > KEY_BYTES_MAX {
             return Err(ClientError::KeyTooLong { bytes: key.len(), limit: KEY_BYTES_MAX });
+        }
+        if key.starts_with(&self.inner.stem) {
+            return Err(ClientError::ReservedKey);
         }
         whole_timeout(self.timeout)
     }
@@ -342,8 +408,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn count(counter: &AtomicU64) {
-    counter.fetch_add(1, Relaxed);
+/// Increments a counter, and returns its new value.
+fn count(counter: &AtomicU64) -> u64 {
+    counter.fetch_add(1, Relaxed) + 1
 }
 
 /// Reads and writes of JavaScript values, in pages and workers.
@@ -383,6 +450,8 @@ pub struct ClientStats {
     pub misses: u64,
     /// Hits that asked no node.
     pub near_hits: u64,
+    /// Calls that got a stale value: a hit while it is refreshed, a miss if a loader has failed.
+    pub stale_hits: u64,
     /// Calls of `get_with` that got the result of another call's loader.
     pub coalesced: u64,
     /// Loaders that were started.

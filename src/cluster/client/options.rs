@@ -30,6 +30,9 @@ pub(super) struct Options {
     pub(super) codec: Codec,
     pub(super) consistency: Consistency,
     pub(super) default_ttl: Duration,
+    pub(super) stale_while_revalidate: Duration,
+    pub(super) stale_if_error: Duration,
+    pub(super) reserved_prefix: String,
     pub(super) max_ttl: Duration,
     pub(super) timeout: Duration,
     pub(super) loads_when_unavailable: bool,
@@ -54,6 +57,9 @@ impl Default for Options {
             codec: Codec::default(),
             consistency: Consistency::Quorum,
             default_ttl: Duration::from_secs(300),
+            stale_while_revalidate: Duration::ZERO,
+            stale_if_error: Duration::ZERO,
+            reserved_prefix: String::new(),
             max_ttl: Duration::from_secs(24 * 3600),
             timeout: Duration::from_secs(1),
             loads_when_unavailable: false,
@@ -83,7 +89,8 @@ pub(super) fn whole_timeout(timeout: Duration) -> Result<Duration, ClientError> 
     Ok(rounded_up(timeout))
 }
 
-fn rounded_up(span: Duration) -> Duration {
+/// Rounds a duration up to whole milliseconds.
+pub(super) fn rounded_up(span: Duration) -> Duration {
     let millis = u64::from(span.subsec_nanos().div_ceil(1_000_000));
     Duration::from_millis(span.as_secs().saturating_mul(1000).saturating_add(millis))
 }

@@ -262,7 +262,6 @@ impl Coordinator {
 
     /// Returns the corrected time at `now`; the wall clock until a node has reported its own. O(1).
     #[cfg(any(feature = "client", feature = "js-client"))]
-    #[allow(dead_code)]
     pub(crate) fn wall_ms_at(&self, now: Now) -> u64 {
         self.exchange.clock.wall_ms(now)
     }

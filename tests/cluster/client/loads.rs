@@ -8,8 +8,9 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, join, join_all, select, try_join_all};
-use tidecache::cluster::{Client, ClientError, LoadError};
+use tidecache::cluster::{Client, ClientError, Consistency, LoadError};
 
+use crate::engines::copy_becomes;
 use crate::relay::Relay;
 use crate::support::{Node, TIMEOUT, connected, let_time_pass, options, three_nodes, until};
 
@@ -127,6 +128,22 @@ async fn loads_stop_waiting_for_a_silent_cache_until_it_answers_and_writes_do_no
 }
 
 #[tokio::test]
+async fn near_hits_do_not_keep_loads_waiting_for_a_silent_cache() {
+    let node = Node::start(&[]);
+    let relay = Relay::to(&node).await;
+    let options = Client::builder().nodes([&relay.url]).timeout(TIMEOUT).near_cache(10);
+    let cache = connected(options.consistency(Consistency::One).load_when_unavailable(true)).await;
+    cache.set("hot", "v").await.unwrap();
+    copy_becomes(&cache, "hot", "v").await;
+    relay.silence();
+    let hasty = cache.with_timeout(Duration::from_millis(50));
+    let misses = join_all(["a", "b", "c"].map(|key| hasty.get_with(key, async { 1 })));
+    let hit = hasty.get_with("hot", async { String::new() });
+    assert_eq!(join(misses, hit).await.1.as_deref(), Ok("v"));
+    assert_eq!(cache.get_with("k", async { 2 }).now_or_never(), Some(Ok(2)));
+}
+
+#[tokio::test]
 async fn a_cached_value_is_returned_while_an_earlier_call_is_not_polled() {
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;
@@ -167,6 +184,21 @@ async fn a_call_that_begins_after_a_write_does_not_get_the_value_of_an_older_loa
         join(cache.get_with("k", has_ended.map(Result::unwrap)), later).await,
         (Ok(1), Ok(2))
     );
+}
+
+#[tokio::test]
+async fn a_call_that_begins_after_a_delete_does_not_get_a_value_that_was_stored_before_it() {
+    let nodes = [Node::start(&[])];
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    let mut older = Box::pin(cache.get_with("k", async { 1 }));
+    until("the value is sent", async || {
+        assert_eq!(older.as_mut().now_or_never(), None);
+        cache.stats().loads == 1
+    })
+    .await;
+    until("it is stored", async || other.get("k").await == Ok(Some(1))).await;
+    other.delete("k").await.unwrap();
+    assert_eq!(join(cache.get_with("k", async { 2 }), older).await, (Ok(2), Ok(1)));
 }
 
 #[tokio::test]

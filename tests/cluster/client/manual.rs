@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tidecache::cluster::{Client, ClientError, Consistency, LoadError};
+use tidecache::cluster::{Client, ClientBuilder, ClientError, Consistency, LoadError};
 
 use crate::engines::peer::Peer;
 use crate::engines::text;
@@ -48,6 +48,18 @@ async fn load_report(cache: &Client) {
     }
 }
 
+async fn invalidate_prices(options: ClientBuilder) -> Result<(), ClientError> {
+    let cache = options
+        .stale_while_revalidate(Duration::from_secs(600)) // The old value at once.
+        .stale_if_error(Duration::from_secs(3600)) // The old value if loading fails.
+        .build()?;
+    let prices = cache.with_tags(["prices"]);
+    assert_eq!(prices.get_or_load("price:7", async { 250 }).await?, 250);
+    cache.invalidate_tag("prices").await?; // in JavaScript: invalidateTags('prices')
+    assert_eq!(cache.get::<u32>("price:7").await?, None);
+    Ok(())
+}
+
 async fn on_redis(url: &str) -> Result<(), Box<dyn std::error::Error>> {
     let cache = Client::builder()
         .engine(url)
@@ -68,7 +80,7 @@ fn this_file_has_each_example_of_the_manual_that_rustdoc_does_not_run() {
     let page = CHANGES.iter().fold(page.to_owned(), |page, (from, to)| page.replace(from, to));
     let own: String = include_str!("manual.rs").split_whitespace().collect();
     let examples: Vec<&str> = page.split("```rust,no_run").skip(1).collect();
-    assert_eq!(examples.len(), 3);
+    assert_eq!(examples.len(), 4);
     for example in examples {
         let lines = example.lines().take_while(|line| *line != "```");
         let shown = lines.filter(|line| !line.starts_with("# "));
@@ -82,6 +94,7 @@ async fn the_examples_for_nodes_store_what_javascript_reads() {
     let nodes = three_nodes(&[]);
     on_nodes(&nodes).await.unwrap();
     load_report(&connected(options(&nodes)).await).await;
+    invalidate_prices(options(&nodes)).await.unwrap();
     let script = "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: 60_000 });
         const found = await cache.getMany(['report', 'user:1', 'user:2']);
         console.log(JSON.stringify([...found.values()]));

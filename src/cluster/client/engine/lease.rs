@@ -48,6 +48,20 @@ impl EngineBackend {
             self.unless_closed(pin!(sleep_until(Instant::now() + pause))).await?;
         }
     }
+
+    /// Takes a lease without a guard; `None` while another client holds it.
+    pub(super) async fn claim(
+        self: &Arc<Self>,
+        key: &str,
+        limit: Duration,
+    ) -> Result<Option<Box<dyn Lease>>, ClientError> {
+        let mut load = Load::new(self, key);
+        match load.claim(limit).await {
+            // An engine that is full or read-only grants no leases, so each client loads.
+            Ok(true) | Err(ClientError::Engine(_)) => Ok(Some(Box::new(load))),
+            denied => denied.map(|_| None),
+        }
+    }
 }
 
 /// The loads of one client.

@@ -18,16 +18,18 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::backend::{Answer, Backend, Lookup};
+use super::backend::{Answer, Backend, Held, Lease, Lookup, Stored};
+use super::envelope::ENVELOPE;
 use super::options::{Options, Token};
 use super::value::{Encoded, ValueError};
-use super::{ClientError, ClientStats, NodeAddress, NodeStatus, platform};
+use super::{ClientError, NodeAddress, NodeStatus, platform};
 use crate::cluster::engine::address::Address;
 use crate::cluster::engine::header::{self, FORMAT, HEADER_BYTES, VersionGenerator};
 use crate::cluster::engine::window::within;
 use crate::cluster::engine::{
     EngineError, EngineLimits, EngineResult, EntryStore, PING_TIMEOUT, Shared, WriteCondition,
 };
+use crate::cluster::wire::Version;
 use crate::cluster::{Consistency, NodeState};
 use lease::Loads;
 use near::{DropCopy, NearCopies};
@@ -46,6 +48,8 @@ struct EngineBackend {
     servers: Shared<Vec<NodeStatus>>,
     /// Notified when a call has failed or is slow.
     failed: Notify,
+    /// Whether a read has found an envelope, so that reads ask for deadlines.
+    has_envelopes: AtomicBool,
     /// Whether the monitor runs.
     is_monitored: AtomicBool,
 }
@@ -75,6 +79,7 @@ pub(super) fn open(url: &str, options: &Options) -> Result<Option<Box<dyn Backen
         closed: SetOnce::new(),
         servers: Shared::new(servers.collect()),
         failed: Notify::new(),
+        has_envelopes: AtomicBool::new(false),
         is_monitored: AtomicBool::new(false),
     }))))
 }
@@ -99,26 +104,32 @@ fn refuse_options_of_nodes(options: &Options) -> Result<(), ClientError> {
 }
 
 impl Backend for Arc<EngineBackend> {
+    fn near_copy(&self, key: &str) -> Option<Stored> {
+        self.check_open().ok()?;
+        self.near.as_ref()?.get(key)
+    }
+
     fn get<'a>(
         &'a self,
         key: &'a str,
         consistency: Consistency,
         timeout: Duration,
-    ) -> Answer<'a, Option<Encoded>> {
+    ) -> Answer<'a, Option<Stored>> {
         match (consistency, &self.near) {
             (Consistency::All, _) => {
                 Box::pin(async { Err(self.unsupported("has no Consistency::All; leave it out")) })
             }
-            (Consistency::One, Some(near)) => Box::pin(async move {
-                self.check_open()?;
-                match near.get(key) {
-                    Some(copy) => Ok(Some(copy)),
-                    // Boxed, since this large future would otherwise enlarge that of every hit.
-                    None => Box::pin(self.read_and_keep(near, key, timeout)).await,
-                }
-            }),
+            (Consistency::One, Some(near)) => Box::pin(self.read_and_keep(near, key, timeout)),
             (Consistency::One | Consistency::Quorum, _) => Box::pin(self.read(key, timeout)),
         }
+    }
+
+    fn get_with_deadline<'a>(
+        &'a self,
+        key: &'a str,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Stored>> {
+        Box::pin(self.find(key, timeout))
     }
 
     fn put<'a>(
@@ -133,6 +144,22 @@ impl Backend for Arc<EngineBackend> {
             let store = self.store()?;
             let put = || store.put(key.as_bytes(), &stored, ttl_ms, WriteCondition::Always);
             self.write(Some(key), timeout, put).await.map(drop)
+        })
+    }
+
+    fn replace<'a>(
+        &'a self,
+        key: &'a str,
+        held: Held,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, bool> {
+        Box::pin(async move {
+            let ((stored, ttl_ms), store) = (self.prepare(value, ttl)?, self.store()?);
+            let _copy = self.drop_copy(Some(key));
+            let condition = WriteCondition::IfVersion(held.version.to_bytes());
+            self.call(timeout, || store.put(key.as_bytes(), &stored, ttl_ms, condition)).await
         })
     }
 
@@ -162,6 +189,19 @@ impl Backend for Arc<EngineBackend> {
         Box::pin(self.look_up(key, timeout))
     }
 
+    fn try_lease<'a>(
+        &'a self,
+        key: &'a str,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Box<dyn Lease>>> {
+        Box::pin(self.claim(key, timeout))
+    }
+
+    /// Engines report the time that is left, so the monotonic clock will do.
+    fn now_ms(&self) -> u64 {
+        platform::now().instant.as_nanos() / 1_000_000
+    }
+
     /// Waits until a server answers and changes are reported. Only network failures are retried.
     fn connect(&self, limit: Duration) -> Answer<'_, ()> {
         Box::pin(async move {
@@ -189,10 +229,6 @@ impl Backend for Arc<EngineBackend> {
         self.servers.get()
     }
 
-    fn count(&self, stats: &mut ClientStats) {
-        stats.near_hits = self.near.as_ref().map_or(0, NearCopies::hits);
-    }
-
     fn reconfigure(&self, _nodes: Vec<NodeAddress>, _epoch: u64) -> Result<(), ClientError> {
         self.check_open()?;
         Err(self.unsupported("finds its servers itself; build a new client for another address"))
@@ -210,14 +246,35 @@ impl Backend for Arc<EngineBackend> {
 }
 
 impl EngineBackend {
+    /// Reads a key. Only envelopes need their deadline, which costs Redis a script.
     async fn read(
         self: &Arc<Self>,
         key: &str,
         limit: Duration,
-    ) -> Result<Option<Encoded>, ClientError> {
-        let store = self.store()?;
-        let stored = self.call(limit, || store.read(key.as_bytes())).await?;
-        stored.map(|stored| decode(key, stored)).transpose()
+    ) -> Result<Option<Stored>, ClientError> {
+        if !self.has_envelopes.load(Ordering::Relaxed) {
+            let store = self.store()?;
+            let stored = self.call(limit, || store.read(key.as_bytes())).await?;
+            let found = stored.map(|stored| decode(key, stored, u64::MAX)).transpose()?;
+            if found.as_ref().is_none_or(|found| found.value.flags != ENVELOPE) {
+                return Ok(found);
+            }
+            self.has_envelopes.store(true, Ordering::Relaxed);
+        }
+        self.get_with_deadline(key, limit).await
+    }
+
+    /// Reads a key with its deadline.
+    async fn find(
+        self: &Arc<Self>,
+        key: &str,
+        limit: Duration,
+    ) -> Result<Option<Stored>, ClientError> {
+        let (store, start_ms) = (self.store()?, self.now_ms());
+        let found = self.call(limit, || store.find(key.as_bytes())).await?;
+        let Some(found) = found else { return Ok(None) };
+        let deadline_ms = u64::try_from(found.ttl_left_ms).map_or(u64::MAX, |left| start_ms + left);
+        decode(key, found.stored, deadline_ms).map(Some)
     }
 
     /// Reads a value with its lifetime, and keeps a near copy unless it has changed meanwhile.
@@ -226,15 +283,12 @@ impl EngineBackend {
         near: &NearCopies,
         key: &str,
         limit: Duration,
-    ) -> Result<Option<Encoded>, ClientError> {
-        let store = self.store()?;
+    ) -> Result<Option<Stored>, ClientError> {
         let Some(read) = near.begin_read(key) else { return self.read(key, limit).await };
-        let found = self.call(limit, || store.find(key.as_bytes())).await?;
-        let Some(found) = found else { return Ok(None) };
-        let value = decode(key, found.stored)?;
-        let ttl = u64::try_from(found.ttl_left_ms).map_or(Duration::MAX, Duration::from_millis);
-        near.keep(&read, key, &value, ttl);
-        Ok(Some(value))
+        Ok(self.find(key, limit).await?.inspect(|found| {
+            let left_ms = found.deadline_ms.saturating_sub(self.now_ms());
+            near.keep(&read, key, found, Duration::from_millis(left_ms));
+        }))
     }
 
     /// Writes a key, or all keys. Values that this client is loading for them will not be stored.
@@ -415,8 +469,8 @@ impl Drop for Monitor {
 }
 
 /// Removes the header of a stored value.
-fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
-    let Some(flags) = header::decode(&stored).map(|envelope| envelope.flags.into()) else {
+fn decode(key: &str, mut stored: Vec<u8>, deadline_ms: u64) -> Result<Stored, ClientError> {
+    let Some((flags, version)) = header::decode(&stored).map(|it| (it.flags, it.version)) else {
         let error = match header::newer_version(&stored) {
             Some(version) => ValueError::reading(
                 &format!("its format is version {version}, and this client reads version {FORMAT}"),
@@ -430,7 +484,8 @@ fn decode(key: &str, mut stored: Vec<u8>) -> Result<Encoded, ClientError> {
         return Err(ClientError::Value { key: key.into(), error });
     };
     stored.drain(..HEADER_BYTES);
-    Ok(Encoded { bytes: stored, flags })
+    let value = Encoded { bytes: stored, flags: flags.into() };
+    Ok(Stored { value, version: Version::from_bytes(version), deadline_ms })
 }
 
 fn no_answer(limit: Duration) -> EngineError {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::cluster::client::ClientError;
-use crate::cluster::client::value::Encoded;
+use crate::cluster::client::backend::Stored;
 use crate::cluster::engine::Shared;
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
 use crate::local::native::Cache;
@@ -25,12 +25,11 @@ pub(super) struct NearCopies {
 }
 
 struct NearState {
-    copies: Cache<String, Arc<Encoded>>,
+    copies: Cache<String, Arc<Stored>>,
     hasher: RandomState,
     /// Change counters: one per hash bucket of keys, and one for changes to all keys.
     key_changes: Box<[u64]>,
     all_changes: u64,
-    hits: u64,
 }
 
 /// A read that may leave a copy.
@@ -53,7 +52,6 @@ impl NearCopies {
             hasher: RandomState::new(),
             key_changes: vec![0; COUNTS].into(),
             all_changes: 0,
-            hits: 0,
         }));
         let changed = Arc::clone(&state);
         let on_change = move |key: Option<&[u8]>| {
@@ -65,11 +63,8 @@ impl NearCopies {
         Ok(Self { state, changes: ChangeFeed::new(Box::new(on_change)) })
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<Encoded> {
-        let mut state = self.state.lock();
-        let copy = Arc::clone(state.copies.get(key)?);
-        state.hits += 1;
-        drop(state);
+    pub(super) fn get(&self, key: &str) -> Option<Stored> {
+        let copy = Arc::clone(self.state.lock().copies.get(key)?);
         Some(Arc::unwrap_or_clone(copy))
     }
 
@@ -80,18 +75,14 @@ impl NearCopies {
         self.changes.is_complete().then(|| WatchedRead { changes, start: Instant::now() })
     }
 
-    /// Keeps a read's value unless the key has changed. `ttl` counts from the read's start.
-    pub(super) fn keep(&self, read: &WatchedRead, key: &str, value: &Encoded, ttl: Duration) {
+    /// Keeps a read's value for `ttl` at most, unless the key has changed.
+    pub(super) fn keep(&self, read: &WatchedRead, key: &str, value: &Stored, ttl: Duration) {
         let (key, copy) = (key.to_owned(), Arc::new(value.clone()));
         let mut state = self.state.lock();
-        let ttl = ttl.min(COPY_TTL_MAX).saturating_sub(read.start.elapsed());
+        let ttl = ttl.min(COPY_TTL_MAX.saturating_sub(read.start.elapsed()));
         if state.changes_of(&key) == read.changes && !ttl.is_zero() {
             state.copies.insert_with_ttl(key, copy, ttl);
         }
-    }
-
-    pub(super) fn hits(&self) -> u64 {
-        self.state.lock().hits
     }
 }
 
@@ -129,6 +120,8 @@ const COPY_TTL_MAX: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::client::value::Encoded;
+    use crate::cluster::wire::Version;
 
     /// Whether a read leaves a copy if `meanwhile` happens during it.
     fn leaves_a_copy(meanwhile: impl Fn(&NearCopies)) -> bool {
@@ -137,7 +130,9 @@ mod tests {
         near.changes.set_complete();
         let read = near.begin_read("k").expect("changes are reported");
         meanwhile(&near);
-        near.keep(&read, "k", &Encoded { bytes: vec![1], flags: 0 }, Duration::MAX);
+        let value = Encoded { bytes: vec![1], flags: 0 };
+        let stored = Stored { value, version: Version::ZERO, deadline_ms: u64::MAX };
+        near.keep(&read, "k", &stored, Duration::MAX);
         near.get("k").is_some()
     }
 

@@ -15,7 +15,7 @@ use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
 use super::address::NodeAddress;
-use super::backend::{Answer, Backend, Lease, Lookup};
+use super::backend::{Answer, Backend, Held, Lease, Lookup, Stored};
 use super::error::ClientError;
 use super::options::Options;
 use super::platform::Connector;
@@ -24,7 +24,7 @@ use super::{ClientStats, NodeStatus, lock, platform};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 use crate::cluster::{Action, Config, Consistency, Hit, LoadLease, NODES_MAX, Outcome, Quorum};
 
-use state::{Peer, State};
+use state::{CallKind, Peer, State};
 
 /// The state that the calls, the leases and the tasks of one client share.
 pub(super) struct Nodes {
@@ -34,25 +34,20 @@ pub(super) struct Nodes {
 }
 
 impl Backend for Arc<Nodes> {
+    fn near_copy(&self, key: &str) -> Option<Stored> {
+        lock(&self.state).near_copy(key.as_bytes())
+    }
+
     fn get<'a>(
         &'a self,
         key: &'a str,
         consistency: Consistency,
         timeout: Duration,
-    ) -> Answer<'a, Option<Encoded>> {
+    ) -> Answer<'a, Option<Stored>> {
         Box::pin(async move {
-            let near_copy = || lock(&self.state).near_copy(key.as_bytes());
-            if consistency == Consistency::One
-                && let Some((copy, hits)) = near_copy()
-            {
-                if hits.is_multiple_of(NEAR_HITS_PER_YIELD) {
-                    yield_now().await;
-                }
-                return Ok(Some(copy));
-            }
             let action = Action::Get { key: key.into(), consistency };
             Ok(match self.request(action, timeout).await? {
-                Outcome::Hit(hit) => Some(value_of(hit)),
+                Outcome::Hit(hit) => Some(hit.into()),
                 Outcome::Miss => None,
                 _ => unreachable!("a read ends with a value, a miss or a failure"),
             })
@@ -71,6 +66,20 @@ impl Backend for Arc<Nodes> {
             let action = Action::Put { key: key.into(), value, flags, ttl };
             self.request(action, timeout).await.map(drop)
         })
+    }
+
+    fn replace<'a>(
+        &'a self,
+        key: &'a str,
+        held: Held,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'a, bool> {
+        let version = self.change(|state| {
+            state.coordinator.replacing_version(state.now, held.version, held.read_at, held.kind)
+        });
+        self.fill(LoadLease { key: key.into(), version }, value, ttl, timeout)
     }
 
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
@@ -98,7 +107,7 @@ impl Backend for Arc<Nodes> {
         Box::pin(async move {
             let action = Action::Load { key: key.into() };
             Ok(match self.request(action, timeout).await? {
-                Outcome::Hit(hit) => Lookup::Found(value_of(hit)),
+                Outcome::Hit(hit) => Lookup::Found(hit.into()),
                 Outcome::Load(lease) => {
                     Lookup::Lease(Box::new(NodeLease { nodes: Arc::clone(self), lease }))
                 }
@@ -107,10 +116,28 @@ impl Backend for Arc<Nodes> {
         })
     }
 
-    fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
+    fn try_lease<'a>(
+        &'a self,
+        key: &'a str,
+        timeout: Duration,
+    ) -> Answer<'a, Option<Box<dyn Lease>>> {
         Box::pin(async move {
-            self.call(|state, waker| state.begin_connect(timeout, waker)).await.map(drop)
+            let outcome = self.call(CallKind::Lease(key.into()), timeout);
+            let Outcome::Load(lease) = outcome.await? else { return Ok(None) };
+            Ok(Some(Box::new(NodeLease { nodes: Arc::clone(self), lease }) as Box<dyn Lease>))
         })
+    }
+
+    fn now_ms(&self) -> u64 {
+        lock(&self.state).coordinator.wall_ms_at(platform::now())
+    }
+
+    fn max_ttl(&self) -> Duration {
+        lock(&self.state).max_ttl()
+    }
+
+    fn connect(&self, timeout: Duration) -> Answer<'_, ()> {
+        Box::pin(async move { self.call(CallKind::Connect, timeout).await.map(drop) })
     }
 
     fn check_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
@@ -170,16 +197,17 @@ impl Nodes {
         action: Action,
         timeout: Duration,
     ) -> impl Future<Output = Result<Outcome, ClientError>> {
-        self.call(move |state, waker| state.begin_request(action, timeout, waker))
+        self.call(CallKind::Request(action), timeout)
     }
 
-    /// Starts the tasks if necessary, and waits for the outcome of the call that `begin` registers.
+    /// Starts the tasks if necessary, and waits for the outcome of a call.
     /// [`Outcome::Failed`] is returned as an error.
     async fn call(
         self: &Arc<Self>,
-        begin: impl FnOnce(&mut State, &Waker) -> Result<u64, ClientError>,
+        kind: CallKind,
+        timeout: Duration,
     ) -> Result<Outcome, ClientError> {
-        let (mut begin, mut call) = (Some(begin), WaitingCall { nodes: self, id: None });
+        let (mut kind, mut call) = (Some(kind), WaitingCall { nodes: self, id: None });
         let mut starts = 0;
         poll_fn(|context| {
             loop {
@@ -198,12 +226,28 @@ impl Nodes {
                 starts += 1;
                 tasks::start(self, starts <= STARTS_MAX)?;
             }
-            if let Some(begin) = begin.take() {
-                call.id = Some(self.change(|state| begin(state, context.waker()))?);
+            if let Some(kind) = kind.take() {
+                call.id = Some(self.change(|state| state.begin(kind, timeout, context.waker()))?);
             }
             Poll::Pending
         })
         .await
+    }
+
+    /// Writes a value with the version of `ticket`; returns `false` if the key has a newer one.
+    fn fill(
+        self: &Arc<Self>,
+        ticket: LoadLease,
+        value: Encoded,
+        ttl: Duration,
+        timeout: Duration,
+    ) -> Answer<'_, bool> {
+        Box::pin(async move {
+            let Encoded { bytes: value, flags } = self.check(value, ttl)?;
+            let action = Action::Fill { ticket, value, flags, ttl };
+            let outcome = self.request(action, timeout).await?;
+            Ok(matches!(outcome, Outcome::Stored { .. }))
+        })
     }
 
     fn check(self: &Arc<Self>, value: Encoded, ttl: Duration) -> Result<Encoded, ClientError> {
@@ -211,22 +255,6 @@ impl Nodes {
         let (bytes, limit) = (value.bytes.len(), VALUE_BYTES_MAX);
         if bytes > limit { Err(ClientError::ValueTooLarge { bytes, limit }) } else { Ok(value) }
     }
-}
-
-/// A call yields once per this many near hits, so that the tasks can receive invalidations.
-const NEAR_HITS_PER_YIELD: u64 = 64;
-
-/// Lets other tasks run. Tokio's `yield_now` is not available in browsers.
-async fn yield_now() {
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        if core::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }
 
 /// The maximum number of times that one call restarts the tasks after their runtime has ended.
@@ -254,12 +282,7 @@ struct NodeLease {
 
 impl Lease for NodeLease {
     fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool> {
-        Box::pin(async move {
-            let Encoded { bytes: value, flags } = self.nodes.check(value, ttl)?;
-            let action = Action::Fill { ticket: self.lease.clone(), value, flags, ttl };
-            let outcome = self.nodes.request(action, timeout).await?;
-            Ok(matches!(outcome, Outcome::Stored { .. }))
-        })
+        self.nodes.fill(self.lease.clone(), value, ttl, timeout)
     }
 }
 
@@ -269,8 +292,10 @@ impl Drop for NodeLease {
     }
 }
 
-fn value_of(hit: Hit) -> Encoded {
-    Encoded { bytes: hit.value, flags: hit.flags }
+impl From<Hit> for Stored {
+    fn from(Hit { value: bytes, flags, version, expires_at_ms, .. }: Hit) -> Self {
+        Self { value: Encoded { bytes, flags }, version, deadline_ms: expires_at_ms }
+    }
 }
 
 /// A validated set of nodes, with overlapping read and write quorums.

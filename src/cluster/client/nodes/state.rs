@@ -9,14 +9,14 @@ use hashbrown::HashMap;
 use super::Membership;
 use super::calls::{Calls, Connects, Leases, LookupKey, Lookups, NO_CALL, store_waker};
 use crate::cluster::client::address::Endpoint;
+use crate::cluster::client::backend::Stored;
 use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
 use crate::cluster::client::platform::{LinkFailure, Received};
-use crate::cluster::client::value::Encoded;
 use crate::cluster::client::{ClientStats, NodeStatus, platform};
 use crate::cluster::coordinator::link::{
     ALONE, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
 };
-use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request, Version};
+use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request};
 use crate::cluster::{
     Action, Cause, ClientRequest, Config, Coordinator, Error, Input, Missing, NodeState, Now,
     Outcome, Output, Purpose, QuorumError,
@@ -37,8 +37,7 @@ pub(super) struct State {
     lookups: Lookups,
     connects: Connects,
     /// The near copies by their keys. The coordinator knows which versions are valid.
-    near: HashMap<Vec<u8>, (Version, Encoded)>,
-    near_hits: u64,
+    near: HashMap<Vec<u8>, Stored>,
     /// The timeout of the client's options.
     timeout: Duration,
     phase: Phase,
@@ -59,6 +58,16 @@ enum Phase {
     /// The client is sending its last messages, until this deadline at the latest.
     Closing(Instant),
     Closed,
+}
+
+/// What a call waits for.
+pub(super) enum CallKind {
+    /// Enough nodes are up.
+    Connect,
+    /// The outcome of a request.
+    Request(Action),
+    /// The lease of this key, or a miss while another client has it.
+    Lease(Vec<u8>),
 }
 
 /// The next steps of the main task.
@@ -87,7 +96,6 @@ impl State {
             lookups: Lookups::default(),
             connects: Connects::default(),
             near: HashMap::new(),
-            near_hits: 0,
             timeout,
             phase: Phase::Idle,
             newest_task: 0,
@@ -98,27 +106,29 @@ impl State {
         }
     }
 
-    /// Begins a call that waits until enough nodes are up, and returns its id.
-    pub(super) fn begin_connect(
+    /// Begins a call, and returns its id.
+    pub(super) fn begin(
         &mut self,
+        kind: CallKind,
         timeout: Duration,
         waker: &Waker,
     ) -> Result<u64, ClientError> {
         self.admit(waker)?;
+        if let CallKind::Request(action) = kind {
+            return Ok(self.begin_request(action, timeout, waker));
+        }
         let id = self.calls.add(waker, None, Duration::ZERO);
-        self.connects.add(id, self.now.instant, timeout);
-        self.dial(u32::MAX);
+        if let CallKind::Lease(key) = kind {
+            let request = ClientRequest { id, timeout, action: Action::Load { key } };
+            self.coordinator.handle_as(self.now, Input::Request(request), false);
+        } else {
+            self.connects.add(id, self.now.instant, timeout);
+            self.dial(u32::MAX);
+        }
         Ok(id)
     }
 
-    /// Begins a call that waits for the outcome of a request, and returns its id.
-    pub(super) fn begin_request(
-        &mut self,
-        action: Action,
-        timeout: Duration,
-        waker: &Waker,
-    ) -> Result<u64, ClientError> {
-        self.admit(waker)?;
+    fn begin_request(&mut self, action: Action, timeout: Duration, waker: &Waker) -> u64 {
         let (near_key, ttl) = match action {
             Action::Get { ref key, .. } | Action::Load { ref key } => {
                 ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
@@ -140,7 +150,7 @@ impl State {
         } else {
             self.submit(id, action, timeout);
         }
-        Ok(id)
+        id
     }
 
     /// Fails if the client is closed. Wakes the call if it has to restart the tasks.
@@ -173,12 +183,16 @@ impl State {
         }
     }
 
-    /// Returns the near copy of a key, if it is valid now, and the number of near hits.
-    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<(Encoded, u64)> {
-        let (version, copy) = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
-        let is_valid = self.coordinator.near_version(platform::now(), key) == Some(*version);
-        self.near_hits += u64::from(is_valid);
-        is_valid.then(|| (copy.clone(), self.near_hits))
+    /// Returns the near copy of a key, if it is valid now.
+    pub(super) fn near_copy(&mut self, key: &[u8]) -> Option<Stored> {
+        let copy = self.near.get(key).filter(|_| self.phase == Phase::Running)?;
+        let is_valid = self.coordinator.near_version(platform::now(), key) == Some(copy.version);
+        is_valid.then(|| copy.clone())
+    }
+
+    /// Returns the longest TTL that the options and all nodes that have answered allow.
+    pub(super) fn max_ttl(&self) -> Duration {
+        self.peers.iter().map(|peer| peer.max_ttl).fold(self.config.max_ttl, Duration::min)
     }
 
     pub(super) fn nodes(&self) -> Vec<NodeStatus> {
@@ -195,7 +209,6 @@ impl State {
         let counted = self.coordinator.stats();
         (stats.repairs, stats.hints) = (counted.repairs, counted.hints);
         (stats.hedges, stats.failovers) = (counted.hedges, counted.failovers);
-        stats.near_hits = self.near_hits;
     }
 
     /// Switches to the nodes of a higher epoch, or to new addresses of the same nodes.
@@ -375,8 +388,7 @@ impl State {
             && hit.may_keep
             && self.peers[hit.node as usize].link.is_pushed_to()
         {
-            let copy = Encoded { bytes: hit.value.clone(), flags: hit.flags };
-            self.near.insert(key, (hit.version, copy));
+            self.near.insert(key, hit.clone().into());
         }
         call.result = Some(match outcome {
             Outcome::Failed(error) => Err(error_of(error, &self.peers, call.ttl)),

@@ -19,12 +19,17 @@ mod tokio;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 mod web;
 
+use core::future::poll_fn;
 use core::task::{Context, Poll};
+use core::time::Duration;
+
+use futures::channel::oneshot;
 
 #[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
 pub(super) use self::tokio::*;
 #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
 pub(super) use self::web::*;
+use super::ClientError;
 use crate::local::future::MaybeSend;
 
 /// An open connection to a node. It does not read frames. Dropping it closes it.
@@ -85,6 +90,31 @@ pub(super) fn lost(reason: impl Into<String>) -> LinkFailure {
     LinkFailure::Lost(Some(reason.into()))
 }
 
+/// Lets other tasks run. Tokio's `yield_now` is not available in browsers.
+pub(super) async fn yield_now() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if core::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// Waits for a time. The timer is in a task, so that this future is `Send` in browsers, too.
+pub(super) async fn pause(span: Duration) -> Result<(), ClientError> {
+    let ((sender, ended), end) = (oneshot::channel::<()>(), now().instant + span);
+    spawn(async move {
+        let mut alarm = Alarm::default();
+        poll_fn(|context| alarm.poll_until(end, context)).await;
+        drop(sender);
+    })?;
+    let _ = ended.await;
+    Ok(())
+}
+
 /// The subprotocol of a WebSocket. The token is a second one ([`bearer_protocol`]).
 pub(super) const PROTOCOL: &str = "tidecache.resp3.v1";
 
@@ -98,5 +128,5 @@ pub(super) const LOCKED_OUT: &str =
 /// Returns the subprotocol that carries a token. A browser's socket has no headers, and a URL would
 /// end up in logs.
 pub(super) fn bearer_protocol(token: &str) -> String {
-    format!("bearer.{}", data_encoding::BASE64URL_NOPAD.encode(token.as_bytes()))
+    format!("bearer.{}", super::base64::for_urls(token.as_bytes()))
 }

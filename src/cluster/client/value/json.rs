@@ -280,7 +280,8 @@ pub(super) fn write_integer(out: &mut String, integer: i64) {
 pub(super) fn write_string(out: &mut String, mut text: &str) {
     out.push('"');
     while let Some(plain) = text.bytes().position(needs_escape) {
-        out.push_str(&text[..plain]);
+        // Indexing a `str` would add its panic message, with tables of Unicode, to a page: 3 kB.
+        out.push_str(text.get(..plain).unwrap_or_default());
         match text.as_bytes()[plain] {
             b'"' => out.push_str("\\\""),
             b'\\' => out.push_str("\\\\"),
@@ -289,7 +290,7 @@ pub(super) fn write_string(out: &mut String, mut text: &str) {
             b'\t' => out.push_str("\\t"),
             control => _ = write!(out, "\\u{control:04x}"),
         }
-        text = &text[plain + 1..];
+        text = text.get(plain + 1..).unwrap_or_default();
     }
     out.push_str(text);
     out.push('"');

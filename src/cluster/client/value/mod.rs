@@ -162,4 +162,4 @@ fn read(codec: Codec, encoded: &Encoded) -> Result<(Graph<'_>, Id), ValueError> 
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -39,10 +39,10 @@ fn refusal<T: DeserializeOwned + Debug>(text: &str) -> String {
 }
 
 /// `SplitMix64`, whose seed is `SEED` or 1.
-struct Random(u64);
+pub(crate) struct Random(u64);
 
 impl Random {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("it is valid"));
         println!("SEED={seed}");
         Self(seed)
@@ -55,7 +55,7 @@ impl Random {
         mixed ^ mixed >> 31
     }
 
-    fn below(&mut self, end: usize) -> usize {
+    pub(crate) fn below(&mut self, end: usize) -> usize {
         (self.bits() % end as u64) as usize
     }
 

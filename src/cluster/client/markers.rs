@@ -1,0 +1,214 @@
+//! Tags. Each tag in use has a *marker*: an entry under a reserved key, with a random token.
+//!
+//! An entry records the tokens of its tags, and is valid only while each marker has that token.
+//! Invalidating a tag deletes its marker. So a marker that is evicted or lost causes misses, and
+//! never brings a value back.
+
+use core::future::poll_fn;
+use core::task::Poll;
+use core::time::Duration;
+
+use super::backend::{Answer, Backend, Held, Lookup, Stored};
+use super::entry::millis;
+use super::envelope::{NAME_BYTES_MAX, TAGS_MAX};
+use super::flights::{FlightEnd, Member};
+use super::options::whole_timeout;
+use super::value::Encoded;
+use super::{Client, ClientError, platform};
+use crate::cluster::wire::limits::KEY_BYTES_MAX;
+use crate::cluster::{Consistency, ReplaceKind};
+
+impl Client {
+    /// Returns a clone that adds these tags to the entries that it sets and loads. Its writes fail
+    /// if it has more than 1,024 tags, or one of more than 512 bytes.
+    ///
+    /// ```no_run
+    /// # use tidecache::cluster::{Client, ClientError};
+    /// # async fn run(cache: Client) -> Result<(), ClientError> {
+    /// cache.with_tags(["users"]).set("user:1", "Ada").await?;
+    /// cache.invalidate_tag("users").await?;
+    /// assert_eq!(cache.get::<String>("user:1").await?, None);
+    /// # Ok(()) }
+    /// ```
+    #[must_use = "this client keeps its tags"]
+    pub fn with_tags(&self, tags: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        let mut names = self.tags.to_vec();
+        for name in tags.into_iter().map(|tag| name_of(tag.as_ref())) {
+            if let Err(at) = names.binary_search(&name) {
+                names.insert(at, name);
+            }
+        }
+        Self { tags: names.into(), ..self.clone() }
+    }
+
+    /// Makes all entries with this tag misses for all clients, also stale ones and those that are
+    /// being loaded. Returns whether the tag was in use. It takes two requests, however many
+    /// entries there are; they take up room until they expire or are overwritten.
+    ///
+    /// # Errors
+    /// As [`delete`](Self::delete); [`ClientError::InvalidArgument`] for a tag over 512 bytes.
+    pub async fn invalidate_tag(&self, tag: &str) -> Result<bool, ClientError> {
+        let (name, timeout) = (name_of(tag), whole_timeout(self.timeout)?);
+        check_tags(core::slice::from_ref(&name))?;
+        self.backend().delete(&self.reserved(ANY_TAG), timeout).await?;
+        self.backend().delete(&self.reserved(&name), timeout).await
+    }
+
+    /// Returns the key of a marker, or of another reserved name.
+    pub(super) fn reserved(&self, name: &str) -> String {
+        self.inner.stem.clone() + name
+    }
+
+    /// Whether near copies of all markers have these tokens.
+    pub(super) fn are_copied(&self, tags: &[(String, u64)]) -> bool {
+        tags.iter().all(|(name, token)| {
+            let copy = self.backend().near_copy(&self.reserved(name));
+            *token != VOID && copy.is_some_and(|marker| token_of(&marker) == *token)
+        })
+    }
+
+    /// Whether all markers still have these tokens.
+    pub(super) async fn are_current(
+        &self,
+        tags: &[(String, u64)],
+        consistency: Consistency,
+    ) -> Result<bool, ClientError> {
+        let mut reads: Vec<Answer<'_, u64>> = Vec::new();
+        for (name, _) in tags {
+            reads.push(Box::pin(async move {
+                let key = self.reserved(name);
+                let marker = match self.near_copy(&key, consistency) {
+                    None => self.backend().get(&key, consistency, self.timeout).await?,
+                    copy => copy,
+                };
+                Ok(marker.as_ref().map_or(VOID, token_of))
+            }));
+        }
+        let found = all_tokens(reads).await?;
+        Ok(tags.iter().zip(found).all(|((_, token), found)| *token == found && found != VOID))
+    }
+
+    /// Returns the tokens of markers, for an entry that the backend keeps for `life`. Creates those
+    /// that are missing, and extends those that would expire before the entry.
+    pub(super) async fn tokens(
+        &self,
+        names: &[String],
+        life: Duration,
+    ) -> Result<Vec<(String, u64)>, ClientError> {
+        let mut reads: Vec<Answer<'_, u64>> = Vec::new();
+        for name in names {
+            reads.push(Box::pin(self.token(self.reserved(name), millis(life))));
+        }
+        Ok(names.iter().cloned().zip(all_tokens(reads).await?).collect())
+    }
+
+    /// Returns the token of a marker; [`VOID`] if the backend does not keep it.
+    async fn token(&self, key: String, life_ms: f64) -> Result<u64, ClientError> {
+        let (backend, mut writes, mut token) = (self.backend(), 0, VOID);
+        for _ in 0..READS_MAX {
+            let read_at = platform::now();
+            let marker = backend.get_with_deadline(&key, self.timeout).await?;
+            token = marker.as_ref().map_or(VOID, token_of);
+            let ttl = Duration::from_millis((2.0 * life_ms + SPARE_MS) as u64).min(self.life_max());
+            let needed_ms = (life_ms + SPARE_MS / 2.0).min(millis(ttl) * 15.0 / 16.0);
+            let end_ms = backend.now_ms().saturating_add(needed_ms as u64);
+            if writes == WRITES_MAX || marker.as_ref().is_some_and(|it| it.deadline_ms >= end_ms) {
+                break;
+            }
+            if writes > 0 && marker.is_none() {
+                // Nodes store no loaded value just after a start, or a delete by a faster clock.
+                platform::pause(RETRY_PAUSE).await?;
+                backend.connect(self.timeout).await?;
+            }
+            // Calls share a write, since nodes would grant its lease to all calls of this client.
+            let mut member = self.inner.marker_writes.join(&key);
+            let end = member.end();
+            if member.lead() {
+                writes += 1;
+                let kind = ReplaceKind::Marker;
+                let held = marker.map(|it| (Held { version: it.version, read_at, kind }, it.value));
+                platform::spawn(self.clone().write_marker(member, held, ttl))?;
+            }
+            if let Ok(FlightEnd::Failed(error)) = end.await {
+                // If a marker cannot be extended, the entry only ends early.
+                return if token == VOID { Err(error) } else { Ok(token) };
+            }
+        }
+        Ok(token)
+    }
+
+    /// Extends a marker, or stores a new one like a loaded value: a plain write may act twice, and
+    /// restore a deleted token. It runs as a task, so no call waits for one that is not polled.
+    async fn write_marker(self, leader: Member, held: Option<(Held, Encoded)>, ttl: Duration) {
+        let (backend, key, timeout) = (self.backend(), leader.key(), self.timeout);
+        let failure = if let Some((held, token)) = held {
+            backend.replace(key, held, token, ttl, timeout).await.err()
+        } else {
+            let token = Encoded { bytes: platform::random().to_be_bytes().into(), flags: 0 };
+            match backend.load(key, timeout).await {
+                Ok(Lookup::Lease(lease)) => lease.fill(token, ttl, timeout).await.err(),
+                other => other.err(),
+            }
+        };
+        if let Some(error) = failure {
+            leader.finish(FlightEnd::Failed(error));
+        }
+    }
+}
+
+/// Checks the names of markers against the limits of an envelope.
+pub(super) fn check_tags(names: &[String]) -> Result<(), ClientError> {
+    let (count, longest) = (names.len(), names.iter().map(String::len).max().unwrap_or(0));
+    Err(ClientError::invalid(if count > TAGS_MAX {
+        format!("there are {count} tags; give at most {TAGS_MAX}")
+    } else if longest > NAME_BYTES_MAX {
+        let (bytes, limit) = (longest - 1, NAME_BYTES_MAX - 1);
+        format!("a tag has {bytes} bytes, and the limit is {limit}; use a hash of it")
+    } else {
+        return Ok(());
+    }))
+}
+
+fn token_of(marker: &Stored) -> u64 {
+    marker.value.bytes.as_slice().try_into().map_or(VOID, u64::from_be_bytes)
+}
+
+fn name_of(tag: &str) -> String {
+    format!("t{tag}")
+}
+
+/// Runs reads concurrently, as `try_join_all` does with more code for a page to download.
+async fn all_tokens(mut reads: Vec<Answer<'_, u64>>) -> Result<Vec<u64>, ClientError> {
+    let mut tokens = vec![None; reads.len()];
+    poll_fn(|context| {
+        for (read, token) in reads.iter_mut().zip(&mut tokens) {
+            if token.is_none()
+                && let Poll::Ready(found) = read.as_mut().poll(context)?
+            {
+                *token = Some(found);
+            }
+        }
+        tokens.iter().copied().collect::<Option<_>>().map_or(Poll::Pending, |all| Ok(all).into())
+    })
+    .await
+}
+
+/// Reserved keys begin with the option `reserved_prefix` and this.
+pub(super) const STEM: &str = "\u{ffff}tidecache:";
+pub(super) const RESERVED_PREFIX_BYTES_MAX: usize = 256;
+const _: () = assert!(RESERVED_PREFIX_BYTES_MAX + STEM.len() + NAME_BYTES_MAX <= KEY_BYTES_MAX);
+
+/// The marker that each invalidation deletes first. It protects loads in JavaScript, which may add
+/// tags while they run.
+const ANY_TAG: &str = "*";
+
+/// The token of a tag that could not be confirmed. An entry with it is never valid.
+const VOID: u64 = 0;
+
+/// A marker lives twice as long as its entry, plus this.
+const SPARE_MS: f64 = 60_000.0;
+/// How often a call tries to create or extend a marker.
+const WRITES_MAX: u32 = 3;
+/// How often it reads one. Each write of another call, which it waits for, doubles the lifetime.
+const READS_MAX: u32 = 20;
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
