@@ -154,17 +154,17 @@ export class LoaderRun<V> extends Flight<V> {
     const end = (): void => {
       this.#leave(true);
     };
-    const aborted = new Promise<never>((_, reject) => {
-      this.onEnd = (reason) => {
-        this.isAborted = true;
-        this.#isDetached ||= !request.isPlain;
-        if (reason instanceof CacheLoadError) {
-          this.#fail();
-        }
-        end();
-        reject(reason as Error);
-      };
-    });
+    let fail!: (reason: unknown) => void;
+    const aborted = new Promise<never>((_, reject) => (fail = reject));
+    this.onEnd = (reason) => {
+      this.isAborted = true;
+      this.#isDetached ||= !request.isPlain;
+      if (reason instanceof CacheLoadError) {
+        this.#fail();
+      }
+      end();
+      fail(reason);
+    };
     this.result = Promise.race([this.#load(background), aborted]);
     this.result.then(end, end);
   }
