@@ -19,7 +19,7 @@ before(startServers);
 after(stopServers);
 
 const RELEASED = await releasedApi();
-const [CLIENTS, WORKERS, CALLS_EACH] = [4, 12, 30];
+const [CLIENTS, WORKERS, CALLS_EACH] = [4, 12, 25];
 const KEYS = ['a', 'b', 'c'];
 const TAGS = ['x', 'y', 'z'];
 const ORIGIN_DOWN = new Error('the origin is down');
@@ -90,12 +90,13 @@ class History {
 
 /** One random call. The names in {@link WEIGHTS} are its methods. */
 class Call {
-  constructor({ history, released, minTtlMs }, client, random) {
-    Object.assign(this, { history, released, client, random });
+  constructor(world, client, random, given = {}) {
+    const { history, released, minTtlMs } = world;
+    Object.assign(this, { world, history, released, client, random });
     this.begun = ++history.step;
-    this.space = random.pick(['', 'n']);
+    this.space = given.space ?? random.pick(['', 'n']);
     this.cache = this.space === '' ? client : client.namespace(this.space);
-    [this.key, this.tag] = [random.pick(KEYS), random.pick(TAGS)];
+    [this.key, this.tag] = [given.key ?? random.pick(KEYS), given.tag ?? random.pick(TAGS)];
     this.name = `${this.space}/${this.key}`;
     const isPlain = random.happens(0.25);
     this.tags = TAGS.filter(() => !isPlain && random.happens(0.3));
@@ -107,10 +108,32 @@ class Call {
     this.outcome = random.pick(['value', 'value', 'value', 'value', 'undefined', 'error']);
   }
 
+  /** Makes the call. Any error is a fault, except that of the loader or of a caller's limit. */
+  async run(method) {
+    await this[method]().catch((error) => {
+      const hasGivenUp = error.code === 'ERR_CACHE_LOAD_TIMEOUT' || error.name === 'TimeoutError';
+      if (error !== ORIGIN_DOWN && !hasGivenUp)
+        this.history.faults.push(`${method}: ${error.stack}`);
+    });
+    this.history.count('calls');
+  }
+
+  /** Has some client change a key during its load, and this one ask again. Chance rarely does. */
+  async #disturb(key) {
+    const { world, random, space } = this;
+    const given = { space, key, tag: this.added[0] ?? this.tags[0] };
+    const change = random.pick(['set', 'delete', 'expire', 'invalidate', 'invalidate']);
+    await new Call(world, random.pick(world.caches), random, given).run(change);
+    if (random.happens(0.5))
+      world.pending.push(new Call(world, this.client, random, given).run('load'));
+  }
+
   #loader = async ({ key, setOptions }) => {
     const subjects = [`${this.space}/${key}`, this.space, ...this.tags, ...this.added];
     const value = this.history.value(subjects, this.outcome === 'undefined');
-    await letTimePass(this.loadMs);
+    const work = this.random.happens(0.3) ? this.#disturb(key) : letTimePass(this.loadMs);
+    this.world.pending.push(work);
+    await work;
     if (this.outcome === 'error') throw ORIGIN_DOWN;
     if (this.added.length > 0) setOptions({ tags: this.added });
     return value;
@@ -212,14 +235,8 @@ async function slowLines(t, ports, random) {
 }
 
 async function work(world, client, random) {
-  const { history } = world;
   for (let calls = 0; calls < CALLS_EACH; calls++) {
-    const method = random.pick(METHODS);
-    await new Call(world, client, random)[method]().catch((error) => {
-      const hasGivenUp = error.code === 'ERR_CACHE_LOAD_TIMEOUT' || error.name === 'TimeoutError';
-      if (error !== ORIGIN_DOWN && !hasGivenUp) history.faults.push(`${method}: ${error.stack}`);
-    });
-    history.count('calls');
+    await new Call(world, client, new Random(random.below(2 ** 32))).run(random.pick(METHODS));
   }
 }
 
@@ -227,18 +244,20 @@ async function search(t, backend) {
   const clients = await Clients.of(t, backend);
   const portOf = await slowLines(t, clients.place.ports, new Random(1));
   const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
-  const caches = await Promise.all(
-    Array.from({ length: CLIENTS }, () => clients.open(options, portOf)),
-  );
+  const caches = [];
+  while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
   const released = await clients.open({}, portOf, RELEASED);
   const counts = {};
   await forSeeds(1, async (_, seed) => {
     const history = Object.assign(new History(backend.isEngine), { counts });
-    const world = { history, released, minTtlMs: backend.minTtlMs };
+    const world = { history, caches, released, pending: [], minTtlMs: backend.minTtlMs };
     const start = (_, at) => work(world, caches[at % CLIENTS], new Random(WORKERS * seed + at));
     await Promise.all(Array.from({ length: WORKERS }, start));
+    do {
+      await Promise.all(world.pending.splice(0));
+      await clients.loaded();
+    } while (world.pending.length > 0);
     assert.deepEqual(history.faults, []);
-    for (const cache of caches) await clients.settled(cache);
     await released.clear();
   });
   t.diagnostic(JSON.stringify(counts));

@@ -154,7 +154,7 @@ export const KINDS = [
   nodes,
   redisNodes,
   redis('ioredis', 'redis'),
-  redis('node-redis', 'cluster'),
+  redis('iovalkey', 'cluster'),
   nats,
   gateway('ws', 'nats'),
   gateway('http', 'valkey'),
