@@ -126,6 +126,7 @@ async function share(gateway, direct, kill) {
   );
 
   await loadOnce([one, two]);
+  await shareStaleValue(one, direct);
 
   // A copy in the page, dropped when Node writes.
   const near = () =>
@@ -147,6 +148,19 @@ async function share(gateway, direct, kill) {
   const seen = () => direct.get('k2', undefined, { timeout: '2s' }).catch(() => undefined);
   await until('it is seen by Node', async () => (await seen()) === 'k2 after');
   await until('it is near again', async () => (await near())[1] === 1);
+}
+
+/** Has a page serve, refresh and invalidate an entry of a namespace that Node has written. */
+async function shareStaleValue(page, direct) {
+  const news = direct.namespace('news');
+  const how = { tags: ['front'], staleWhileRevalidate: '1h' };
+  await news.set('k', 'old', how);
+  await news.expire('k');
+  const load = (how) => globalThis.cache.namespace('news').getOrSetEntry('k', () => 'new', how);
+  assert.deepEqual(await page.evaluate(load, how), { value: 'old', status: 'stale' });
+  await until('the page has refreshed it', async () => (await news.get('k')) === 'new');
+  assert.equal(await call(page, 'invalidateTags', 'front'), 1);
+  assert.equal(await news.has('k'), false);
 }
 
 /** Has pages load one key at the same time: one loader runs. */

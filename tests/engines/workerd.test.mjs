@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
-import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { withNative } from '../node/lib/native.mjs';
 import { makeProject } from '../package/lib/project.mjs';
 import { TODAY } from '../package/lib/workerd.mjs';
@@ -19,18 +19,25 @@ const [CROWD, CROWDS] = [24, 3];
 
 /**
  * A worker that counts its requests in a cache, and asks for more than one key at a time. Requests
- * with an id have a key of their own, and one that all load.
+ * with an id have a key of their own, and one that all load. Those for news share a tagged entry.
  */
 const worker = (options) => `
+import { waitUntil } from 'cloudflare:workers';
 import { DistributedCache } from 'tidecache/cluster';
 import { redisEngine } from 'tidecache/redis';
 const timeout = ${LONG_TIMEOUT_MS};
-const cache = new DistributedCache({ timeout, token: async () => 'r1ght-s3cret', ${options} });
+const token = async () => 'r1ght-s3cret';
+const cache = new DistributedCache({ timeout, token, waitUntil, ${options} });
+const news = cache.namespace('news', { tags: ['front'], staleWhileRevalidate: '1h' });
 const load = () => new Promise((resolve) => setTimeout(resolve, 20, 'made'));
 export default {
   async fetch(request) {
-    const id = new URL(request.url).searchParams.get('id');
-    if (id !== null) {
+    const { id, edition, call } = Object.fromEntries(new URL(request.url).searchParams);
+    if (call !== undefined) return Response.json((await news[call]('front')) ?? null);
+    if (edition !== undefined) {
+      return Response.json(await news.getOrSet('front', () => load().then(() => edition)));
+    }
+    if (id !== undefined) {
       const before = await cache.get(id, 'none');
       await cache.set(id, id);
       const shared = await cache.getOrSet('shared' + Math.floor(id / ${CROWD}), load);
@@ -57,6 +64,7 @@ async function ask(name, options) {
     bundle: true,
     conditions: ['workerd', 'worker', 'browser'],
     entryPoints: [path.join(project, 'app.js')],
+    external: ['cloudflare:workers'],
     format: 'esm',
     loader: { '.wasm': 'copy' },
     logLevel: 'silent',
@@ -84,10 +92,23 @@ async function ask(name, options) {
       const ids = Array.from({ length: CROWD }, (_, at) => crowd * CROWD + at);
       answers.push(...(await Promise.all(ids.map((id) => request(`?id=${id}`)))));
     }
+    await checkNews(request);
     return answers;
   } finally {
     await miniflare.dispose();
   }
+}
+
+/** Checks that a refresh outlasts its request, and that requests share a namespace and a tag. */
+async function checkNews(request) {
+  const crowd = async (search) =>
+    new Set(await Promise.all(Array.from({ length: REQUESTS }, () => request(search))));
+  assert.deepEqual(await crowd('?edition=first'), new Set(['first']));
+  assert.equal(await request('?call=expire'), true);
+  assert.equal(await request('?edition=second'), 'first');
+  await until('it is refreshed', async () => (await request('?call=get')) === 'second');
+  assert.equal(await request('?call=invalidateTags'), 1);
+  assert.deepEqual(await crowd('?edition=third'), new Set(['third']));
 }
 
 const EXPECTED = [

@@ -44,6 +44,13 @@ export async function clusterContract(tidecache) {
   result.kept = [await cache.touch('a', '2m'), await cache.has('a'), await cache.delete('a')];
   result.gone = [await cache.has('a'), await cache.delete('a')];
 
+  const news = cache.namespace('news', { tags: ['front'], staleIfError: '1h' });
+  await news.set('a', 'old');
+  await news.expire('a');
+  news.on('error', () => undefined);
+  const load = () => news.getOrSet('a', () => Promise.reject('down')).catch(String);
+  result.stale = [await load(), await cache.invalidateTags('front'), await load()];
+
   down.add('c');
   await cache.setMany({ x: 1, y: 2 });
   result.oneDown = [...(await cache.getMany(['x', 'y'])).values()];
@@ -62,14 +69,9 @@ export async function clusterContract(tidecache) {
   ];
   result.errors = [];
   for (const failure of failures) {
-    try {
-      await failure();
-      result.errors.push('none');
-    } catch (error) {
-      const bases = [CacheConnectionError, CacheError, RangeError];
-      const base = bases.find((one) => error instanceof one);
-      result.errors.push(`${error.name} ${error.code} ${base?.name}`);
-    }
+    const error = await failure().catch((caught) => caught);
+    const base = [CacheConnectionError, CacheError, RangeError].find((one) => error instanceof one);
+    result.errors.push(`${error?.name} ${error?.code} ${base?.name}`);
   }
   return result;
 }
@@ -80,6 +82,7 @@ export const CLUSTER_EXPECTED = {
   values: ['default', ['1', 'null', 'undefined', '0'], 'Float64Array', [1.5, -2]],
   kept: [true, true, true],
   gone: [false, false],
+  stale: ['old', 1, 'down'],
   oneDown: [1, 2],
   cleared: false,
   loaded: 'z loaded',
