@@ -96,6 +96,21 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
     }
   });
 
+  test(`${name}: a client cannot ask for a stale page past the handler's check`, async () => {
+    for (const [directive, status] of [
+      ['Max-Stale', 401],
+      ['stale-if-error=600', 500],
+    ]) {
+      const cache = createCache({ shared: true, storage: 'memory' });
+      const page = { body: 'member', fields: control('public, max-age=0') };
+      const refusal = { body: 'no', status, fields: {} };
+      const ask = await start(cache, (asked) => (asked.cookie ? page : refusal));
+      await ask({ cookie });
+      await cache.settled();
+      assert.equal((await ask(control(directive))).body, 'no');
+    }
+  });
+
   test(`${name}: requests do not wait for a response that could not answer them last time`, async () => {
     for (const [fields, options, headers] of [
       [{}],

@@ -1,6 +1,7 @@
 /** The strategy `HttpSemantics`, which follows RFC 9111. The rules make all decisions. */
 
 import { within } from '../../base/waiting.js';
+import { isOfApp, withoutStaleDirectives } from '../rules/app-rules.js';
 import { COOKIES, fieldOf, variesUnseen, type ForwardReason } from '../rules/fields.js';
 import { SERVER_ERRORS, type Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
@@ -52,7 +53,13 @@ async function post(exchange: Exchange): Promise<Response> {
 /** Resolves with the stored response for the request, and what to do with it. */
 async function find(exchange: Exchange): Promise<Found | undefined> {
   const record = await exchange.lookup();
-  return record && { record, plan: exchange.rules.plan(exchange.head, record, exchange.now()) };
+  if (record === undefined) {
+    return undefined;
+  }
+  const { head, rules, state } = exchange;
+  const isStrict = state.config.shared && !state.config.permissive && isOfApp(record);
+  const asked = isStrict ? { ...head, headers: withoutStaleDirectives(head.headers) } : head;
+  return { record, plan: rules.plan(asked, record, exchange.now()) };
 }
 
 /** Resolves with a response if the network is not needed, else with `undefined`. */

@@ -39,6 +39,13 @@ export interface AppRuleOptions {
 export const isOfApp = ({ headers }: { readonly headers: string }): boolean =>
   fieldOf(headers, HANDLER_FIELD) !== undefined;
 
+/**
+ * Returns the header block of a request without its directives that accept stale responses. With
+ * them a client could get a page with `max-age=0` past the handler's access check.
+ */
+export const withoutStaleDirectives = (request: string): string =>
+  request.replace(/^cache-control:.*/gm, (line) => line.replace(/max-stale|stale-if-error/gi, 'x'));
+
 /** Returns why a response may not be shared, or `''`. Takes the header blocks of both messages. */
 export function whyNotShared(request: string, response: string, options: AppRuleOptions): string {
   let targeted: string | undefined;

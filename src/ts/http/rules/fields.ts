@@ -40,7 +40,7 @@ export function without(text: string, ...names: readonly string[]): string {
 }
 
 /** A `Vary` line that names `Cookie`. */
-export const BY_COOKIE = /^vary:(.*[ ,])?cookie *(,|$)/im;
+export const BY_COOKIE = /^vary:(.*[ \t,])?cookie[ \t]*(,|$)/im;
 
 let isCookieSeen: boolean | undefined;
 
