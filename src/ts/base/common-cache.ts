@@ -1,12 +1,33 @@
 /** What `TTLCache` and `DistributedCache` have in common. */
 
-import type { BatchLoader, Loaded, Loader, LoaderOf, LoadingOptions } from './load-types.js';
+import type { BatchLoaderOf } from './batch.js';
+import type { Loaded } from './load-types.js';
 import type { CacheEvents, CacheStats, Duration, Entry, Key, SetOptions } from './types.js';
 
 type Storing = Pick<SetOptions, 'ttl' | 'tags' | 'staleWhileRevalidate' | 'staleIfError'>;
-type LocalOnly = 'sliding' | 'ifAbsent' | 'ifVersion' | 'cacheErrors' | 'fresh';
-type Loading<V> = Duration | Date | Omit<LoadingOptions<V>, LocalOnly>;
+type Loading<V> = Duration | Date | CommonLoadOptions<V>;
+type CommonLoader<V, R = V> = (context: CommonContext<V>) => R | PromiseLike<R>;
 type Counter = 'hits' | 'misses' | 'hitRate' | 'staleHits' | 'loads' | 'loadErrors' | 'coalesced';
+
+/** The options of `getOrSet` in both classes; `LoadOptions` explains them. */
+type CommonLoadOptions<V> = Omit<Storing, 'ttl'> & {
+  ttl?: Duration | ((value: V) => Duration | Date | undefined);
+  refreshAhead?: number;
+  timeout?: Duration;
+  softTimeout?: Duration;
+  shouldCache?(value: V): boolean;
+  signal?: AbortSignal;
+};
+
+/** The argument of a loader in both classes; `LoaderContext` explains it. */
+type CommonContext<V> = {
+  readonly key: Key;
+  readonly signal: AbortSignal;
+  readonly stale: Entry<V> | undefined;
+  readonly background: boolean;
+  setOptions(options: Storing): void;
+  skip(): void;
+};
 
 /**
  * The members and options that work on a `TTLCache` and on every `DistributedCache`, for code that
@@ -40,19 +61,19 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
     ttlOrOptions?: Duration | Date | Storing,
   ): Promise<void>;
   /** Resolves with the value that is held, else with the result of `loader`, which is stored. */
-  getOrSet(key: Key, loader: Loader<V>, options?: Loading<V>): Promise<V>;
+  getOrSet(key: Key, loader: CommonLoader<V>, options?: Loading<V>): Promise<V>;
   /** The same, with a loader that may find nothing. */
   getOrSet(
     key: Key,
-    loader: LoaderOf<V, V | undefined>,
+    loader: CommonLoader<V, V | undefined>,
     options?: Loading<V>,
   ): Promise<V | undefined>;
   /** The same as {@link getOrSet}, with the source of the value. */
-  getOrSetEntry(key: Key, loader: Loader<V>, options?: Loading<V>): Promise<Loaded<V>>;
+  getOrSetEntry(key: Key, loader: CommonLoader<V>, options?: Loading<V>): Promise<Loaded<V>>;
   /** {@link getOrSet} for several keys, with one call of `loader`. */
   getOrSetMany(
     keys: Iterable<Key>,
-    loader: BatchLoader<V>,
+    loader: BatchLoaderOf<V, CommonContext<V>>,
     options?: Loading<V>,
   ): Promise<Map<Key, V | undefined>>;
   /** Restarts the TTL of an entry; resolves with whether there is one. */

@@ -308,6 +308,11 @@ const METHODS = {
     // The first load of a client that adds tags is stored as a miss.
     await load().then(load);
   }),
+  'Operations.set': Object.fromEntries(
+    ['ttl', 'sliding', 'tags', 'staleWhileRevalidate', 'staleIfError', 'ifAbsent', 'ifVersion'].map(
+      (name) => [name, 'it is what all caches have in common'],
+    ),
+  ),
 };
 
 /** The story of a node's option: `use(client, node)` ends it. */
