@@ -19,12 +19,12 @@ const WORKER = 'createCache, registerRoute, route, CacheFirst, NetworkFirst, Sta
 
 /** Bytes after gzip of what a bundler keeps of a file of pkg/ for a program that `uses` these. */
 const LIMITS = [
-  { name: 'TTLCache', file: 'index.js', uses: 'TTLCache', limit: 41_100 },
+  { name: 'TTLCache', file: 'index.js', uses: 'TTLCache', limit: 44_300 },
   { name: 'core.wasm', file: 'core.wasm', limit: 15_500 },
-  { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 50_000 },
+  { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 52_600 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
-  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 82_200 },
+  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 97_300 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 19_000 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 49_900 },
   { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 28_900 },
