@@ -211,3 +211,13 @@ test('wrong options are refused', () => {
     assert.throws(create, { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT' });
   }
 });
+
+test('calls for a page take effect in their order, and weigh gets only pages and times', async () => {
+  const weigh = (held) => (typeof held === 'number' ? 8 : held.value.html.length);
+  const handler = new (today.nextCacheHandler(new TTLCache({ maxWeight: 1e6, weigh })))();
+  const set = (html, tags) => handler.set('/a', html && { kind: 'PAGES', html }, { tags });
+  const [, , found] = await Promise.all([set('old', ['t']), set('new'), handler.get('/a')]);
+  assert.equal(found.value.html, 'new');
+  await Promise.all([set('again', ['u']), set(null)]);
+  assert.equal(await handler.get('/a'), null);
+});

@@ -8,6 +8,7 @@
 
 import { checkNames, readFlag } from '../base/options.js';
 import { buffers, isA, isBuffer, nodeBuiltin } from '../base/platform.js';
+import { KeyedQueue } from '../base/single-flight.js';
 import type { CacheLike } from './cache-like.js';
 import {
   outside,
@@ -114,6 +115,8 @@ class Pages {
   readonly #entries: Entries;
   readonly #markers: TagMarkers;
   readonly #hasProfiles: boolean;
+  /** A write first waits for its markers, and later calls for its key must not overtake it. */
+  readonly #writes = new KeyedQueue();
   /** How long the cache remembers a revalidation, in milliseconds. */
   #lifetimeMs: number | undefined;
 
@@ -121,13 +124,14 @@ class Pages {
     this.#cache = cache;
     this.#entries = outside(cache);
     this.#markers = new TagMarkers(this.#entries, TAG, {
-      wrap: (value): NextEntry => ({ lastModified: 0, value, tags: [] }),
-      unwrap: (entry: NextEntry) => entry.value,
+      wrap: (record) => ({ lastModified: 0, value: EMPTY_PAGE, tags: [], record }),
+      unwrap: (entry: { record: unknown }) => entry.record,
     });
     this.#hasProfiles = hasProfiles;
   }
 
   async get(key: string, context: NextContext, built?: BuiltPages): Promise<NextEntry | null> {
+    await this.#writes.turn(key);
     const held = await this.#entries.get(KEY + key);
     const found =
       typeof held === 'number'
@@ -156,7 +160,12 @@ class Pages {
     return withBuffers(staleTag === undefined ? entry : asStale(entry, staleTag, built));
   }
 
-  async set(key: string, value: unknown, context: NextContext): Promise<void> {
+  set(key: string, value: unknown, context: NextContext): Promise<void> {
+    const now = this.#now();
+    return this.#writes.run(key, () => this.#write(key, value, context, now));
+  }
+
+  async #write(key: string, value: unknown, context: NextContext, now: number): Promise<void> {
     const { cacheControl } = context;
     if (value === undefined || (value === null && cacheControl === undefined)) {
       await this.#entries.delete(KEY + key);
@@ -164,8 +173,8 @@ class Pages {
     }
     const tags = [...(context.tags ?? []), ...tagsOf(value ?? {})];
     const entry: Stored<NextEntry> = {
-      lastModified: this.#now(),
-      value: value ?? {},
+      lastModified: now,
+      value: value ?? EMPTY_PAGE,
       tags,
       ...(cacheControl !== undefined && { cacheControl }),
       epoch: await this.#markers.prepare(tags),
@@ -235,6 +244,9 @@ function asStale(entry: NextEntry, tag: string, built?: BuiltPages): NextEntry {
   built.markStale(tag, entry.lastModified + 1);
   return entry;
 }
+
+/** The value of entries that hold no page, since a program's `weigh` may expect one. */
+const EMPTY_PAGE = { kind: 'PAGES', html: '', pageData: {} };
 
 const KEY = 'next:';
 const NOT_FOUND = 'next:@tidecache:not-found:';
