@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use tidecache::cluster::{
-    Action, Consistency, Error, Hit, LoadLease, Outcome, QuorumError, ReadRepair,
+    Action, Consistency, Error, Hit, LoadLease, Outcome, QuorumError, ReadRepair, ReplaceKind,
 };
 use tidecache::wire::Version;
 
@@ -15,7 +15,6 @@ use super::memory::Memory;
 use super::near::{Copy, SLACK_MS, copy_age_max};
 use super::network::{EPOCH_MS, MS};
 use super::plan::Plan;
-use super::replace::Replacement;
 
 /// One request.
 #[derive(Debug, Clone)]
@@ -361,4 +360,52 @@ pub(crate) fn value_of(number: usize, bytes: usize) -> Vec<u8> {
 pub(super) fn number_of(value: &[u8]) -> usize {
     let first = value.first_chunk().copied().unwrap_or([0xff; 8]);
     usize::try_from(u64::from_le_bytes(first)).unwrap_or(usize::MAX)
+}
+
+/// What the history knows of a replacement.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replacement {
+    pub(super) kind: ReplaceKind,
+    /// The request that read the entry.
+    pub(super) read: usize,
+}
+
+// These checks use true time and ignore versions, so they do not repeat the rule that they check.
+impl History {
+    /// Returns why the quorum read `reader` must not find the value of the request `writer`.
+    fn wrong_replacement(&self, reader: &Op, writer: usize) -> Option<String> {
+        let Replacement { kind, read } = self.ops[writer].replacement?;
+        let read_ended = self.ops[read].ended?;
+        if read_ended < reader.acked_begun {
+            return Some(format!("replacement {writer} undid a later write"));
+        }
+        let is_later_expire = |op: &Op| {
+            let expire = op.replacement.filter(|it| it.kind == ReplaceKind::Expire);
+            expire.is_some_and(|it| read_ended < self.ops[it.read].begun)
+                && key_of(&op.action) == key_of(&reader.action)
+                && stored_at(op).is_some_and(|at| at < reader.begun)
+        };
+        if kind == ReplaceKind::Load && self.ops[read..].iter().any(is_later_expire) {
+            return Some(format!("refresh {writer} undid an expire"));
+        }
+        let is_deleted = self.marker_stored_at(writer).is_some_and(|at| at < reader.acked_begun);
+        is_deleted.then(|| format!("extension {writer} restored a deleted marker"))
+    }
+
+    /// Follows the extensions of a marker back, and returns when its first write was acknowledged.
+    fn marker_stored_at(&self, writer: usize) -> Option<u64> {
+        let op = &self.ops[writer];
+        match op.replacement {
+            Some(Replacement { kind: ReplaceKind::Marker, read }) => {
+                let Some(Outcome::Hit(hit)) = &self.ops[read].outcome else { return None };
+                self.marker_stored_at(number_of(&hit.value))
+            }
+            Some(_) => None,
+            None => stored_at(op),
+        }
+    }
+}
+
+fn stored_at(op: &Op) -> Option<u64> {
+    op.ended.filter(|_| matches!(op.outcome, Some(Outcome::Stored { .. })))
 }

@@ -4,7 +4,6 @@ use tidecache::PolicyKind;
 use tidecache::cluster::{Quorum, ReadRepair, Rules};
 
 use super::dice::Dice;
-use super::replace::Dating;
 
 /// One run.
 #[derive(Debug, Clone)]
@@ -314,3 +313,17 @@ impl Faults {
 }
 
 const HALF: u64 = 500_000;
+
+/// How clients choose the version of a replacement: by the rule, or with one mistake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dating {
+    Right,
+    /// From the time of the write instead of the read.
+    FromWrite,
+    /// From the read, but not backdated.
+    NotBackdated,
+    /// An expire like a refresh.
+    ExpireAsLoad,
+    /// The extension of a marker like a refresh.
+    MarkerAsLoad,
+}

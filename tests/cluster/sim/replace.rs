@@ -1,37 +1,13 @@
 //! Clients that replace what they have read: by a refresh, an expire or the extension of a marker.
-//!
-//! The checks use true time and ignore versions, so they do not repeat the rule that they check.
 
 use std::time::Duration;
 
 use tidecache::cluster::{Action, Consistency, LoadLease, Outcome, Quorum, ReplaceKind, Rules};
 
-use super::history::{History, Op, key_of, number_of, value_of};
+use super::history::{Op, Replacement, value_of};
 use super::network::{Event, MS};
-use super::plan::Plan;
+use super::plan::{Dating, Plan};
 use super::world::World;
-
-/// How clients choose the version of a replacement: by the rule, or with one mistake.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dating {
-    Right,
-    /// From the time of the write instead of the read.
-    FromWrite,
-    /// From the read, but not backdated.
-    NotBackdated,
-    /// An expire like a refresh.
-    ExpireAsLoad,
-    /// The extension of a marker like a refresh.
-    MarkerAsLoad,
-}
-
-/// What the history knows of a replacement.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Replacement {
-    kind: ReplaceKind,
-    /// The request that read the entry.
-    pub(super) read: usize,
-}
 
 impl Plan {
     /// Returns the plan of `seed`, with all its faults, in which clients also replace entries.
@@ -208,43 +184,4 @@ impl World {
         self.history.note_replacement(id, Replacement { kind, read });
         id
     }
-}
-
-impl History {
-    /// Returns why the quorum read `reader` must not find the value of the request `writer`.
-    pub(super) fn wrong_replacement(&self, reader: &Op, writer: usize) -> Option<String> {
-        let Replacement { kind, read } = self.ops[writer].replacement?;
-        let read_ended = self.ops[read].ended?;
-        if read_ended < reader.acked_begun {
-            return Some(format!("replacement {writer} undid a later write"));
-        }
-        let is_later_expire = |op: &Op| {
-            let expire = op.replacement.filter(|it| it.kind == ReplaceKind::Expire);
-            expire.is_some_and(|it| read_ended < self.ops[it.read].begun)
-                && key_of(&op.action) == key_of(&reader.action)
-                && stored_at(op).is_some_and(|at| at < reader.begun)
-        };
-        if kind == ReplaceKind::Load && self.ops[read..].iter().any(is_later_expire) {
-            return Some(format!("refresh {writer} undid an expire"));
-        }
-        let is_deleted = self.marker_stored_at(writer).is_some_and(|at| at < reader.acked_begun);
-        is_deleted.then(|| format!("extension {writer} restored a deleted marker"))
-    }
-
-    /// Follows the extensions of a marker back, and returns when its first write was acknowledged.
-    fn marker_stored_at(&self, writer: usize) -> Option<u64> {
-        let op = &self.ops[writer];
-        match op.replacement {
-            Some(Replacement { kind: ReplaceKind::Marker, read }) => {
-                let Some(Outcome::Hit(hit)) = &self.ops[read].outcome else { return None };
-                self.marker_stored_at(number_of(&hit.value))
-            }
-            Some(_) => None,
-            None => stored_at(op),
-        }
-    }
-}
-
-fn stored_at(op: &Op) -> Option<u64> {
-    op.ended.filter(|_| matches!(op.outcome, Some(Outcome::Stored { .. })))
 }
