@@ -93,7 +93,7 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Calls `listener` at each event. Returns a function that removes the listener. */
   on<E extends 'hit' | 'miss' | 'refresh' | 'error'>(
     event: E,
-    listener: (payload: CacheEvents[E]) => void,
+    listener: (payload: Pick<CacheEvents, 'hit' | 'miss' | 'refresh' | 'error'>[E]) => void,
   ): () => void;
   /** Returns the counters, frozen. */
   getStats(): Pick<CacheStats, Counter>;

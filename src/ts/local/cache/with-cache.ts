@@ -25,6 +25,9 @@ import type {
   Wrapped,
 } from '../../base/load-types.js';
 
+/** A `CommonCache`, without the overloads that would mislead the inference of `V`. */
+type EitherCache<V> = Pick<CommonCache<V>, 'getOrThrow' | 'delete' | 'invalidateTags'>;
+
 /** Number of wrapped functions so far, which makes default keys unique. */
 let wraps = 0;
 
@@ -45,7 +48,7 @@ let wraps = 0;
  * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
  */
 export function withCache<A extends unknown[], V, R extends V | undefined>(
-  cache: TTLCache<V> | CommonCache<V>,
+  cache: TTLCache<V> | EitherCache<V>,
   fn: (...args: A) => R | PromiseLike<R>,
   how?: WrapHow<A, R>,
 ): Wrapped<A, R> {
@@ -89,7 +92,7 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
  * ```
  */
 export function cached<A extends unknown[], V, R extends V | undefined>(
-  cache: TTLCache<V> | CommonCache<V>,
+  cache: TTLCache<V> | EitherCache<V>,
   how?: WrapHow<A, R>,
 ): CachedDecorator<A, V, R> {
   const options: WrapOptions<A, R> = asOptions(how);
@@ -124,7 +127,7 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
  * a further `tag` if one is given. For a `TTLCache` the options are checked only once.
  */
 function resultsOf<This, A extends unknown[], V, R>(
-  cache: CommonCache<V>,
+  cache: TTLCache<V> | EitherCache<V>,
   fn: (this: This, ...args: A) => R | PromiseLike<R>,
   options: LoadingOptions<R>,
 ): (key: string, self: This, args: A, tag?: string) => R | Promise<R> {
@@ -136,7 +139,7 @@ function resultsOf<This, A extends unknown[], V, R>(
   if (!(cache instanceof TTLCache)) {
     return byGetOrSet;
   }
-  const scope = scopeOf(cache as TTLCache<R>);
+  const scope = scopeOf(cache as unknown as TTLCache<R>);
   const checked = readLoad(scope.config, options);
   return (key, self, args, tag) => {
     if (cache.getOrSet !== plainGetOrSet) {
