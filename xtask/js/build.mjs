@@ -8,7 +8,7 @@
  * bundler, resolver or service worker has to find a second one. A release also has optimised
  * modules, minified code, declarations and `tidecache/js`.
  */
-import { execFile } from 'node:child_process';
+import { exec, execFile } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -375,7 +375,8 @@ async function pack() {
   const folder = inRoot('target/package');
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
-  const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', folder], {
+  // By a shell, since npm is a batch file on Windows. A relative path needs no quotes.
+  const { stdout } = await promisify(exec)('npm pack --json --pack-destination ../target/package', {
     cwd: inPackage(),
   });
   const [packed] = Object.values(JSON.parse(stdout));
