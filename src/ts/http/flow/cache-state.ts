@@ -99,6 +99,8 @@ export class CacheState implements BucketHost {
   readonly openBodies = new OpenBodies();
   /** Returns the sizes of the precached files that are in no bucket. */
   precached = (): readonly number[] => [];
+  /** Whether responses that are too old for all strategies of their `cacheName` are removed. */
+  removesExpired = false;
   /** Whether `close` was called. New requests then bypass the cache. */
   isClosing = false;
   /**
