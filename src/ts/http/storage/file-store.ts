@@ -7,6 +7,7 @@
  */
 
 import { nodeBuiltin } from '../../base/platform.js';
+import { rename } from '../../base/rename.js';
 import type { BufferedBody } from './buffered-body.js';
 import { isRecord, type StoredRecord } from './record.js';
 import {
@@ -216,7 +217,7 @@ class FileStore implements ResponseStore {
   async #compact(): Promise<void> {
     const lines = Array.from(this.#records.values(), (put) => `${JSON.stringify({ put })}\n`);
     await this.#files.writeFile(`${this.#journalPath}.new`, lines.join(''));
-    await this.#files.rename(`${this.#journalPath}.new`, this.#journalPath);
+    await rename(this.#files, `${this.#journalPath}.new`, this.#journalPath);
     this.#lines = lines.length;
   }
 }

@@ -19,6 +19,7 @@
 import { Reader, Writer } from '../../../base/bytes-io.js';
 import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
+import { rename } from '../../../base/rename.js';
 import { isTombstone, readSnapshot, snapshotLength, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
 
@@ -241,7 +242,7 @@ export class FileStore implements Target {
       const isStillWanted = (await isWanted?.()) !== false;
       this.#known = undefined;
       if (isStillWanted) {
-        await this.#files.rename(draft, this.#snapshot);
+        await rename(this.#files, draft, this.#snapshot);
         await this.#removeJournal();
         this.#known = identity
           ? { identity, mark, snapshotBytes, journalBytes: undefined }
