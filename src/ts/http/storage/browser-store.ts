@@ -6,7 +6,7 @@
  * missing or was lost. Responses that are stored as the browser made them have no such field.
  */
 
-import { committed, openDatabase, resultOf } from '../../base/database.js';
+import { Database, resultOf } from '../../base/database.js';
 import { checkFormat } from '../../base/format.js';
 import type { BufferedBody } from './buffered-body.js';
 import { META, metaOf, requestTimeOf, STORAGE_PREFIX, type StoredRecord } from './record.js';
@@ -63,7 +63,7 @@ export class BrowserStore implements ResponseStore {
 
   async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
     // Without a journal, other tabs learn of the removal only through the `BroadcastChannel`.
-    return (await this.#journal?.writeRemoval(removal)) ?? [];
+    return (await this.#journal?.readNew(removal)) ?? [];
   }
 
   async writeBody(record: StoredRecord, body: BufferedBody | Response): Promise<number> {
@@ -197,24 +197,22 @@ const JOURNAL_META = 1;
  * response that another context is storing.
  */
 class Journal {
-  readonly #name: string;
-  #database!: IDBDatabase;
+  readonly #database: Database;
   #seen = 0;
   #length = 0;
 
-  /** Call `connect` first. */
   constructor(name: string) {
-    this.#name = name;
+    this.#database = new Database(name, ['journal', 'snapshot'], (made) => {
+      made.createObjectStore('journal', { autoIncrement: true });
+      made.createObjectStore('snapshot');
+      // The numbers of entries in a new database start at 1.
+      this.#seen = this.#length = 0;
+    });
   }
 
   /** Opens the database. Rejects if there is no IndexedDB. */
   async connect(): Promise<this> {
-    this.#database = await openDatabase(this.#name, (database) => {
-      database.createObjectStore('journal', { autoIncrement: true });
-      database.createObjectStore('snapshot');
-      // The numbers of entries in a new database start at 1.
-      this.#seen = this.#length = 0;
-    });
+    await this.#database.connect();
     return this;
   }
 
@@ -223,91 +221,75 @@ class Journal {
    * @throws {CacheError} `ERR_CACHE_FORMAT`: they have a newer version.
    */
   async load(): Promise<Map<string, StoredRecord>> {
-    checkFormat(this.#database.version);
-    const transaction = await this.#begin('readonly');
-    const [snapshot, entries, last] = await readAll(transaction);
+    const [snapshot, entries, last] = await this.#database.transact('readonly', readAll);
     this.#seen = last;
     this.#length = entries.length;
     return merged(snapshot, entries);
   }
 
-  /** Resolves with the entries that were written since the last call. */
-  async readNew(openTransaction?: IDBTransaction): Promise<readonly JournalEntry[]> {
-    const transaction = openTransaction ?? (await this.#begin('readonly'));
-    const seen = this.#seen;
-    const { through = Infinity } = await readMeta(transaction);
-    const [snapshot, entries, last] = await readAll(transaction, seen, through > seen);
-    this.#seen = Math.max(seen, last);
+  /** Resolves with the entries that were written since the last call. Writes `removal` too. */
+  async readNew(removal?: Removal): Promise<readonly JournalEntry[]> {
+    const mode = removal ? 'readwrite' : 'readonly';
+    const [snapshot, entries, last] = await this.#database.transact(mode, async (transaction) => {
+      const meta = await readMeta(transaction);
+      if (removal) {
+        writeMeta(transaction, { ...meta, removals: withRemoval(meta.removals, removal) });
+      }
+      return readAll(transaction, this.#seen, (meta.through ?? Infinity) > this.#seen);
+    });
+    this.#seen = Math.max(this.#seen, last);
     return [...entriesFor(snapshot?.records ?? []), ...entries];
   }
 
   /** Writes the records to which no removal applies. Resolves with them. */
   async put(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]> {
-    const transaction = await this.#begin('readwrite');
-    const { removals } = await readMeta(transaction);
-    const written = records.filter((record) => !isRemoved(removals, record, isNew));
-    await this.append(entriesFor(written), transaction);
-    return written;
-  }
-
-  /**
-   * Writes a removal. Resolves with the entries that were written before it since the last call.
-   */
-  async writeRemoval(removal: Removal): Promise<readonly JournalEntry[]> {
-    const transaction = await this.#begin('readwrite');
-    const finished = committed(transaction);
-    const meta = await readMeta(transaction);
-    const removals = withRemoval(meta.removals, removal);
-    transaction
-      .objectStore('snapshot')
-      .put({ ...meta, removals } satisfies JournalMeta, JOURNAL_META);
-    const written = await this.readNew(transaction);
-    await finished;
+    const written = await this.#database.transact('readwrite', async (transaction) => {
+      const { removals } = await readMeta(transaction);
+      const kept = records.filter((record) => !isRemoved(removals, record, isNew));
+      addAll(transaction, entriesFor(kept));
+      return kept;
+    });
+    await this.#grow(written.length);
     return written;
   }
 
   /** Appends entries in one transaction. */
-  async append(entries: readonly JournalEntry[], openTransaction?: IDBTransaction): Promise<void> {
-    const transaction = openTransaction ?? (await this.#begin('readwrite'));
-    for (const entry of entries) {
-      transaction.objectStore('journal').add(entry);
-    }
-    await committed(transaction);
-    this.#length += entries.length;
+  async append(entries: readonly JournalEntry[]): Promise<void> {
+    await this.#database.transact('readwrite', (transaction) => {
+      addAll(transaction, entries);
+    });
+    await this.#grow(entries.length);
+  }
+
+  /** Replaces snapshot and journal by a new snapshot, without removed records. */
+  compact(): Promise<void> {
+    this.#length = 0;
+    return this.#database.transact('readwrite', async (transaction) => {
+      const meta = await readMeta(transaction);
+      const [snapshot, entries, through] = await readAll(transaction);
+      const records = [...merged(snapshot, entries).values()];
+      writeMeta(transaction, { ...meta, through });
+      transaction.objectStore('snapshot').put({ through, records } satisfies Snapshot, SNAPSHOT);
+      transaction.objectStore('journal').clear();
+    });
+  }
+
+  /** Counts new entries, and compacts a long journal. */
+  async #grow(count: number): Promise<void> {
+    this.#length += count;
     if (this.#length > JOURNAL_MAX) {
       // The entries are stored already; a later call tries again.
       await this.compact().catch(() => undefined);
     }
   }
+}
 
-  /** Replaces snapshot and journal by a new snapshot, without removed records. */
-  async compact(): Promise<void> {
-    this.#length = 0;
-    const transaction = await this.#begin('readwrite');
-    const finished = committed(transaction);
-    const meta = await readMeta(transaction);
-    const [snapshot, entries, last] = await readAll(transaction);
-    const records = [...merged(snapshot, entries).values()];
-    const store = transaction.objectStore('snapshot');
-    store.put({ ...meta, through: last } satisfies JournalMeta, JOURNAL_META);
-    store.put({ through: last, records } satisfies Snapshot, SNAPSHOT);
-    transaction.objectStore('journal').clear();
-    await finished;
-  }
+function addAll(transaction: IDBTransaction, entries: readonly JournalEntry[]): void {
+  entries.forEach((entry) => transaction.objectStore('journal').add(entry));
+}
 
-  /** Starts a transaction. Opens the database again if the browser has closed it. */
-  async #begin(mode: 'readonly' | 'readwrite'): Promise<IDBTransaction> {
-    // If a system crash loses a record, its body is deleted later.
-    const begin = (): IDBTransaction =>
-      this.#database.transaction(['journal', 'snapshot'], mode, { durability: 'relaxed' });
-    try {
-      return begin();
-    } catch {
-      await this.connect();
-      checkFormat(this.#database.version);
-      return begin();
-    }
-  }
+function writeMeta(transaction: IDBTransaction, meta: JournalMeta): void {
+  transaction.objectStore('snapshot').put(meta, JOURNAL_META);
 }
 
 async function readMeta(transaction: IDBTransaction): Promise<JournalMeta> {

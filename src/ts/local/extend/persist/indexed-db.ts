@@ -11,9 +11,9 @@
  * above earlier writes if the clock has stood still or gone back.
  */
 
-import { committed, openDatabase, resultOf } from '../../../base/database.js';
+import { Database, resultOf } from '../../../base/database.js';
 import { textOf, type SavedEntry } from '../../../base/extension.js';
-import { checkFormat, isForeign } from '../../../base/format.js';
+import { isForeign } from '../../../base/format.js';
 import { isRemoved, joinRemovals, recentRemovals, removedAt, type Removals } from './removals.js';
 import { isAlive, isTombstone, readSnapshot, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
@@ -41,7 +41,7 @@ const REMOVAL_BYTES = 32;
 /** Stores parts in the database `tidecache/persist/NAME`. */
 export class IndexedDbStore implements Target {
   readonly writes = 'parts';
-  readonly #name: string;
+  readonly #database: Database;
   readonly #versions = new PartVersions();
   /** The time in the last key that was seen. */
   #lastTime = 0;
@@ -49,7 +49,7 @@ export class IndexedDbStore implements Target {
   #needsMerge = false;
 
   constructor(name: string) {
-    this.#name = `tidecache/persist/${name}`;
+    this.#database = databaseOf(name);
   }
 
   async read(
@@ -60,10 +60,9 @@ export class IndexedDbStore implements Target {
     if (!('indexedDB' in globalThis)) {
       return;
     }
-    const [, parts] = await this.#use((database) => {
-      const store = database.transaction(BYTES).objectStore(BYTES);
-      return Promise.all([this.#keysOf(store), resultOf<Part[]>(store.getAll())]);
-    });
+    const [, parts] = await this.#use('readonly', (store) =>
+      Promise.all([this.#keysOf(store), resultOf<Part[]>(store.getAll())]),
+    );
     this.#versions.read(parts, load, (cause) => {
       this.#needsMerge = true;
       refuse(cause);
@@ -76,41 +75,38 @@ export class IndexedDbStore implements Target {
     }
     const [part, highest, onStored] = this.#versions.make(batch);
     const { isCleared } = batch.changes;
-    await this.#use(async (database) => {
-      const keys = await this.#add(database, part, highest).catch(async (error: unknown) => {
-        if (!isCleared) {
-          throw error;
-        }
-        // On a full disk, adding a part may fail where replacing all parts succeeds.
-        await this.#merge(database, batch, true, { part, highest, isAdded: false });
-      });
-      const isAll = isCleared || this.#needsMerge;
-      if (keys !== undefined && (isAll || firstToMerge(keys) !== -1)) {
-        const last = { part, highest, isAdded: true };
-        await this.#merge(database, batch, isAll, last).catch((cause: unknown) => {
-          this.#needsMerge ||= isAll;
-          batch.report(cause);
-        });
+    const keys = await this.#add(part, highest).catch(async (error: unknown) => {
+      if (!isCleared) {
+        throw error;
       }
+      // On a full disk, adding a part may fail where replacing all parts succeeds.
+      await this.#merge(batch, true, { part, highest, isAdded: false });
     });
+    const isAll = isCleared || this.#needsMerge;
+    if (keys !== undefined && (isAll || firstToMerge(keys) !== -1)) {
+      const last = { part, highest, isAdded: true };
+      await this.#merge(batch, isAll, last).catch((cause: unknown) => {
+        this.#needsMerge ||= isAll;
+        batch.report(cause);
+      });
+    }
     onStored();
   }
 
   /** Adds a part. Resolves with the keys of all parts. */
-  async #add(database: IDBDatabase, part: Part, highest: number): Promise<PartKey[]> {
-    const store = begin(database);
-    store.put(part, keyOf(part, Math.max(Date.now(), after(this.#lastTime)), highest));
-    const done = Promise.all([this.#keysOf(store), committed(store.transaction)]);
-    // Without this call the browser commits later, which may be too late if the page is being
-    // closed.
-    store.transaction.commit?.();
-    return (await done)[0];
+  #add(part: Part, highest: number): Promise<PartKey[]> {
+    this.#lastTime = Math.max(Date.now(), after(this.#lastTime));
+    const key = keyOf(part, this.#lastTime, highest);
+    const add = (store: IDBObjectStore): Promise<PartKey[]> => {
+      store.put(part, key);
+      return this.#keysOf(store);
+    };
+    return this.#use('readwrite', add, true);
   }
 
   /** Replaces all parts, or the last ones, by one. `last` is the part of this write. */
-  async #merge(database: IDBDatabase, batch: Batch, isAll: boolean, last: Last): Promise<void> {
-    const store = begin(database);
-    const work = async (): Promise<void> => {
+  async #merge(batch: Batch, isAll: boolean, last: Last): Promise<void> {
+    await this.#use('readwrite', async (store) => {
       const keys = await this.#keysOf(store);
       // Another tab may have merged meanwhile.
       const first = isAll ? 0 : firstToMerge(keys);
@@ -128,12 +124,10 @@ export class IndexedDbStore implements Target {
       const all = last.isAdded && cleared === undefined ? parts : [...parts, last.part];
       const part = mergeParts(all, first === 0 ? now : undefined, this.#needsMerge);
       const highest = Math.max(last.highest, ...read.map(highestOf));
-      // Uses a new key, because older versions delete the keys that they have read. `put` comes
-      // first, so that nothing is deleted if it throws.
+      // Uses a new key, because older versions delete the keys that they have read.
       store.put(part, keyOf(part, old[0]?.[0] ?? 0, highest));
       old.forEach((key) => store.delete(key));
-    };
-    await Promise.all([committed(store.transaction), work()]);
+    });
     this.#needsMerge &&= !isAll;
   }
 
@@ -143,27 +137,24 @@ export class IndexedDbStore implements Target {
     return keys;
   }
 
-  /**
-   * Runs `work` with the database. It is opened each time, because a cache that is dropped without
-   * `close` would leave it open.
-   */
-  async #use<R>(work: (database: IDBDatabase) => Promise<R>): Promise<R> {
-    const database = await openDatabase(this.#name, (made) => {
-      made.createObjectStore(BYTES);
-    });
-    try {
-      // Another tab may have updated the format since the last time.
-      checkFormat(database.version);
-      return await work(database);
-    } finally {
-      database.close();
-    }
+  #use<R>(
+    mode: IDBTransactionMode,
+    work: (store: IDBObjectStore) => Promise<R>,
+    isOneStep = false,
+  ): Promise<R> {
+    return this.#database.transact(mode, (one) => work(one.objectStore(BYTES)), isOneStep);
   }
 }
 
-/** Begins a transaction that writes. Losing it in a system crash is acceptable for a cache. */
-function begin(database: IDBDatabase): IDBObjectStore {
-  return database.transaction(BYTES, 'readwrite', { durability: 'relaxed' }).objectStore(BYTES);
+/** The caches of a name share a connection, since one that is dropped would leave its own open. */
+const databases = new Map<string, Database>();
+
+function databaseOf(name: string): Database {
+  const database =
+    databases.get(name) ??
+    new Database(`tidecache/persist/${name}`, [BYTES], (made) => made.createObjectStore(BYTES));
+  databases.set(name, database);
+  return database;
 }
 
 function keyOf([snapshot, removals]: Part, time: number, highest: number): PartKey {
