@@ -187,7 +187,7 @@ class LoadBatch<V> {
     try {
       const found = await loader(
         loads.map(({ key }) => key),
-        withSignal(this, { of: (key: Key) => this.#contextOf(key) }),
+        withSignal(this, { signal: undefined, of: (key: Key) => this.#contextOf(key) }),
       );
       let next = 0;
       forEachFound(found, (value, key) => {

@@ -141,6 +141,7 @@ export class SharedLoad<V> {
   context(): LoaderContext<V> {
     return withSignal(this, {
       key: this.key,
+      signal: undefined,
       stale: this.#refresh?.stale,
       background: this.#refresh?.background ?? false,
       setOptions: (options: SetOptions) => {
@@ -294,20 +295,36 @@ interface HasSignal {
   readonly signal: AbortSignal;
 }
 
-const OWNER = /* @__PURE__ */ Symbol();
-const SIGNAL = {
-  enumerable: true,
-  configurable: true,
-  get(this: { [OWNER]: HasSignal }): AbortSignal {
-    return this[OWNER].signal;
-  },
-};
+/** A loader's context, before or after its signal was read. */
+interface Unread {
+  signal: AbortSignal | undefined;
+}
+
+/** The traps that give a context its signal when something reads it. */
+class SignalTraps implements ProxyHandler<Unread> {
+  readonly #owner: HasSignal;
+
+  constructor(owner: HasSignal) {
+    this.#owner = owner;
+  }
+
+  get(context: Unread, name: string | symbol): unknown {
+    return name === 'signal' ? (context.signal ??= this.#owner.signal) : Reflect.get(context, name);
+  }
+
+  getOwnPropertyDescriptor(context: Unread, name: string | symbol): PropertyDescriptor | undefined {
+    this.get(context, name);
+    return Reflect.getOwnPropertyDescriptor(context, name);
+  }
+}
 
 /**
- * Adds `get signal() { return owner.signal; }` to a loader's context. All contexts share the
- * getter, because V8 keeps a new one, and so its load, until the next full collection.
+ * Lets a loader's context take its signal from `owner` at the first use. A signal costs more than
+ * the rest of a load, a getter of the object itself a fifth, and a spread omits that of a class.
  */
-export function withSignal<C>(owner: HasSignal, context: C): C & HasSignal {
-  Object.defineProperty(context, OWNER, { value: owner });
-  return Object.defineProperty(context, 'signal', SIGNAL) as C & HasSignal;
+export function withSignal<C>(
+  owner: HasSignal,
+  context: C & Unread,
+): Omit<C, 'signal'> & HasSignal {
+  return new Proxy(context, new SignalTraps(owner)) as C & HasSignal;
 }

@@ -44,7 +44,7 @@ export class EntryTable<V> implements Swept {
   isPlainIfFresh = false;
   /** The time of each slot's `set`. */
   created: number[] = [];
-  /** The key of the last miss. A `set` of it needs no search. */
+  /** The key of the last miss. A `set` or a load of it needs no search. */
   missed: string | undefined = undefined;
   closed = false;
   /** Called when an entry gets another deadline, is about to be set again, or is removed. */
@@ -175,7 +175,7 @@ export class EntryTable<V> implements Swept {
 
   /** Returns the entry of a key for `getOrSet`: fresh, stale, or a cached error. */
   held(key: string): FoundEntry<V> | undefined {
-    const slot = this.findHeld(key);
+    const slot = key === this.missed ? undefined : this.findHeld(key);
     if (slot === undefined) {
       return undefined;
     }
@@ -541,7 +541,9 @@ class Extras {
     this.affectsHits = this.hasStale || this.hasSliding;
     for (const tag of extra.tags) {
       this.#tagged ??= new Map();
-      this.#tagged.set(tag, (this.#tagged.get(tag) ?? new Set()).add(slot));
+      if (this.#tagged.get(tag)?.add(slot) === undefined) {
+        this.#tagged.set(tag, new Set<number>().add(slot));
+      }
     }
   }
 

@@ -41,7 +41,9 @@ export class KeyWatches {
   /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
   hasPrefixes = false;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
-  #watched = new Map<string, KeyWatch>();
+  /** One watch, and all others. A load that runs alone then needs no `Map` and no hash. */
+  #first: KeyWatch | undefined;
+  #others: Map<string, KeyWatch> | undefined;
   readonly #taps = new Set<ChangeListener>();
 
   /** Adds a listener for all changes; returns a function that removes it. */
@@ -62,10 +64,14 @@ export class KeyWatches {
 
   /** Returns the counters of `key`, which are updated until the matching call of {@link end}. */
   begin(key: string): KeyWatch {
-    let watched = this.#watched.get(key);
+    let watched = this.#find(key);
     if (watched === undefined) {
       watched = { key, load: undefined, writes: 0, deletes: 0, watchers: 0 };
-      this.#watched.set(key, watched);
+      if (this.#first === undefined) {
+        this.#first = watched;
+      } else {
+        (this.#others ??= new Map()).set(key, watched);
+      }
       this.count++;
     }
     watched.watchers++;
@@ -75,11 +81,13 @@ export class KeyWatches {
   /** Ends one {@link begin}. */
   end(watch: KeyWatch): void {
     if (--watch.watchers === 0) {
-      if (this.#watched.size === 1) {
+      if (watch === this.#first) {
+        this.#first = undefined;
+      } else if (this.#others!.size === 1) {
         // V8 reallocates a Map that shrinks, and for an old Map that leads to full collections.
-        this.#watched = new Map();
+        this.#others = undefined;
       } else {
-        this.#watched.delete(watch.key);
+        this.#others!.delete(watch.key);
       }
       this.count--;
     }
@@ -87,7 +95,7 @@ export class KeyWatches {
 
   /** Returns the {@link KeyWatch.load} of a key. */
   loadOf(key: string): unknown {
-    return this.#watched.get(key)?.load;
+    return this.#find(key)?.load;
   }
 
   /** How often tags were invalidated. */
@@ -110,7 +118,7 @@ export class KeyWatches {
 
   /** Notes that `key` was written. */
   noteWrite(key: string, isLoaded: boolean): void {
-    const watched = this.#watched.get(key);
+    const watched = this.#find(key);
     if (watched !== undefined) {
       watched.writes++;
     }
@@ -127,7 +135,7 @@ export class KeyWatches {
 
   /** Notes that `key` was removed by a tag. Taps get the tag from {@link noteTags} instead. */
   noteInvalidated(key: string): void {
-    const watched = this.#watched.get(key);
+    const watched = this.#find(key);
     if (watched !== undefined) {
       watched.deletes++;
     }
@@ -135,8 +143,10 @@ export class KeyWatches {
 
   /** Notes that all keys with `prefix` were deleted. */
   noteClear(prefix: string): void {
-    for (const [key, watched] of this.#watched) {
-      watched.deletes += key.startsWith(prefix) ? 1 : 0;
+    for (const watched of [this.#first, ...(this.#others?.values() ?? [])]) {
+      if (watched?.key.startsWith(prefix) === true) {
+        watched.deletes++;
+      }
     }
     this.#notify('clear', prefix);
   }
@@ -153,6 +163,11 @@ export class KeyWatches {
       log.last.set(tag, log.count);
       this.#notify('tag', tag);
     }
+  }
+
+  #find(key: string): KeyWatch | undefined {
+    const first = this.#first;
+    return first !== undefined && first.key === key ? first : this.#others?.get(key);
   }
 
   #notify(kind: ChangeKind, text: string, isLoaded = false): void {

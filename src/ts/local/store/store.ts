@@ -231,6 +231,7 @@ export class Store<V> implements SyncCache<V> {
     const { table, slots } = this;
     const slot = slots.index.find(key);
     if (slot === undefined) {
+      table.missed = key;
       return undefined;
     }
     const isFresh =
@@ -392,7 +393,8 @@ export class Store<V> implements SyncCache<V> {
   put({ key, value, lifetime, span, weight }: Prepared<V>, now: number): boolean {
     const { storage, table } = this;
     if (storage === undefined) {
-      return table.put(key, value, table.slots.index.find(key), lifetime, span, weight, now);
+      const slot = key === table.missed ? undefined : table.slots.index.find(key);
+      return table.put(key, value, slot, lifetime, span, weight, now);
     }
     const staged = this.stage(key, value);
     return table.put(key, value, storage.found, lifetime, span, staged, now);

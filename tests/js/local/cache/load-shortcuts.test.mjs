@@ -7,17 +7,24 @@ import { turn } from '../../lib/tools.mjs';
 
 const { TTLCache, withCache } = await load();
 
-test('a context keeps its signal when it is spread, inherited or wrapped', async () => {
-  const cache = new TTLCache();
-  const check = (context) => {
-    assert.equal(context.signal.aborted, false);
-    for (const other of [{ ...context }, Object.create(context), new Proxy(context, {})]) {
-      assert.equal(other.signal, context.signal);
-    }
-    return {};
-  };
-  await cache.getOrSet('a', check);
-  await cache.getOrSetMany(['b'], (_, context) => check(context) && check(context.of('b')));
+test('a context keeps its signal when it is copied, inherited, wrapped or frozen', async () => {
+  const ways = [
+    (context) => ({ ...context }),
+    (context) => Object.defineProperties({}, Object.getOwnPropertyDescriptors(context)),
+    (context) => Object.create(context),
+    (context) => new Proxy(context, {}),
+    (context) => Object.freeze(context),
+  ];
+  for (const way of ways) {
+    const cache = new TTLCache();
+    const check = (context) => {
+      assert.equal(way(context).signal, context.signal);
+      assert.equal(context.signal.aborted, false);
+      return {};
+    };
+    await cache.getOrSet('a', check);
+    await cache.getOrSetMany(['b'], (_, context) => check(context) && check(context.of('b')));
+  }
 });
 
 test('a signal that is first read after all callers have left has aborted', async () => {
