@@ -117,5 +117,5 @@ fn read(path: &Path) -> Vec<Source> {
         return paths.iter().flat_map(|path| read(path)).collect();
     }
     let Ok(text) = fs::read_to_string(path) else { return Vec::new() };
-    Source::new(path.to_str().expect("our paths are ASCII"), &text).into_iter().collect()
+    Source::new(&path.to_string_lossy().replace('\\', "/"), &text).into_iter().collect()
 }

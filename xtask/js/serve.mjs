@@ -45,7 +45,8 @@ const IN_ROOT = /^\/(?:(?:pkg|examples|docs)\/|[A-Z]+\.md$|LICENSE-[A-Z-]+$|test
 /** Returns the file that a URL's path means, or `undefined` outside the folders. */
 export function fileOf(pathname) {
   const wanted = path.posix.normalize(decodeURIComponent(pathname));
-  if (wanted.includes('\0')) return undefined;
+  // Windows would take a backslash for a separator.
+  if (/[\0\\]/.test(wanted)) return undefined;
   const name = wanted.endsWith('/') ? `${wanted}index.html` : wanted;
   const folders = IN_ROOT.test(name) ? [root] : [playground, documentation, manual];
   const folder = folders.find((one) => existsSync(path.join(one, name))) ?? folders[0];

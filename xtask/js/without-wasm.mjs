@@ -11,6 +11,7 @@
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 
 /** Its memory, which it copies for each page of 64 KiB that is wanted. */
@@ -79,7 +80,8 @@ function instantiator(translation) {
 async function main([moduleFile, glueFile]) {
   // A function of this size is more than what a pipe of execFile holds by default.
   const options = { maxBuffer: 2 ** 26 };
-  const { stdout } = await promisify(execFile)('wasm2js', ['-O', moduleFile], options);
+  const words = [createRequire(import.meta.url).resolve('binaryen/bin/wasm2js'), '-O', moduleFile];
+  const { stdout } = await promisify(execFile)(process.execPath, words, options);
   const glue = await readFile(glueFile, 'utf8');
   if (!glue.includes(INSTANCE)) throw new Error(`the glue has no ${INSTANCE}`);
   const made = glue.replace(INSTANCE, '{ exports: asmFunc(__wbg_get_imports()) }');

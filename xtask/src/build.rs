@@ -12,7 +12,7 @@
 //! Each stage is skipped when nothing that it is made from has changed. Both flavours share the
 //! compiled modules, so the quick tests run the machine code that is released, before wasm-opt.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use crate::modules::{Form, MODULES, Module, WASM_OPT};
@@ -83,15 +83,19 @@ fn compile(
     modules: &[&Module],
 ) -> Result<String, Failure> {
     let files = files_below(&project.path("src"));
+    let files: Vec<String> = files.iter().filter_map(|file| project.relative(file)).collect();
     let inputs: Vec<&str> = files
         .iter()
-        .filter_map(|file| file.strip_prefix(project.root()).ok()?.to_str())
+        .map(String::as_str)
         .filter(|file| !NOT_IN_MODULES.iter().any(|folder| file.starts_with(folder)))
         .chain(["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"])
         .chain(["xtask/src/build.rs", "xtask/src/modules.rs"])
         .collect();
-    let wanted =
-        fingerprint(project, &inputs, &[&format!("{compiler:?}"), &flags_that_hide_paths()]);
+    let wanted = fingerprint(
+        project,
+        &inputs,
+        &[&format!("{compiler:?}"), &rustflags("", &setup::cargo_home())],
+    );
     let mut stale = Vec::new();
     for module in modules {
         let output = [module.folder(project).join("compiled.wasm")];
@@ -119,7 +123,7 @@ impl Module {
             .arg(format!("--features={},bare", self.feature))
             .arg(format!("--config=profile.wasm.opt-level={}", self.opt_level))
             .env("CARGO_TARGET_DIR", &target)
-            .env("RUSTFLAGS", format!("{} {}", flags_that_hide_paths(), self.flags).trim())
+            .env("CARGO_ENCODED_RUSTFLAGS", rustflags(self.flags, &setup::cargo_home()))
             .logged(project, &format!("{}-cargo", self.name))?;
         let folder = self.folder(project);
         let built = target.join("wasm32-unknown-unknown/wasm/tidecache.wasm");
@@ -150,7 +154,9 @@ impl Module {
                 run("node", &["xtask/js/glue.mjs", &glue])?;
                 bound = format!("{folder}/{name}_bg.wasm");
             }
-            run("cp", &[&bound, &module])
+            let to = project.path(&module);
+            fs::copy(project.path(&bound), &to).map_err(|error| Failure::writing(&to, &error))?;
+            Ok(String::new())
         };
         let optimise = || {
             let options = self.passes.iter().chain([&WASM_OPT]).flat_map(|it| it.split(' '));
@@ -170,12 +176,14 @@ impl Module {
     }
 }
 
-/// Returns the flags of the caller and those by which a panic in a dependency does not tell where
-/// on this machine its source was: the module is published.
-fn flags_that_hide_paths() -> String {
-    let sources = setup::cargo_home().join("registry/src");
-    let own = env::var("RUSTFLAGS").unwrap_or_default();
-    format!("{own} --remap-path-prefix={}=crates", sources.display())
+/// Returns the caller's flags and `more`, in cargo's encoding that allows a space in a flag. One is
+/// added, so that a panic in a dependency names no folder of this machine: the module is published.
+fn rustflags(more: &str, cargo_home: &Path) -> String {
+    let sources = cargo_home.join("registry").join("src");
+    let hiding = format!("--remap-path-prefix={}=crates", sources.display());
+    let given = env::var("RUSTFLAGS").unwrap_or_default();
+    let all = given.split_whitespace().chain([hiding.as_str()]).chain(more.split_whitespace());
+    all.collect::<Vec<_>>().join("\x1f")
 }
 
 /// Makes `pkg/`.
@@ -252,3 +260,10 @@ const PLAYGROUND_INPUTS: &[&str] = &[
     "xtask/js/www.mjs",
     "xtask/npm/package-lock.json",
 ];
+
+#[test]
+fn a_space_in_the_home_folder_splits_no_flag() {
+    let flags = rustflags("-Ca -Cb", Path::new("/Jörg M/.cargo")).replace('\\', "/");
+    let last = "--remap-path-prefix=/Jörg M/.cargo/registry/src=crates\x1f-Ca\x1f-Cb";
+    assert!(flags.ends_with(last), "{flags:?}");
+}

@@ -61,6 +61,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
         }
         "release" => return Err(Failure::new("release takes --dry-run, or nothing")),
         "node-packages" => {
+            shell::require_unix()?;
             let script = Tool::new(&project, "node").arg("xtask/js/node-packages.mjs");
             script.args(arguments).inherited()?;
         }

@@ -87,7 +87,8 @@ impl Status {
             |(name, since): &(String, Instant)| format!("{name} {} s", since.elapsed().as_secs());
         let parts: Vec<String> = self.running.iter().map(describe).collect();
         let line = format!("  running: {}", parts.join(", "));
-        if stdout().is_terminal() {
+        // The classic console of Windows would print the escape sequences.
+        if cfg!(unix) && stdout().is_terminal() {
             // Without wrapping, so that it stays one line however narrow the terminal is.
             print!("\r\u{1b}[K\u{1b}[?7l{line}\u{1b}[?7h");
             let _ = stdout().flush();

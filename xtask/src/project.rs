@@ -2,7 +2,7 @@
 
 use std::env;
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use crate::shell::Failure;
 
@@ -23,9 +23,14 @@ impl Project {
         Self { root: root.to_path_buf() }
     }
 
-    /// Returns the root joined with `relative`.
+    /// Returns the root joined with `relative`, with the system's separators.
     pub(crate) fn path(&self, relative: &str) -> PathBuf {
-        self.root.join(relative)
+        self.root.join(relative).components().collect()
+    }
+
+    /// Returns the path of `file` from the root, with `/` between its parts on every system.
+    pub(crate) fn relative(&self, file: &Path) -> Option<String> {
+        Some(file.strip_prefix(&self.root).ok()?.to_str()?.replace(MAIN_SEPARATOR, "/"))
     }
 
     /// Returns the repository's root.
@@ -35,7 +40,7 @@ impl Project {
 
     /// Returns the folder of everything xtask keeps for itself: stamps, logs, tools.
     pub(crate) fn own(&self, relative: &str) -> PathBuf {
-        self.root.join("target/xtask").join(relative)
+        self.path(&format!("target/xtask/{relative}"))
     }
 
     /// Returns the log called `name`.
@@ -46,7 +51,8 @@ impl Project {
     /// Waits for the lock called `name`. It is held until the file is dropped or the process ends.
     pub(crate) fn lock(&self, name: &str) -> Result<File, Failure> {
         let path = self.own("locks").join(name.replace([':', ' '], "-"));
-        let file = fs::create_dir_all(self.own("locks")).and_then(|()| File::create(&path));
+        let open = || File::options().write(true).create(true).truncate(false).open(&path);
+        let file = fs::create_dir_all(self.own("locks")).and_then(|()| open());
         let locked = file.and_then(|file| file.lock().map(|()| file));
         locked.map_err(|error| Failure::writing(&path, &error))
     }

@@ -156,7 +156,21 @@ impl Tool {
 
 /// Returns where `program` lies, or `None` when it is nowhere.
 pub(crate) fn find(project: &Project, program: &str) -> Option<PathBuf> {
-    env::split_paths(&search_path(project)).map(|folder| folder.join(program)).find(|p| p.is_file())
+    // On Windows npm's programs are batch files, each beside a shell script without an ending.
+    let endings: &[&str] = if cfg!(windows) { &[".exe", ".cmd"] } else { &[""] };
+    env::split_paths(&search_path(project))
+        .flat_map(|folder| endings.iter().map(move |end| folder.join(format!("{program}{end}"))))
+        .find(|file| file.is_file())
+}
+
+/// Fails on Windows, for the commands that start the native server or install system packages.
+pub(crate) fn require_unix() -> Result<(), Failure> {
+    if cfg!(unix) {
+        return Ok(());
+    }
+    Err(Failure::new(
+        "`--all`, its set-up and the native server need Linux or macOS: on Windows use WSL 2",
+    ))
 }
 
 /// Returns whether this process may change the machine.

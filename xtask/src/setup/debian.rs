@@ -11,11 +11,10 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use super::apt_install;
 use super::wasm_target::{has_std, target_folder};
+use super::{apt_install, link};
 use crate::project::Project;
 use crate::shell::{Failure, Tool, find};
 
@@ -51,7 +50,7 @@ pub(super) fn install(project: &Project) -> Result<(), Failure> {
     let commit = field(&version, "commit-hash").unwrap_or_default();
     put_into_sysroot(&libraries, commit).map_err(|error| said("the sysroot", &error))?;
     let folder = project.own("debian-toolchain");
-    link_programs(&folder).map_err(|error| said("the toolchain's folder", &error))?;
+    link_programs(&folder)?;
     Tool::new(project, "rustup")
         .args(["toolchain", "link", TOOLCHAIN])
         .arg(&folder)
@@ -116,16 +115,11 @@ fn put_into_sysroot(built: &Path, commit: &str) -> io::Result<()> {
 }
 
 /// Makes a folder that looks like a toolchain to rustup.
-fn link_programs(folder: &Path) -> io::Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder)?;
-    }
-    fs::create_dir_all(folder.join("bin"))?;
-    fs::create_dir_all(folder.join("lib"))?;
+fn link_programs(folder: &Path) -> Result<(), Failure> {
     for program in PROGRAMS {
-        symlink(Path::new("/usr/bin").join(program), folder.join("bin").join(program))?;
+        link(&Path::new("/usr/bin").join(program), &folder.join("bin").join(program))?;
     }
-    symlink("/usr/lib/rustlib", folder.join("lib/rustlib"))
+    link(Path::new("/usr/lib/rustlib"), &folder.join("lib/rustlib"))
 }
 
 /// Returns a tool without the variables by which the calling rustup would choose the compiler.

@@ -6,10 +6,9 @@
 //! itself, and the line printed here says what is missing.
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use super::{apt_install, conda, system_programs};
+use super::{apt_install, conda, link, system_programs};
 use crate::project::Project;
 use crate::shell::{Failure, Tool, find};
 use crate::stamp::Stamp;
@@ -58,9 +57,7 @@ fn valkey_server(project: &Project) -> Result<String, Failure> {
     }
     let found = find(project, "valkey-server")
         .ok_or_else(|| Failure::new("is missing: install micromamba, or valkey-server itself"))?;
-    fs::create_dir_all(folder.join("bin"))
-        .and_then(|()| symlink(found, &program))
-        .map_err(|error| Failure::new(format!("{}: {error}", program.display())))?;
+    link(&found, &program)?;
     stamp.write(&own)?;
     Ok("is the machine's own".into())
 }

@@ -13,13 +13,13 @@ mod node;
 mod tools;
 mod wasm_target;
 
-use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use std::{env, fs};
 
 use crate::progress::{at_once, part, say};
 use crate::project::Project;
-use crate::shell::{Failure, Tool, find, is_root};
+use crate::shell::{Failure, Tool, find, is_root, require_unix};
 
 pub(crate) use browsers::environment as browser_environment;
 pub(crate) use node::Packages;
@@ -57,6 +57,9 @@ impl Need {
 
     /// Brings it, and prints one line.
     pub(crate) fn bring(self, project: &Project) -> Result<(), Failure> {
+        if matches!(self, Self::Tools | Self::Browsers | Self::Engines) {
+            require_unix()?;
+        }
         match self {
             Self::Npm => node_packages(project, Packages::All),
             Self::Frameworks => part(project, "setup: frameworks", || {
@@ -75,6 +78,7 @@ impl Need {
 
 /// `cargo xtask setup`.
 pub(crate) fn everything(project: &Project) -> Result<(), Failure> {
+    require_unix()?;
     wasm_compiler(project, true)?;
     at_once(&Need::ALL, |need| need.bring(project))?;
     bind(project)?;
@@ -110,6 +114,19 @@ pub(crate) fn wasm_compiler(project: &Project, may_install: bool) -> Result<Wasm
 pub(crate) fn cargo_home() -> PathBuf {
     let default = || env::home_dir().unwrap_or_default().join(".cargo");
     env::var_os("CARGO_HOME").map_or_else(default, PathBuf::from)
+}
+
+/// Makes `place` a link to `target`, whatever it was. On Windows, where links need a privilege, it
+/// becomes a copy.
+fn link(target: &Path, place: &Path) -> Result<(), Failure> {
+    #[cfg(unix)]
+    let make = || std::os::unix::fs::symlink(target, place);
+    #[cfg(not(unix))]
+    let make = || fs::copy(target, place).map(drop);
+    let _ = fs::remove_file(place);
+    fs::create_dir_all(place.parent().expect("it lies in a folder"))
+        .and_then(|()| make())
+        .map_err(|error| Failure::writing(place, &error))
 }
 
 /// Installs Debian's `packages` unless `is_there`, and says what came of it.

@@ -43,7 +43,9 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
         .map_err(|error| Failure::writing(&installed, &error))?;
     // The packages node-22 and node-24 may link a `node` here. They are only for the tests that
     // name them; everything else runs on the machine's Node.
-    let _ = fs::remove_file(project.path("node_modules/.bin/node"));
+    for name in ["node", "node.cmd"] {
+        let _ = fs::remove_file(installed.join(".bin").join(name));
+    }
     stamp.write(&format!("{lock} {packages:?}"))?;
     Ok(format!("installed, Node {version}"))
 }

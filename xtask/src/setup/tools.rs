@@ -2,11 +2,10 @@
 //! machine has elsewhere: wasm-bindgen's, and for the tests wasm-pack, cargo-deny and Firefox's
 //! WebDriver. What is compiled is a debug build, which takes a fraction of the time.
 
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::env::{self, consts::EXE_EXTENSION};
+use std::path::PathBuf;
 
-use super::conda;
+use super::{conda, link};
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
 use crate::stamp::{Stamp, fingerprint};
@@ -32,7 +31,10 @@ pub(super) fn bindgen(project: &Project, with_runner: bool) -> Result<String, Fa
             .env("CARGO_TARGET_DIR", &compiled)
             .logged(project, programs[0])?;
         for name in programs {
-            link(&compiled.join("debug").join(name), &bin(project, name))?;
+            link(
+                &compiled.join("debug").join(name).with_extension(EXE_EXTENSION),
+                &bin(project, name),
+            )?;
         }
         Ok(format!("{version} compiled"))
     })
@@ -88,13 +90,5 @@ pub(super) fn put_in_path(project: &Project) -> Result<String, Failure> {
 }
 
 fn bin(project: &Project, name: &str) -> PathBuf {
-    project.own("tools/bin").join(name)
-}
-
-/// Makes `place` a link to `program`, whatever it was.
-fn link(program: &Path, place: &Path) -> Result<(), Failure> {
-    let _ = fs::remove_file(place);
-    fs::create_dir_all(place.parent().expect("a program lies in bin/"))
-        .and_then(|()| symlink(program, place))
-        .map_err(|error| Failure::writing(place, &error))
+    project.own("tools/bin").join(name).with_extension(EXE_EXTENSION)
 }

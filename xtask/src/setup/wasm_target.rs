@@ -75,7 +75,7 @@ pub(super) fn ensure(
             Err(refusal) => refusal.to_string(),
         }
     };
-    if !may_install && !forced {
+    if !(forced || may_install && cfg!(target_os = "linux")) {
         return Err(Failure::new(format!("{refusal}\n{ADVICE}")));
     }
     say(refusal.lines().next().unwrap_or_default());

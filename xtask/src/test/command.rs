@@ -174,7 +174,7 @@ fn test_files(project: &Project, which: &str) -> Result<Vec<String>, Failure> {
     let files: Vec<String> = files_below(path.parent().unwrap_or(&path))
         .iter()
         .filter(|file| is_test_file(file) && !is_for_others(file))
-        .map(|file| file.strip_prefix(project.root()).unwrap_or(file).display().to_string())
+        .filter_map(|file| project.relative(file))
         .filter(|file| file.starts_with(start))
         .collect();
     if files.is_empty() {
@@ -250,7 +250,7 @@ mod tests {
         let idle = files_below(&project.path("tests"))
             .into_iter()
             .filter(|file| is_test_file(file))
-            .map(|file| file.strip_prefix(project.root()).expect("below it").display().to_string())
+            .map(|file| project.relative(&file).expect("below it"))
             .filter(|file| !run.contains(file));
         assert_eq!(idle.collect::<Vec<_>>(), Vec::<String>::new());
     }

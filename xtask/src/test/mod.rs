@@ -30,7 +30,7 @@ use crate::build::{self, Flavour};
 use crate::progress::{running, say};
 use crate::project::Project;
 use crate::setup::{self, Packages};
-use crate::shell::Failure;
+use crate::shell::{Failure, require_unix};
 use crate::stamp::Stamp;
 
 /// Runs the steps that `arguments` choose, with what they need, and fails unless all pass.
@@ -44,6 +44,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     }
     let started = Instant::now();
     let request = Request::parse(project, arguments)?;
+    if request.is_all || request.steps.iter().any(|step| step.needs.contains(&Wait::Programs)) {
+        require_unix()?;
+    }
     let run = Run { project, request, outcome: Mutex::default() };
     // More than there are cores: many steps wait for servers, browsers and cargo's lock.
     let most = available_parallelism().map_or(1, NonZero::get) + 2;

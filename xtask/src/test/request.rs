@@ -98,10 +98,7 @@ fn command_for(project: &Project, step: &Step, file: &str) -> Option<String> {
 /// Returns the path of `file` from the root, however it was given.
 pub(super) fn relative(project: &Project, file: &str) -> String {
     let whole = std::path::absolute(file.trim_start_matches("file://")).unwrap_or_default();
-    match whole.strip_prefix(project.root()) {
-        Ok(inside) if whole.exists() => inside.display().to_string(),
-        _ => file.to_string(),
-    }
+    project.relative(&whole).filter(|_| whole.exists()).unwrap_or_else(|| file.to_string())
 }
 
 #[cfg(test)]

@@ -39,6 +39,7 @@ pub(super) const PACKAGE: &[&str] = &[
 pub(super) const SHARED: &[&str] = &[
     ".cargo",
     ".ci",
+    ".gitattributes",
     ".npmrc",
     "xtask/npm",
     "examples/three-nodes/ports.mjs",
