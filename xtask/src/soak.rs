@@ -109,10 +109,12 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     Ok(())
 }
 
-/// Runs the steps that search, at the length that CI has no time for.
+/// Runs the steps that search, at the length and with the combinations that CI has no time for.
 pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
-    let steps = ["xtask", "test", "--all", "--only", "searches,js,js-twins,js-http"];
-    Tool::new(project, "cargo").args(steps).env("LONG_SEARCHES", "1").inherited()
+    let steps = "searches,searches-more,js,js-twins,js-http,js-cluster,engines,gateways,browser,\
+                 browser-http,package,adapters,released,types,www";
+    let test = Tool::new(project, "cargo").args(["xtask", "test", "--all", "--only", steps]);
+    test.env("LONG_SEARCHES", "1").inherited()
 }
 
 /// Runs the simulator or the model in a release build.

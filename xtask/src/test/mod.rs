@@ -160,7 +160,7 @@ impl Run<'_> {
     /// Runs one command; returns its tests, and the lines that describe its failures.
     fn command(&self, step: &Step, line: &str, log: &str) -> Result<(Tally, Vec<String>), Failure> {
         let (project, is_all) = (self.project, self.request.is_all);
-        let has_all_seeds = step.tier == Tier::Wide || (step.tier == Tier::Npm && is_all);
+        let has_all_seeds = step.tier.is_thorough() || (step.tier == Tier::Npm && is_all);
         let compiler = || setup::wasm_compiler(project, true);
         // A later variable of the line itself overrules it.
         let seeded = if has_all_seeds { format!("ALL_SEEDS=1 {line}") } else { line.to_string() };

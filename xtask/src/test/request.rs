@@ -56,7 +56,7 @@ impl Request {
             || self
                 .steps
                 .iter()
-                .any(|step| step.tier == Tier::Wide && step.needs.contains(&Wait::Package))
+                .any(|step| step.tier.is_thorough() && step.needs.contains(&Wait::Package))
             || self.files.iter().any(|file| is_packed(file))
     }
 
@@ -160,14 +160,17 @@ mod tests {
 
     #[test]
     fn every_search_in_rust_runs_with_all_seeds() {
-        let step = STEPS.iter().find(|step| step.name == "searches").expect("it is there");
-        let words: Vec<&str> = step.commands.iter().flat_map(|line| line.split(' ')).collect();
-        for file in std::fs::read_dir(Project::locate().path("tests")).expect("a folder") {
-            let path = file.expect("a file").path();
-            let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            let text = std::fs::read_to_string(&path).unwrap_or_default();
-            let is_native_search = text.contains("lib/search.rs") && name != "sim_traces";
-            assert!(!is_native_search || words.contains(&&*name), "the step lacks {name}");
+        let steps = STEPS.iter().filter(|step| step.name.starts_with("searches"));
+        let words: Vec<&str> =
+            steps.flat_map(|step| step.commands).flat_map(|line| line.split(' ')).collect();
+        let project = Project::locate();
+        let manifest = project.read("Cargo.toml").expect("it is there");
+        for table in manifest.split("[[test]]").skip(1) {
+            let [_, name, "\npath = ", path, ..] = table.split('"').collect::<Vec<_>>()[..] else {
+                continue;
+            };
+            let is_search = project.read(path).expect("a source").contains("lib/search.rs");
+            assert!(!is_search || words.contains(&name), "the steps lack {name}");
         }
     }
 

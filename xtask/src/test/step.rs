@@ -33,8 +33,15 @@ pub(super) enum Tier {
     /// `cargo xtask test --all` alone.
     Wide,
     /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate and its
-    /// dependencies once more each, and a second build of the Next.js app.
+    /// dependencies once more each, and further runtimes of tests that `--all` runs in one.
     Matrix,
+}
+
+impl Tier {
+    /// Returns whether its steps always run on the release, with all seeds.
+    pub(super) fn is_thorough(self) -> bool {
+        matches!(self, Self::Wide | Self::Matrix)
+    }
 }
 
 /// What a step waits for.

@@ -32,15 +32,10 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["npm test"],
     },
     Step {
-        name: "searches", about: "the simulator, the models and the twins of Rust with all seeds",
+        name: "searches", about: "the simulator, the cluster's model and hit ratios with all seeds",
         tier: Wide, counting: Libtest, needs: &[Cargo],
         from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &[
-            // The dependencies stay those of `cargo test`.
-            "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1 \
-             --test sim --test cluster_model --test cluster --test wire --test store \
-             --test policies_twins --test policies_adaptive --test http_oracle",
-        ],
+        commands: &["{optimised-test} --test sim --test cluster_model --test policies_adaptive"],
     },
     Step {
         name: "clippy", about: "clippy is silent about all native code",
@@ -66,7 +61,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack as typed",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["wasm-pack test --headless --chrome"],
+        commands: &["{linted} wasm-pack test --headless --chrome"],
     },
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
@@ -76,49 +71,13 @@ pub(super) const STEPS: &[Step] = &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
              --test wasm_network --test sim_traces",
-            "cargo clippy --quiet {wasm} --lib --no-default-features \
-             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
         ],
     },
     Step {
-        name: "wasm-network", about: "the Rust client in Chromium and Firefox, with real nodes",
+        name: "wasm-network", about: "the Rust client in a Chromium page, with real nodes",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
-        commands: &[
-            "WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}",
-            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {network}",
-            "WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {network} -- --skip nodes_in_workers",
-            "WASM_BINDGEN_USE_BROWSER=1 {firefox} {network}",
-        ],
-    },
-    Step {
-        name: "rust-examples", about: "the page in Rust, in Chromium and Firefox; clippy",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["examples"]],
-        commands: &[
-            "{chromium} {test-pages}",
-            "{firefox} {test-pages}",
-        ],
-    },
-    Step {
-        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
-        tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
-        commands: &[
-            "{linted} cargo build --quiet {pages} --all-targets",
-            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
-             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
-        ],
-    },
-    Step {
-        name: "client-size", about: "a page with the Rust client is within its limit",
-        tier: Wide, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
-        from: &[RUST, &["xtask/client-size"]],
-        commands: &[
-            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
-            "node xtask/client-size/measure.mjs",
-        ],
+        commands: &["WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}"],
     },
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
@@ -136,34 +95,10 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack as typed",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["wasm-pack test --headless --firefox"],
-    },
-    Step {
-        name: "wasm-node", about: "tests/wasm.rs in Node",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{test-wasm} --test wasm"],
-    },
-    Step {
         name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{test-wasm} --test sim_traces"],
-    },
-    Step {
-        name: "wasm-chrome-worker", about: "tests/wasm.rs in a Chromium worker",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {test-wasm} --test wasm"],
-    },
-    Step {
-        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
     },
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
@@ -266,6 +201,18 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
+        name: "lint-ts", about: "eslint with the strict, type-aware rules",
+        tier: Wide, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
+        commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
+    },
+    Step {
+        name: "http-conformance", about: "the outside suite of HTTP caches: fetch, proxy, worker",
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
+        from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
+    },
+    Step {
         name: "js", about: "the JavaScript API in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
@@ -287,6 +234,15 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "types", about: "the published types under each module resolution; the playground's",
+        tier: Wide, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE, &["tests/package", "www"]],
+        commands: &[
+            "node tests/package/types.mjs",
+            "node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
+        ],
+    },
+    Step {
         name: "js-http", about: "the response cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],
@@ -305,12 +261,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
-        name: "http-conformance", about: "the outside suite of HTTP caches: fetch, proxy, worker",
-        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
-    },
-    Step {
         name: "examples", about: "the examples of engines and the one in Rust run to their end",
         tier: Wide, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["examples"]],
@@ -321,35 +271,10 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "lint-ts", about: "eslint with the strict, type-aware rules",
-        tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
-        commands: &["nice eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
-    },
-    Step {
-        name: "types", about: "the published types under each module resolution; the playground's",
-        tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["tests/package", "www"]],
-        commands: &[
-            "nice node tests/package/types.mjs",
-            "nice node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
-        ],
-    },
-    Step {
         name: "readme", about: "the README's examples run",
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
         commands: &["node tests/package/readme.mjs"],
-    },
-    Step {
-        name: "publint", about: "publint and attw find nothing in the tarball",
-        tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE],
-        commands: &[
-            "publint --strict target/package/tidecache.tgz",
-            "attw target/package/tidecache.tgz --profile node16 \
-             --exclude-entrypoints core.wasm bytes.wasm client.wasm node.wasm http.wasm",
-        ],
     },
     Step {
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
@@ -359,7 +284,7 @@ pub(super) const STEPS: &[Step] = &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
             "cargo fmt --check --manifest-path xtask/bindgen/Cargo.toml",
-            "nice prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
+            "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
         ],
     },
     Step {
@@ -375,16 +300,117 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node xtask/js/size.mjs"],
     },
     Step {
-        name: "features", about: "each engine compiles without the other, and without the server",
+        name: "searches-more", about: "the other random tests of Rust with all seeds",
+        tier: Matrix, counting: Libtest, needs: &[Cargo],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &[
+            "{optimised-test} --test cluster --test wire --test store --test policies_twins \
+             --test http_oracle",
+        ],
+    },
+    Step {
+        name: "wasm-network-more", about: "the Rust client in workers and in Firefox",
+        tier: Matrix, counting: Libtest,
+        needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
+        // `--changed` must not run it beside `wasm-network`, whose files it uses.
+        from: &[],
+        commands: &[
+            "WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {network}",
+            "WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {network} -- --skip nodes_in_workers",
+            "WASM_BINDGEN_USE_BROWSER=1 {firefox} {network}",
+        ],
+    },
+    Step {
+        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack as typed",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{linted} wasm-pack test --headless --firefox"],
+    },
+    Step {
+        name: "wasm-node", about: "tests/wasm.rs in Node",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{test-wasm} --test wasm"],
+    },
+    Step {
+        name: "wasm-chrome-worker", about: "tests/wasm.rs in a Chromium worker",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
+        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
+        name: "rust-examples", about: "the page in Rust, in Chromium and Firefox; clippy",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["examples"]],
+        commands: &[
+            "{chromium} {test-pages}",
+            "{firefox} {test-pages}",
+        ],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
+        tier: Matrix, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} cargo build --quiet {pages} --all-targets",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
+    },
+    Step {
+        name: "client-size", about: "a page with the Rust client is within its limit",
+        tier: Matrix, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
+        from: &[RUST, &["xtask/client-size"]],
+        commands: &[
+            "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
+            "node xtask/client-size/measure.mjs",
+        ],
+    },
+    Step {
+        name: "publint", about: "publint and attw alone; `release` runs them, too",
+        tier: Matrix, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE],
+        commands: &[
+            "publint --strict target/package/tidecache.tgz",
+            "attw target/package/tidecache.tgz --profile node16 \
+             --exclude-entrypoints core.wasm bytes.wasm client.wasm node.wasm http.wasm",
+        ],
+    },
+    Step {
+        name: "features", about: "clippy is silent about each engine alone, and about the modules",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
         from: &[RUST],
         commands: &[
             "cargo clippy --quiet --lib --features redis -- -D warnings",
             "cargo clippy --quiet --lib --features nats -- -D warnings",
+            "cargo clippy --quiet {wasm} --lib --no-default-features \
+             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
         ],
     },
     Step {
-        name: "git-features", about: "from git: the crate with tokio and without std, the server",
+        name: "systems", about: "xtask and the crate type-check for Windows and macOS",
+        tier: Matrix, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST, &["*.rs"]],
+        commands: &[
+            "rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin",
+            // The setting replaces ring's build script, which needs that system's C compiler.
+            "cargo clippy --quiet -p tidecache -p xtask --target x86_64-pc-windows-msvc \
+             --config target.x86_64-pc-windows-msvc.ring_core_0_17_14_.rustc-link-lib=[] \
+             --features redis,nats --lib --bins --tests --examples -- -D warnings",
+            "cargo clippy --quiet -p tidecache -p xtask --target aarch64-apple-darwin \
+             --config target.aarch64-apple-darwin.ring_core_0_17_14_.rustc-link-lib=[] \
+             --features redis,nats,node -- -D warnings",
+        ],
+    },
+    Step {
+        name: "git-features", about: "from git: the crate with several features, and the server",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
         from: &[RUST, &["tests/package"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
@@ -412,6 +438,11 @@ pub(super) static PROGRAMS: Step = Step {
 /// What several steps share; later ones may stand in earlier ones.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
     ("{node-test}", "node --test --test-reporter=spec"),
+    // The dependencies stay those of `cargo test`.
+    (
+        "{optimised-test}",
+        "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1",
+    ),
     ("{test-wasm}", "{runner} cargo test {wasm}"),
     (
         "{network}",
