@@ -1,6 +1,7 @@
 /** Each option of the response cache makes a difference. */
 import { readdir } from 'node:fs/promises';
 
+import { listenerOf } from '../lib/listener.mjs';
 import { manualClock } from '../lib/tools.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
 import { asks, http, limits, looks, PAGE, stores, world } from './http.mjs';
@@ -164,10 +165,10 @@ const CACHE = {
 };
 
 /** Resolves with what a handler with these options answers. */
-const handled = async (options, before = {}) => {
+const handled = async (handlerOf, options) => {
   const { cache, get } = world({ fetch: async () => new Response('the network') });
-  await get(new HttpSemantics(before));
-  return (await cache.handler(options)(new Request(PAGE))).text();
+  await get(new HttpSemantics());
+  return (await handlerOf(cache, options)(new Request(PAGE))).text();
 };
 
 const purged = async (options) => {
@@ -177,29 +178,29 @@ const purged = async (options) => {
 };
 
 /** Resolves with what a navigation gets while there is no network. */
-const navigated = async (options) => {
+const navigated = async (handlerOf, options) => {
   let isOnline = true;
   const fetch = async () => (isOnline ? new Response('kept') : Promise.reject(new Error('down')));
   const { cache } = world({ fetch });
   await cache.precache([{ url: PAGE, revision: '1' }]);
   isOnline = false;
   const request = Object.defineProperty(new Request(`${PAGE}/2`), 'mode', { value: 'navigate' });
-  return (await cache.handler(options)(request)).text();
+  return (await handlerOf(cache, options)(request)).text();
 };
 
-const HANDLER = {
-  offlinePage: (option) => navigated(option(PAGE)),
-  appShell: (option) => navigated(option(PAGE)),
-  routes: (option) => handled(option([http.route(PAGE, new NetworkFirst())])),
-  fallback: (option) => handled(option(new NetworkFirst())),
+const routing = (handlerOf) => ({
+  offlinePage: (option) => navigated(handlerOf, option(PAGE)),
+  appShell: (option) => navigated(handlerOf, option(PAGE)),
+  routes: (option) => handled(handlerOf, option([http.route(PAGE, new NetworkFirst())])),
+  fallback: (option) => handled(handlerOf, option(new NetworkFirst())),
   networkTimeoutSeconds: async (option) => {
     const slow = () => elapse(50).then(() => new Response('late'));
     const { cache, get } = world({ fetch: slow });
     await get(new HttpSemantics());
-    const handler = cache.handler({ fallback: new NetworkFirst(), ...option(0.001) });
+    const handler = handlerOf(cache, { fallback: new NetworkFirst(), ...option(0.001) });
     return (await handler(new Request(PAGE))).text();
   },
-};
+});
 
 /** Says what a policy makes of a response that was modified a day ago. */
 const policy = (options, headers = {}) => {
@@ -243,7 +244,8 @@ const TABLE = {
   ...STRATEGIES,
   createCache: CACHE,
   HttpCache: CACHE,
-  'HttpCache.handler': HANDLER,
+  'HttpCache.handler': routing((cache, options) => cache.handler(options)),
+  'HttpCache.listen': routing(listenerOf),
   'HttpCache.purge': {
     url: (option) => purged(option(PAGE)),
     prefix: (option) => purged(option(PAGE)),

@@ -12,24 +12,14 @@ import {
   PrecacheStore,
 } from '../storage/precache-store.js';
 import { Pages, type PageOptions } from './pages.js';
+import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 
 export { matcherOf } from './matchers.js';
 
-/** The part of a service worker's events that is used here. */
-interface WorkerEvent {
-  readonly request: Request;
-  waitUntil(work: Promise<unknown>): void;
-  respondWith(response: Promise<Response>): void;
-  addRoutes?(routes: object[]): Promise<void>;
-}
-
 declare const registration: ServiceWorkerRegistration;
-declare const clients: {
-  claim(): Promise<void>;
-  matchAll(): Promise<{ url: string; navigate(url: string): Promise<unknown> }[]>;
-};
+declare const clients: Clients;
+declare const addEventListener: AddListener;
 declare function skipWaiting(): Promise<void>;
-declare function addEventListener(type: string, listener: (event: WorkerEvent) => void): void;
 
 /** Precaches the files of a build and serves them. Other requests are left to the browser. */
 export function serveFiles(

@@ -29,6 +29,15 @@ export interface Incoming {
   readonly isListed?: boolean;
   /** Its user, if that is known already. */
   readonly user?: User;
+  /** The route that has matched. */
+  readonly route?: NamedRoute | undefined;
+}
+
+/** A route as warnings name it. */
+export interface NamedRoute {
+  readonly name: string;
+  /** The reasons for refusals that were logged. */
+  readonly warned: Set<string>;
 }
 
 /** The user of a request. */
@@ -53,6 +62,7 @@ export class Exchange {
   readonly request: Request;
   readonly timeoutMs: number;
   readonly isListed: boolean;
+  readonly route: NamedRoute | undefined;
   rules: Rules;
   head: RequestHead;
   /** Its permission to ask the network, while other requests for the key wait. */
@@ -87,6 +97,7 @@ export class Exchange {
     this.request = request;
     this.timeoutMs = Math.min(config.timeoutMs, timeoutMs);
     this.isListed = isListed;
+    this.route = incoming.route;
     this.rules = state.rulesOf(config);
     this.#deadline = performance.now() + this.timeoutMs;
     this.#context = context;

@@ -28,7 +28,8 @@ import type {
   PurgeOptions,
   RouteCall,
 } from '../rules/types.js';
-import { readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
+import { checkOpaque, readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
+import type { ListedFile } from '../storage/precache-list.js';
 import { callFetch, requestOf } from './any-fetch.js';
 import { CacheState } from './cache-state.js';
 import { Exchange, type Incoming } from './exchange.js';
@@ -39,8 +40,12 @@ import { withoutRedirectFlag, isRead } from './responses.js';
 import { findAnswer, readMatch, registered, type AnyRoute } from './routes.js';
 import { withShortcut } from './shortcut.js';
 import { HttpSemantics, planOf, type Strategy } from './strategies.js';
+import type { AddListener, Clients } from './worker-scope.js';
 
-/** Options of {@link HttpCache.handler}. */
+declare const addEventListener: AddListener;
+declare const clients: Clients;
+
+/** Options of {@link HttpCache.handler} and {@link HttpCache.listen}. */
 export interface HandlerOptions {
   /**
    * The routes in order. The first one that matches answers. Those of `registerRoute` come last.
@@ -48,7 +53,7 @@ export interface HandlerOptions {
   routes?: readonly AnyRoute[];
   /**
    * Answers requests that no route matches: a strategy or a function like `fetch`.
-   * @defaultValue `new HttpSemantics()`
+   * @defaultValue `new HttpSemantics()`; none for `listen`
    */
   fallback?: Strategy | FetchFunction;
   /**
@@ -68,8 +73,7 @@ export interface HandlerOptions {
  *
  * ```ts
  * const cache = createCache({ name: 'app', maxBytes: '50MB' });
- * const handler = cache.handler({ routes: [route('/assets/*', new CacheFirst())] });
- * self.addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
+ * cache.listen({ routes: [route('/assets/*', new CacheFirst())] }); // in a service worker
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: wrong type, unknown name.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
@@ -83,6 +87,8 @@ export class HttpCache {
   readonly #state: CacheState;
   readonly #default = new HttpSemantics();
   readonly #precache: Precache;
+  /** The results of `precache`, for which `listen` lets the installation wait. */
+  readonly #precaching: Promise<unknown>[] = [];
 
   constructor(options: HttpCacheOptions = {}) {
     this.#state = new CacheState(readHttpOptions(options));
@@ -104,51 +110,48 @@ export class HttpCache {
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
    */
   handler(options: HandlerOptions = {}): Handler {
-    checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds', 'offlinePage', 'appShell']);
-    const { routes = [], fallback = this.#default } = options;
-    const timeoutMs = readSeconds(options.networkTimeoutSeconds, 'networkTimeoutSeconds');
-    if (!Array.isArray(routes)) {
-      throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
-    }
-    const all = [...(routes as readonly AnyRoute[]), ...registered].map(({ strategy }) => strategy);
-    for (const strategy of [...all, fallback].filter((one) => typeof one !== 'function')) {
-      this.#register(strategy);
-    }
-    const pages = this.#pagesOf(options);
-    const respond = async (call: RouteCall): Promise<Response> => {
-      const { request, event } = call;
-      const incoming = { request, context: event, network: this.#network, timeoutMs };
-      const { isClosing } = this.#state;
-      const file = request.method === 'GET' ? this.#precache.list.find(request.url) : undefined;
-      if (file !== undefined) {
-        return isClosing ? this.#pass(incoming) : this.#precache.serve(file, request, event);
-      }
-      const found = findAnswer(routes, call);
-      if (typeof found === 'function') {
-        return withoutRedirectFlag(
-          request,
-          await this.#pass({ ...incoming, network: found }, false),
-        );
-      }
-      const shell = found || isClosing ? undefined : await pages.shell(call);
-      const strategy = found ?? fallback;
-      if (shell !== undefined) {
-        // Browsers warn of a preload that is not used.
-        event?.waitUntil?.(Promise.allSettled([event.preloadResponse]));
-        return shell;
-      }
-      if (typeof strategy === 'function') {
-        return this.#pass({ ...incoming, network: (one) => callFetch(strategy, one) });
-      }
-      return isClosing ? this.#pass(incoming) : this.#answer(incoming, strategy);
-    };
+    const { answer } = this.#router(options, this.#default);
     return async (request, event) => {
-      if (!/^https?:/.test(request.url)) {
-        return this.#network(request);
-      }
-      const call = { url: new URL(request.url), request, event, sameOrigin: isOwn(request.url) };
-      return pages.answer(call, respond, () => !this.#state.isClosing);
+      const call = callOf(request, event);
+      return call ? answer(call, findAnswer) : this.#network(request);
     };
+  }
+
+  /**
+   * Makes a service worker use this cache. Call it once, at the top level. `install` waits for
+   * `precache`, and `activate` removes old files and takes control of the open tabs.
+   *
+   * It answers precached files, routes, and navigations for `appShell` and `offlinePage`. Without a
+   * `fallback` the browser handles all other requests, so only routed writes invalidate.
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this is not a service worker.
+   */
+  listen(options: HandlerOptions = {}): void {
+    const { answer, pages, routes } = this.#router(options, this.#network as FetchFunction);
+    if (!('clients' in globalThis)) {
+      throw new CacheError('ERR_CACHE_UNSUPPORTED', 'listen needs a service worker; use handler');
+    }
+    this.#state.removesExpired = true;
+    // The script may call `registerRoute` after this, and those routes count for expiry.
+    queueMicrotask(() => {
+      this.#registerRoutes(registered);
+    });
+    addEventListener('install', (event) => {
+      event.waitUntil(Promise.all(this.#precaching));
+    });
+    addEventListener('activate', (event) => {
+      event.waitUntil(Promise.all([clients.claim(), this.#state.track(this.prunePrecache())]));
+    });
+    addEventListener('fetch', (event) => {
+      const call = callOf(event.request, event);
+      if (call !== undefined) {
+        const file = this.#fileFor(call.request);
+        const found = file ? undefined : findAnswer(routes, call);
+        if (file ?? found ?? options.fallback ?? pages.mayAnswer(call)) {
+          event.respondWith(answer(call, () => found));
+        }
+      }
+    });
   }
 
   /**
@@ -183,13 +186,14 @@ export class HttpCache {
   /**
    * Sets the files that the application needs, and resolves when their current versions are stored.
    * Rejects if one cannot be fetched, so that `install` fails. Handlers serve them from then on.
-   * Call it at the top level of a worker, and pass the Promise to `waitUntil` of `install`.
+   * Call it at the top level of a worker. Without `listen`, let `install` wait for the Promise.
    */
   precache(
     entries: readonly (PrecacheEntry | Omit<PrecacheEntry, 'revision'> | string)[],
   ): Promise<PrecacheResult> {
     this.#register(this.#precache.strategy);
     const added = this.#precache.add(entries);
+    this.#precaching.push(added);
     // If the worker starts without a network and files are missing, `on` gets the error.
     void this.#state.track(added);
     return added;
@@ -277,6 +281,68 @@ export class HttpCache {
   }
 
   #network: Network = (request) => callFetch(this.#state.config.fetch ?? globalThis.fetch, request);
+
+  /** Checks the options of `handler` or `listen`. `otherwise` is the default of `fallback`. */
+  #router(options: HandlerOptions, otherwise: Strategy | FetchFunction) {
+    checkNames(options, ['routes', 'fallback', 'networkTimeoutSeconds', 'offlinePage', 'appShell']);
+    const { routes = [], fallback = otherwise } = options;
+    const timeoutMs = readSeconds(options.networkTimeoutSeconds, 'networkTimeoutSeconds');
+    if (!Array.isArray(routes)) {
+      throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
+    }
+    this.#registerRoutes([
+      ...(routes as readonly AnyRoute[]),
+      ...registered,
+      { strategy: fallback },
+    ]);
+    const pages = this.#pagesOf(options);
+    const respond = async (call: RouteCall, find: typeof findAnswer): Promise<Response> => {
+      const { request, event } = call;
+      const incoming = { request, context: event, network: this.#network, timeoutMs };
+      const { isClosing } = this.#state;
+      const file = this.#fileFor(request);
+      if (file !== undefined) {
+        return isClosing ? this.#pass(incoming) : this.#precache.serve(file, request, event);
+      }
+      const found = find(routes, call);
+      if (typeof found === 'function') {
+        return withoutRedirectFlag(
+          request,
+          await this.#pass({ ...incoming, network: found }, false),
+        );
+      }
+      const shell = found || isClosing ? undefined : await pages.shell(call);
+      const strategy = found?.strategy ?? fallback;
+      if (shell !== undefined) {
+        // Browsers warn of a preload that is not used.
+        event?.waitUntil?.(Promise.allSettled([event.preloadResponse]));
+        return shell;
+      }
+      if (typeof strategy === 'function') {
+        return this.#pass({ ...incoming, network: (one) => callFetch(strategy, one) });
+      }
+      return isClosing
+        ? this.#pass(incoming)
+        : this.#answer({ ...incoming, route: found?.route }, strategy);
+    };
+    const isOpen = (): boolean => !this.#state.isClosing;
+    const answer: typeof respond = (call, find) =>
+      pages.answer(call, () => respond(call, find), isOpen);
+    return { answer, pages, routes: routes as readonly AnyRoute[] };
+  }
+
+  #registerRoutes(routes: readonly { strategy: AnyRoute['strategy'] | FetchFunction }[]): void {
+    for (const { strategy } of routes) {
+      if (typeof strategy !== 'function') {
+        this.#register(strategy);
+        checkOpaque(planOf(strategy).config, this.#state.config.maxBytes);
+      }
+    }
+  }
+
+  #fileFor({ method, url }: Request): ListedFile | undefined {
+    return method === 'GET' ? this.#precache.list.find(url) : undefined;
+  }
 
   /** @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
   #pagesOf({ offlinePage, appShell }: HandlerOptions): Pages {
@@ -374,4 +440,12 @@ export class HttpCache {
     }
     return response;
   }
+}
+
+/** Returns the argument for routes; `undefined` for schemes other than HTTP's. */
+function callOf(request: Request, event: HandlerContext | undefined): RouteCall | undefined {
+  const { url } = request;
+  return /^https?:/.test(url)
+    ? { url: new URL(url), request, event, sameOrigin: isOwn(url) }
+    : undefined;
 }

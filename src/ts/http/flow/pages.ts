@@ -27,6 +27,17 @@ export class Pages {
     this.#options = options;
   }
 
+  /** Whether a precached file may answer a request, at once or if the network fails. */
+  mayAnswer(call: RouteCall): boolean {
+    const { request } = call;
+    const { offlinePage, list } = this.#options;
+    return Boolean(
+      (request.mode === 'navigate' && (offlinePage ?? this.#awaited.size)) ||
+      this.#isOfShell(call) ||
+      (request.method === 'GET' && list.findSimilar(request)),
+    );
+  }
+
   /** Answers by `respond`. If that fails and `mayReplace` agrees, serves a precached file. */
   async answer(
     call: RouteCall,

@@ -3,6 +3,7 @@
 import { describe, wrongType } from '../../base/errors.js';
 import { isA } from '../../base/platform.js';
 import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
+import type { NamedRoute } from './exchange.js';
 import { matcherOf } from './matchers.js';
 import { isRead } from './responses.js';
 import { planOf, Strategy } from './strategies.js';
@@ -20,6 +21,13 @@ export type AnyRoute = Route<Strategy | RouteHandler>;
 
 /** The routes of {@link registerRoute}, which all handlers use. */
 export const registered: AnyRoute[] = [];
+
+/** The result of routing: a strategy with its route, or a route's function with its arguments. */
+export type Routed =
+  | { readonly strategy: Strategy; readonly route: NamedRoute | undefined }
+  | (() => Promise<Response>);
+
+const names = new WeakMap<AnyRoute['matches'], NamedRoute>();
 
 /**
  * Returns a route. It matches GET and HEAD requests, or only those with `method`.
@@ -44,12 +52,14 @@ export function route(
 ): AnyRoute {
   // A class whose `new` was forgotten is a function, too.
   const isHandler = typeof strategy === 'function' && !(strategy.prototype instanceof Strategy);
-  if (!isHandler) {
-    planOf(strategy);
-  }
+  const config = isHandler ? undefined : planOf(strategy).config;
   const isMatch = readMatch(match);
   const matches = (call: RouteCall): unknown =>
     (method === undefined ? isRead(call.request) : call.request.method === method) && isMatch(call);
+  if (config !== undefined) {
+    const name = typeof match === 'function' ? `for '${config.cacheName}'` : String(match);
+    names.set(matches, { name, warned: new Set() });
+  }
   return { matches, strategy };
 }
 
@@ -71,16 +81,15 @@ export function registerRoute(
   return added;
 }
 
-/** Returns the strategy of the first route that matches, or its function with the arguments. */
-export function findAnswer(
-  routes: readonly AnyRoute[],
-  call: RouteCall,
-): Strategy | (() => Promise<Response>) | undefined {
+/** Returns the answer of the first route that matches. */
+export function findAnswer(routes: readonly AnyRoute[], call: RouteCall): Routed | undefined {
   for (const { matches, strategy } of [...routes, ...registered]) {
     const found = matches(call);
     if (found) {
       const params = (typeof found === 'object' ? found : {}) as Record<string, string>;
-      return typeof strategy === 'function' ? async () => strategy({ ...call, params }) : strategy;
+      return typeof strategy === 'function'
+        ? async () => strategy({ ...call, params })
+        : { strategy, route: names.get(matches) };
     }
   }
   return undefined;

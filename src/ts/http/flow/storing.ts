@@ -1,6 +1,6 @@
 /** Decides whether a response is stored, and stores it while the caller reads it. */
 
-import { warnOnce } from '../../base/warning.js';
+import { say, warnOnce } from '../../base/warning.js';
 import { FOR_COOKIE, isOfApp, whyNotShared } from '../rules/app-rules.js';
 import { fieldOf, headText, members, without, type ForwardReason } from '../rules/fields.js';
 import {
@@ -15,7 +15,13 @@ import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
 import { ENDLESS, usualType, type Answer } from './network.js';
-import { mustNotCopy, isConstructibleStatus, NULL_BODY, responseOf } from './responses.js';
+import {
+  mustNotCopy,
+  isConstructibleStatus,
+  isWorker,
+  NULL_BODY,
+  responseOf,
+} from './responses.js';
 import { passOn } from './serve.js';
 
 /**
@@ -147,11 +153,22 @@ async function refuse(exchange: Exchange, answer: Answer, reason: string): Promi
 }
 
 /** The parts of an exchange that decide on the response of an app. */
-type Decider = Pick<Exchange, 'state' | 'config' | 'head' | 'key' | 'isPartitioned' | 'emit'>;
+type Decider = Pick<Exchange, 'state' | 'config' | 'head' | 'key' | 'isPartitioned' | 'emit'> &
+  Partial<Pick<Exchange, 'route'>>;
 
-/** Emits the event for a refusal. With `endsWaiting`, later requests for the key do not wait. */
+/**
+ * Emits the event for a refusal, and warns once for each route and reason. With `endsWaiting`,
+ * later requests for the key do not wait.
+ */
 export function reportRefusal(exchange: Decider, reason: string, endsWaiting: boolean): void {
+  const { route, head } = exchange;
   exchange.emit('refused', reason);
+  if (route?.warned.has(reason) === false) {
+    route.warned.add(reason);
+    // A URL may hold a secret, which must not reach the log of a server.
+    const what = isWorker() ? head.url.split('?')[0]! : 'a response';
+    say('warn', `tidecache: the route ${route.name} has not stored ${what} (${reason})`);
+  }
   if (endsWaiting) {
     exchange.state.noteStorable(exchange.key, false);
   }

@@ -1,7 +1,6 @@
 /** The public classes of the strategies. */
 
 import { className, describe, wrongType } from '../../base/errors.js';
-import { warnOnce } from '../../base/warning.js';
 import type { StrategyOptions } from '../rules/types.js';
 import {
   readStrategy,
@@ -39,12 +38,6 @@ const FLOWS: Readonly<Record<StrategyName, Flow>> = {
   StaleWhileRevalidate: staleWhileRevalidate,
 };
 
-/** Options without an effect, because the strategy uses only the network or only the cache. */
-const UNUSED: { readonly [name in StrategyName]?: readonly (keyof StrategyOptions)[] } = {
-  CacheOnly: ['networkTimeoutSeconds', 'fetchOptions', 'opaque', 'tags'],
-  NetworkOnly: ['maxAgeSeconds', 'matchOptions', 'opaque', 'tags'],
-};
-
 const plans = new WeakMap<object, { readonly config: StrategyConfig; readonly flow: Flow }>();
 
 /**
@@ -67,11 +60,6 @@ export abstract class Strategy {
   protected constructor(name: StrategyName, options: HttpSemanticsOptions) {
     const config = readStrategy(name, options);
     this.cacheName = config.cacheName;
-    for (const option of UNUSED[name] ?? []) {
-      if (options[option] !== undefined) {
-        warnOnce(`${name} ignores the option '${option}'; leave it out`);
-      }
-    }
     plans.set(this, { config, flow: FLOWS[name] });
   }
 }

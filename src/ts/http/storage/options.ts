@@ -110,6 +110,15 @@ const SEMANTICS_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
   'heuristicFraction',
 ];
 
+/** Options without an effect, because the strategy uses only the network or only the cache. */
+const UNUSED: Readonly<Record<string, readonly (keyof StrategyOptions)[]>> = {
+  CacheOnly: ['networkTimeoutSeconds', 'fetchOptions', 'opaque', 'tags'],
+  NetworkOnly: ['maxAgeSeconds', 'matchOptions', 'opaque', 'tags'],
+};
+
+/** The default of `maxBytes`. */
+export const MAX_BYTES = 50e6;
+
 const HOOKS: readonly string[] = [
   'cacheWillUpdate',
   'cacheKeyWillBeUsed',
@@ -127,7 +136,7 @@ const UNITS: Readonly<Record<string, number>> = { B: 1, kB: 1e3, KB: 1e3, MB: 1e
  */
 export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
   checkNames(options, CACHE_NAMES);
-  const { name = 'tidecache', maxBytes = '50MB', shared = false, cacheStatus } = options;
+  const { name = 'tidecache', maxBytes = MAX_BYTES, shared = false, cacheStatus } = options;
   const { storage = 'auto', targets = [], permissive = false, clock } = options;
   if (!HAS_STANDARD && (shared || targets.length > 0)) {
     throw wrongType('shared and targets need the rules of HTTP; import tidecache/http');
@@ -182,6 +191,11 @@ export function readStrategy(name: string, options: HttpSemanticsOptions): Strat
   if (opaque !== undefined) {
     checkNames(opaque, ['maxEntries', 'bytes']);
   }
+  for (const option of UNUSED[name] ?? []) {
+    if (options[option] !== undefined) {
+      warnOnce(`${name} ignores the option '${option}'; leave it out`);
+    }
+  }
   const span = (option: 'defaultTtl' | 'staleIfError' | 'staleWhileRevalidate') =>
     options[option] === undefined ? undefined : milliseconds(options[option], option);
   return {
@@ -208,6 +222,13 @@ export function readStrategy(name: string, options: HttpSemanticsOptions): Strat
       heuristicFraction: readFraction(options.heuristicFraction),
     },
   };
+}
+
+/** Warns if fewer opaque responses fit than a strategy allows. `usual` is the cache's limit. */
+export function checkOpaque({ cacheName, opaque, maxBytes }: StrategyConfig, usual: number): void {
+  if (opaque && opaque.maxEntries * opaque.bytes > (maxBytes ?? usual)) {
+    warnOnce(`opaque.maxEntries times opaque.bytes exceeds maxBytes of '${cacheName}'; raise that`);
+  }
 }
 
 /** Warns of functions that are never called. Methods of a class count if named like hooks. */

@@ -16,6 +16,8 @@ const TRACKING = /^(utm_|fbclid$|gclid$)/;
 /** The listed files. */
 export class PrecacheList {
   readonly #files = new Map<string, ListedFile>();
+  /** Whether the host has only files, so that no query changes a response. */
+  isStatic = false;
 
   /** Adds a file, or replaces the one with its URL. */
   add(file: ListedFile): void {
@@ -48,13 +50,13 @@ export class PrecacheList {
 
   /**
    * Returns the file that servers commonly give for a request. The path of a page may lack `.html`
-   * or the name of the index page. The query is ignored, except for `fetch`.
+   * or the name of the index page. The query is ignored, except for `fetch` unless `isStatic`.
    */
   findSimilar({ url, mode, destination, headers }: Request): ListedFile | undefined {
     const { origin, pathname, search } = new URL(url);
     const isPage = mode === 'navigate' || headers.get('accept')?.startsWith('text/html') === true;
     const pages = [`${pathname}.html`, `${pathname}/`, pathname.replace(/index\.html$/, '')];
-    const query = isPage || destination ? '' : search;
+    const query = isPage || destination || this.isStatic ? '' : search;
     const paths = [pathname, ...(isPage ? pages : [])];
     return paths.map((path) => this.find(origin + path + query)).find(Boolean);
   }

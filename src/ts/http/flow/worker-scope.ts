@@ -1,0 +1,18 @@
+/** The globals of a service worker, which the types of a page lack. */
+
+/** The used part of a service worker's events. */
+export interface WorkerEvent {
+  readonly request: Request;
+  waitUntil(work: Promise<unknown>): void;
+  respondWith(response: Promise<Response>): void;
+  addRoutes?(routes: object[]): Promise<void>;
+}
+
+/** The type of `addEventListener`. */
+export type AddListener = (type: string, listener: (event: WorkerEvent) => void) => void;
+
+/** The type of `clients`. */
+export interface Clients {
+  claim(): Promise<void>;
+  matchAll(): Promise<{ url: string; navigate(url: string): Promise<unknown> }[]>;
+}
