@@ -1,4 +1,5 @@
 /** The entry `tidecache/metrics`. It needs no WebAssembly module. */
 
-export { instrument, metricsText, publish } from '../local/extend/metrics.js';
+export { instrument, metricsText, publish, whatIf } from '../local/extend/metrics.js';
 export type { Channels, Measured, OpenTelemetry } from '../local/extend/metrics.js';
+export type { WhatIfRow, WhatIfWatch } from '../local/extend/what-if.js';

@@ -89,7 +89,7 @@ export const PERSIST_NAMES = [
 export const CHANNEL_NAMES = ['CacheError', 'broadcast', 'joinBy'];
 
 /** What `tidecache/metrics` exports. */
-export const METRICS_NAMES = ['instrument', 'metricsText', 'publish'];
+export const METRICS_NAMES = ['instrument', 'metricsText', 'publish', 'whatIf'];
 
 /** What `tidecache/http/lite` exports. */
 export const HTTP_LITE_NAMES = HTTP_NAMES.filter(

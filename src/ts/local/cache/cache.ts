@@ -100,7 +100,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     const metrics = function (this: TTLCache): Metrics {
       const { config, namespace, root } = this.#scope;
       const counts = root.closed ? NO_COUNTS : this.#scope.counts();
-      return { name: config.name, counts, of: root.callbacks, prefix: namespace.prefix };
+      return { name: config.name, counts, of: root.callbacks, prefix: namespace.prefix, root };
     };
     // For `tidecache/persist`, which does not import this class.
     const host = async function (this: TTLCache): Promise<ExtensionHost> {

@@ -216,12 +216,13 @@ export class Call<V> implements Starter<V> {
     const { scope, store, options } = this;
     const now = held === undefined ? 0 : store.table.hitTime();
     const status = held === undefined || options.fresh ? undefined : statusOf(held, options, now);
+    const staleMs = options.fresh ? -Infinity : options.whileRevalidate;
     if (status === undefined) {
       scope.namespace.counts.misses++;
-      store.noteMiss(storeKey);
+      store.noteMiss(storeKey, staleMs);
     } else {
       scope.namespace.counts.hits++;
-      store.noteHit(storeKey, held!.slot, now, status === 'hit' ? 'fresh' : 'stale');
+      store.noteHit(storeKey, held!.slot, now, status === 'hit' ? 'fresh' : 'stale', staleMs);
       if (needsRefresh(held!, options, now) && !(held!.until > now) && !this.#joinable(storeKey)) {
         this.#refresh(new Waiter(this.#start(key, held, true)));
       }

@@ -39,6 +39,8 @@ export interface Metrics {
   readonly of: Pick<Callbacks<unknown>, 'namespaces' | 'displayKey'>;
   /** The prefix of the namespace whose metrics were requested, `''` for a cache. */
   readonly prefix: string;
+  /** Only a local cache has it. */
+  readonly root?: LazyStore<unknown>;
 }
 
 /** The internals of one `TTLCache` object. */

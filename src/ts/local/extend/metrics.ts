@@ -8,6 +8,7 @@ import { describe, wrongType } from '../../base/errors.js';
 import { nodeBuiltin } from '../../base/platform.js';
 import type { Metrics } from '../cache/scope.js';
 import type { Counts as LocalCounts } from '../store/namespaces.js';
+import { estimatesOf, watch, type WhatIfRow, type WhatIfWatch } from './what-if.js';
 
 /** The counters of either kind of cache. Each exports those that it has. */
 type Counts = Partial<
@@ -70,7 +71,34 @@ const METRICS = Object.entries({
   failovers: ['Counter', 'failovers', '{read}', 'Reads repeated because a replica was silent.'],
 } satisfies Record<keyof Counts, Metric>) as [keyof Counts, Metric][];
 
+const WHAT_IF: Metric = [
+  'Gauge',
+  'what_if_hit_ratio',
+  '1',
+  'Estimated share of hits with another policy or a multiple of the limit.',
+];
+
 const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
+
+/**
+ * Estimates the hit rate that a `TTLCache` would have at 0.5, 1, 2 and 4 times its limit, under
+ * `lru`, `adaptive` and its own policy. It replays a sample of the keys, holds no values and does
+ * not change the cache. Until it is stopped, {@link metricsText} and {@link instrument} export the
+ * estimates. Starting is O(n); a change of `maxSize` starts again.
+ *
+ * ```ts
+ * const watch = whatIf(users);
+ * // later
+ * console.table(watch.report());
+ * watch.stop();
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: the cache has no limit, is a namespace, or is a
+ * `DistributedCache`.
+ * @throws {CacheError} `ERR_CACHE_CLOSED`
+ */
+export function whatIf(cache: Measured): WhatIfWatch {
+  return watch(metricsOf(cache));
+}
 
 /**
  * Returns the metrics of caches in Prometheus' text format. `resetStats` does not affect them. If
@@ -87,15 +115,27 @@ export function metricsText(...caches: readonly Measured[]): string {
       rows.set(labels, row);
     }
   }
-  return METRICS.map(([counter, [kind, name, , help]]) => {
-    const isGauge = kind === 'Gauge';
-    const full = `tidecache_${name}${isGauge ? '' : '_total'}`;
-    const head = `# HELP ${full} ${help}\n# TYPE ${full} ${kind.toLowerCase()}\n`;
-    const lines = [...rows]
+  const texts = METRICS.map(([counter, metric]) => {
+    const isGauge = metric[0] === 'Gauge';
+    const samples = [...rows]
       .filter(([, { hasGauges, counts }]) => counter in counts && (!isGauge || hasGauges))
-      .map(([labels, { counts }]) => `${full}{${labels}} ${counts[counter]!}\n`);
-    return lines.length === 0 && rows.size > 0 ? '' : head + lines.join('');
-  }).join('');
+      .map(([labels, { counts }]) => `{${labels}} ${counts[counter]!}`);
+    return samples.length === 0 && rows.size > 0 ? '' : textOf(metric, samples);
+  });
+  const estimates = [...rows].flatMap(([labels, row]) =>
+    row.estimates.map(
+      ({ evictionPolicy, factor, hitRate }) =>
+        `{${labels},policy="${evictionPolicy}",factor="${factor}"} ${hitRate!}`,
+    ),
+  );
+  return texts.join('') + (estimates.length === 0 ? '' : textOf(WHAT_IF, estimates));
+}
+
+/** Returns the lines of a metric. Each sample is its labels and its value. */
+function textOf([kind, name, , help]: Metric, samples: readonly string[]): string {
+  const full = `tidecache_${name}${kind === 'Gauge' ? '' : '_total'}`;
+  const head = `# HELP ${full} ${help}\n# TYPE ${full} ${kind.toLowerCase()}\n`;
+  return head + samples.map((sample) => `${full}${sample}\n`).join('');
 }
 
 /** Names of the caches with OpenTelemetry instruments. */
@@ -115,24 +155,34 @@ export function instrument(cache: Measured, api: OpenTelemetry): () => void {
   if (typeof api?.metrics?.getMeter !== 'function') {
     throw wrongType(`the API is ${describe(api)}; give the package @opentelemetry/api`);
   }
-  const { name, of, counts: own } = metricsOf(cache);
+  const { name, of, root, counts: own } = metricsOf(cache);
   const shown = nameOf(instrumented, name, of);
   const meter = api.metrics.getMeter('tidecache') as Meter;
   const metrics = METRICS.filter(([counter]) => counter in own);
-  const ends = metrics.map(([counter, [kind, name, unit, description]]) => {
+  const add = ([kind, name, unit, description]: Metric, observe: Observe): (() => void) => {
     const instrument = meter[`createObservable${kind}`](`tidecache.${name}`, { description, unit });
-    const observe: Observe = (result) => {
-      for (const { namespace, counts, hasGauges } of rowsOf(cache)) {
-        if (kind === 'Counter' || hasGauges) {
-          result.observe(counts[counter]!, { cache: shown, namespace });
-        }
-      }
-    };
     instrument.addCallback(observe);
     return () => {
       instrument.removeCallback(observe);
     };
-  });
+  };
+  const ends = metrics.map(([counter, metric]) =>
+    add(metric, (result) => {
+      for (const { namespace, counts, hasGauges } of rowsOf(cache)) {
+        if (metric[0] === 'Counter' || hasGauges) {
+          result.observe(counts[counter]!, { cache: shown, namespace });
+        }
+      }
+    }),
+  );
+  const observeEstimates: Observe = (result) => {
+    for (const { evictionPolicy: policy, factor, hitRate } of estimatesOf(metricsOf(cache))) {
+      result.observe(hitRate!, { cache: shown, namespace: '', policy, factor });
+    }
+  };
+  if (root !== undefined) {
+    ends.push(add(WHAT_IF, observeEstimates));
+  }
   return () => {
     instrumented.delete(shown);
     instrumented.delete(of);
@@ -186,6 +236,7 @@ interface Row {
   readonly cache: string;
   readonly namespace: string;
   readonly counts: Counts;
+  readonly estimates: readonly WhatIfRow[];
 }
 
 /** Returns the unique name of a cache. Amortised O(1). */
@@ -207,7 +258,8 @@ function nameOf(names: Names, name: string, of: object): string {
  * counters of a closed cache are 0.
  */
 function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
-  const { name, counts, of, prefix } = metricsOf(measured);
+  const metrics = metricsOf(measured);
+  const { name, counts, of, prefix } = metrics;
   const cache = nameOf(names, name, of);
   const namespaces = (prefix === '' && of.namespaces?.all()) || [];
   // A cache's counters include those of its namespaces. If all are 0, it is closed or unused.
@@ -215,6 +267,7 @@ function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   return [{ prefix, counts }, ...namespaces].map((row, at) => ({
     hasGauges: at === 0,
     counts: isClosed ? counts : row.counts,
+    estimates: at === 0 ? estimatesOf(metrics) : [],
     cache,
     // The prefix is the path of an empty key; `slice` removes the last separator.
     namespace: of.displayKey(row.prefix).slice(0, -1),

@@ -43,6 +43,12 @@ import { doubles, refreshViews, words } from '../../wasm/memory.js';
 import type { Config } from '../../base/options.js';
 import type { RemovalReason } from '../../base/types.js';
 
+/** The options of a cache that its slots depend on. */
+export type SlotsConfig<V> = Pick<
+  Config<V>,
+  'policy' | 'maxSize' | 'maxWeight' | 'weigh' | 'storage' | 'random'
+>;
+
 /**
  * Keys and values by slot: `pairs` has the key of slot s at 2s and its value at 2s + 1. The records
  * with the deadlines and the marks of the policy are in WebAssembly memory.
@@ -57,7 +63,7 @@ import type { RemovalReason } from '../../base/types.js';
  * Fields are not `#private`, because every hit reads several of them.
  */
 export class SlotTable<V> {
-  readonly config: Config<V>;
+  readonly config: SlotsConfig<V>;
   readonly core: LocalCore;
   /** Called when an entry leaves its slot or gets a new value, while the old one is still there. */
   onRemoval!: (slot: number, reason: RemovalReason) => void;
@@ -83,7 +89,7 @@ export class SlotTable<V> {
   /** Whether inserts may reuse the slots of victims without a call. */
   readonly reusesSlots: boolean;
 
-  constructor(config: Config<V>) {
+  constructor(config: SlotsConfig<V>) {
     this.config = config;
     this.policy = POLICIES.indexOf(config.policy);
     this.logsHits = LOGS_HITS[this.policy]!;

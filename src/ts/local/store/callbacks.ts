@@ -11,6 +11,7 @@ import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
 import { LogLimiter } from '../../base/warning.js';
 import { KeyWatches } from './key-watches.js';
 import { Namespace, Namespaces } from './namespaces.js';
+import type { Observer } from './observer.js';
 
 /** The limit on consecutive calls, so callbacks that trigger callbacks cannot block the program. */
 const CALLS_MAX = 1000;
@@ -47,6 +48,8 @@ export class Callbacks<V> {
   namespaces: Namespaces | undefined;
   /** The subscribed keys, if there are any. */
   subscriptions: Subscribed | undefined;
+  /** Set while `whatIf` watches the cache. */
+  observer: Observer | undefined;
   /** The reasons for which removals are reported. */
   #reportedReasons: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
   readonly #config: Config<V>;

@@ -224,6 +224,7 @@ export class EntryTable<V> implements Swept {
         : slots.replace(key, value, slot, now, deadline, weight);
     if (placed === NO_SLOT) {
       callbacks.noteRemoval(key, value, 'refused', slot);
+      callbacks.observer?.set(key, placed, lifetime, span, weight, now);
       return this.#written(key, lifetime, false);
     }
     this.created[placed] = now;
@@ -234,6 +235,7 @@ export class EntryTable<V> implements Swept {
         this.addExtra(placed, extraOf(lifetime, lifetime.sliding ? span : 0), now + span);
       }
     }
+    callbacks.observer?.set(key, placed, lifetime, span, weight, now);
     if (callbacks.hasListeners) {
       callbacks.emit('set', { key, version: extras.versionOf(placed) });
     }
@@ -260,6 +262,7 @@ export class EntryTable<V> implements Swept {
     if (this.watches.count !== 0) {
       this.watches.noteDelete(key);
     }
+    this.callbacks.observer?.delete(key);
     if (slot === undefined) {
       return false;
     }
@@ -392,6 +395,7 @@ export class EntryTable<V> implements Swept {
   clear(prefix = ''): void {
     const { callbacks, slots } = this;
     this.watches.noteClear(prefix);
+    callbacks.observer?.clear(prefix || undefined);
     if (prefix !== '') {
       for (const slot of callbacks.namespaces!.slotsOf(prefix)) {
         this.remove(slot, 'cleared');

@@ -8,6 +8,7 @@ import type { Extension, ExtensionHost, Path, SavedEntry } from '../../base/exte
 import { checkCount, type Config } from '../../base/options.js';
 import { core, startCore } from '../../wasm/core.js';
 import { closedError } from '../slots/closed-index.js';
+import { SlotTable, type SlotsConfig } from '../slots/slot-table.js';
 import { Callbacks } from './callbacks.js';
 import { PLAIN } from './entry-table.js';
 import { lifetimeOf, windowOf } from '../../base/lifetime.js';
@@ -127,6 +128,7 @@ export class LazyStore<V> {
 
   #publish(store: Store<V>): void {
     this.store = store;
+    this.callbacks.observer?.start();
     if (this.#stopped) {
       store.table.stopSweeping();
     }
@@ -137,6 +139,12 @@ export class LazyStore<V> {
     checkCount(maxSize, 'maxSize', 1);
     this.config.maxSize = maxSize;
     this.store?.table.resize();
+    this.callbacks.observer?.start();
+  }
+
+  /** Returns slots in the cache's WebAssembly module, for `whatIf`, which has none. */
+  newSlots<W>(config: SlotsConfig<W>): SlotTable<W> {
+    return new SlotTable(config);
   }
 
   /** Creates the store if necessary, and resumes sweeping. */
@@ -179,6 +187,7 @@ export class LazyStore<V> {
 
   async #end(): Promise<void> {
     let { store } = this;
+    this.callbacks.observer?.stop();
     this.store = undefined;
     if (this.#starting !== undefined) {
       store = await this.#starting.catch(() => undefined);

@@ -72,6 +72,7 @@ export class Store<V> implements SyncCache<V> {
       if (isFresh && (slots.stamp & (READINGS - 1)) !== 0 && Date.now === platformDateNow) {
         slots.mark(slot);
         this.hits++;
+        this.callbacks.observer?.hit(slot, coarse);
         return slots.pairs[2 * slot + 1] as V;
       }
     }
@@ -241,6 +242,7 @@ export class Store<V> implements SyncCache<V> {
       slots.mark(slot);
       this.hits++;
       counts.hits++;
+      this.callbacks.observer?.hit(slot, coarse, Infinity);
       return slots.pairs[2 * slot + 1] as V;
     }
     return this.hitSlowly(key, slot, counts);
@@ -256,7 +258,7 @@ export class Store<V> implements SyncCache<V> {
       return undefined;
     }
     counts.hits++;
-    this.noteHit(key, slot, now);
+    this.noteHit(key, slot, now, 'fresh', Infinity);
     return this.finish(table.valueOf(slot));
   }
 
@@ -281,6 +283,7 @@ export class Store<V> implements SyncCache<V> {
     if (slot !== undefined) {
       this.table.touch(slot, span);
     }
+    this.callbacks.observer?.touch(key, span);
     return this.finish(slot !== undefined);
   }
 
@@ -291,6 +294,7 @@ export class Store<V> implements SyncCache<V> {
     if (slot !== undefined) {
       this.table.expire(slot);
     }
+    this.callbacks.observer?.touch(key, 0);
     const hadResult = this.table.discardResults(key, 'invalidated');
     return this.finish(slot !== undefined || hadResult);
   }
@@ -323,6 +327,7 @@ export class Store<V> implements SyncCache<V> {
     let count = 0;
     this.table.watches.noteTags(tags);
     for (const tag of tags) {
+      this.callbacks.observer?.clear(tag);
       for (const slot of table.extras.slotsOf(tag)) {
         const isHeld = slots.deadlineOf(slot) > now;
         if (isHeld) {
@@ -468,7 +473,13 @@ export class Store<V> implements SyncCache<V> {
   }
 
   /** Counts a hit, records the use, and restarts the TTL of a sliding entry. */
-  noteHit(key: string, slot: number, now: number, state: 'fresh' | 'stale' = 'fresh'): void {
+  noteHit(
+    key: string,
+    slot: number,
+    now: number,
+    state: 'fresh' | 'stale' = 'fresh',
+    staleMs?: number,
+  ): void {
     this.hits++;
     const { extras } = this.table;
     const slide = extras.hasSliding ? (extras.of(slot)?.slide ?? 0) : 0;
@@ -476,14 +487,16 @@ export class Store<V> implements SyncCache<V> {
       this.table.rearm(slot, now + slide);
     }
     this.slots.use(slot);
+    this.callbacks.observer?.hit(slot, now, staleMs);
     if (this.callbacks.hasListeners) {
       this.callbacks.emit('hit', { key, state });
     }
   }
 
-  /** Counts a miss. */
-  noteMiss(key: string): void {
+  /** Counts a miss. `staleMs` is for the observer. */
+  noteMiss(key: string, staleMs?: number): void {
     this.counters.misses++;
+    this.callbacks.observer?.miss(key, staleMs);
     if (this.callbacks.hasListeners) {
       this.callbacks.emit('miss', { key });
     }
