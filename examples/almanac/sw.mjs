@@ -1,7 +1,6 @@
 /** The worker of the almanac: a handler, and nothing else that it could forget. */
 
-// In a program of yours: from 'tidecache/http'.
-import { CacheFirst, createCache, HttpSemantics, route } from '../../pkg/http.js';
+import { CacheFirst, createCache, HttpSemantics, route } from 'tidecache/http';
 
 const cache = createCache({ name: 'almanac', maxBytes: '5MB' });
 

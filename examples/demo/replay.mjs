@@ -1,5 +1,6 @@
 /** A request log against each policy at several sizes: hit ratios and requests a second. */
-import { TTLCache } from '../../pkg/index.js';
+import { TTLCache } from 'tidecache';
+
 import { seeded } from './random.mjs';
 
 const POLICIES = ['adaptive', 'lru', 'lfu', 'fifo'];

@@ -2,8 +2,8 @@
  * Small scenes, each on a clock that is moved by hand: nothing here waits, and every run prints the
  * same lines.
  */
-import { createCache } from '../../pkg/http.js';
-import { TTLCache, withCache } from '../../pkg/index.js';
+import { createCache } from 'tidecache/http';
+import { TTLCache, withCache } from 'tidecache';
 
 /** A clock for tests and demonstrations. */
 class ManualClock {

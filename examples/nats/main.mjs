@@ -14,11 +14,11 @@ import { fileURLToPath } from 'node:url';
 
 import { WebSocket } from 'ws';
 
-// In a program of yours: from 'tidecache/cluster' and 'tidecache/nats', with
-// `npm install @nats-io/nats-core`, and `ws` on Node before 22.
-import { DistributedCache } from '../../pkg/cluster.js';
-import { natsEngine } from '../../pkg/nats.js';
-import { redisEngine } from '../../pkg/redis.js';
+// These need `@nats-io/nats-core`, and `ws` on Node before 22.
+import { DistributedCache } from 'tidecache/cluster';
+import { natsEngine } from 'tidecache/nats';
+import { redisEngine } from 'tidecache/redis';
+
 import { Gateway } from '../gateway.mjs';
 import { startOther } from '../other-process.mjs';
 import { servePage } from '../site.mjs';

@@ -1,8 +1,9 @@
 /** Another process with the same cache: does what it is told, and says what came of it. */
 import { WebSocket } from 'ws';
 
-import { DistributedCache } from '../../pkg/cluster.js';
-import { natsEngine } from '../../pkg/nats.js';
+import { DistributedCache } from 'tidecache/cluster';
+import { natsEngine } from 'tidecache/nats';
+
 import { repeated } from './repeated.mjs';
 
 const [servers, bucket] = process.argv.slice(2);

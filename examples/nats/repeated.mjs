@@ -1,5 +1,5 @@
 /** Repeats what a dying server has swallowed the answer of. */
-import { CacheConnectionError } from '../../pkg/cluster.js';
+import { CacheConnectionError } from 'tidecache/cluster';
 
 /** How long it is worth to try. */
 const PATIENCE_MS = 120_000;

@@ -18,8 +18,8 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parseArgs } from 'node:util';
 
-// In a program of yours: from 'tidecache/http'.
-import { createCache, HttpSemantics } from '../../pkg/http.js';
+import { createCache, HttpSemantics } from 'tidecache/http';
+
 import { connectTo, forwarded, pairsOf } from './origin.mjs';
 
 /** After a signal, requests get so long to end. */

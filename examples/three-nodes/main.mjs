@@ -8,8 +8,9 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-// In a program of yours: from 'tidecache/cluster', and `npm install ws` on Node before 22.
-import { CacheQuorumError, DistributedCache } from '../../pkg/cluster.js';
+// For WebSockets, Node before 22 needs the package `ws`.
+import { CacheQuorumError, DistributedCache } from 'tidecache/cluster';
+
 import { reservePorts } from './ports.mjs';
 import { NodeProcesses } from './processes.mjs';
 import { begin, say, shown } from './transcript.mjs';

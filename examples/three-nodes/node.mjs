@@ -5,8 +5,8 @@
  */
 import process from 'node:process';
 
-// In a program of yours: from 'tidecache/cluster'. To listen for WebSockets Node takes `ws`, too.
-import { CacheNode } from '../../pkg/cluster.js';
+// To listen for WebSockets, Node needs the package `ws`.
+import { CacheNode } from 'tidecache/cluster';
 
 const [id, port = '0', ...origins] = process.argv.slice(2);
 const node = new CacheNode({ id, tokens: [process.env.CACHE_TOKEN], origins, maxTimeout: '1m' });

@@ -3,8 +3,7 @@
  * server but these files.
  */
 
-// In a program of yours: from 'tidecache/cluster'.
-import { CacheQuorumError, DistributedCache } from '../../pkg/cluster.js';
+import { CacheQuorumError, DistributedCache } from 'tidecache/cluster';
 
 const EPOCH = 1;
 const DRAW_MS = 250;

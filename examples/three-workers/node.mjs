@@ -1,7 +1,6 @@
 /** One node of the cluster, in a worker of the page; the worker's name is its id. */
 
-// In a program of yours: from 'tidecache/cluster'.
-import { CacheNode } from '../../pkg/cluster.js';
+import { CacheNode } from 'tidecache/cluster';
 
 const node = new CacheNode({ id: self.name });
 

@@ -12,7 +12,8 @@
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
-import { CacheConnectionError } from '../../pkg/cluster.js';
+import { CacheConnectionError } from 'tidecache/cluster';
+
 import { Gateway } from '../gateway.mjs';
 import { startOther } from '../other-process.mjs';
 import { servePage } from '../site.mjs';

@@ -1,10 +1,9 @@
 /** Opens the cache on the cluster: by a client of Valkey, or through a gateway. */
 import { createCluster } from 'redis';
 
-// In a program of yours: from 'tidecache', 'tidecache/cluster' and 'tidecache/redis'.
-import { DistributedCache } from '../../pkg/cluster.js';
-import { TTLCache } from '../../pkg/index.js';
-import { redisEngine } from '../../pkg/redis.js';
+import { DistributedCache } from 'tidecache/cluster';
+import { TTLCache } from 'tidecache';
+import { redisEngine } from 'tidecache/redis';
 
 /** Resolves with the cache and its client, which the program closes by itself. */
 export async function openCache(ports) {

@@ -1,7 +1,7 @@
 /** The page: reads what the program stores, stores what is typed, through a gateway. */
-import { DistributedCache } from '../../pkg/cluster.js';
-import { TTLCache } from '../../pkg/index.js';
-import { redisEngine } from '../../pkg/redis.js';
+import { DistributedCache } from 'tidecache/cluster';
+import { TTLCache } from 'tidecache';
+import { redisEngine } from 'tidecache/redis';
 
 const { url } = await (await fetch('settings.json')).json();
 const near = new TTLCache({ maxSize: 100 });

@@ -110,8 +110,7 @@ test('the three workers do what the page says, as it is served', () => visit(ser
 test('the three workers do so in a page that Vite has built', async () => {
   const files = {};
   for (const name of await readdir(inRoot(EXAMPLE))) {
-    const text = await readFile(inRoot(EXAMPLE, name), 'utf8');
-    files[name] = text.replaceAll('../../pkg/cluster.js', 'tidecache/cluster');
+    files[name] = await readFile(inRoot(EXAMPLE, name), 'utf8');
   }
   const project = await makeProject('three-workers', files);
   await vite.build({

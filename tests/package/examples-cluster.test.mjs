@@ -43,8 +43,7 @@ async function play(program, packages) {
     }
     const files = { 'package.json': '{ "private": true }' };
     for (const name of await readdir(inRoot(EXAMPLE))) {
-      const text = await readFile(inRoot(EXAMPLE, name), 'utf8');
-      files[name] = text.replaceAll('../../pkg/cluster.js', 'tidecache/cluster');
+      files[name] = await readFile(inRoot(EXAMPLE, name), 'utf8');
     }
     await write(project, files);
     return await run(program, ['main.mjs'], { cwd: project });

@@ -80,14 +80,23 @@ function withAnchor(_, tag, title) {
   return `<${tag} id="${words.replaceAll(' ', '-')}">${title}</${tag}>`;
 }
 
+/** Resolves with what is sent for a file. */
+async function contentOf(file) {
+  const bytes = await readFile(file);
+  if (file.endsWith('.md')) return pageOf(String(bytes));
+  if (!file.endsWith('.mjs')) return bytes;
+  // The examples import the package by name, and an import map would not reach their workers.
+  const resolved = (_, entry = 'index') => `from '/pkg/${entry}.js'`;
+  return String(bytes).replace(/from 'tidecache(?:\/([\w-]+))?'/g, resolved);
+}
+
 /** Answers one request. */
 async function answer(request, response) {
   try {
     const { pathname } = new URL(request.url, 'http://localhost');
     const file = [pathname, pathname.replace(/\.html$/, '.md')].map(fileOf).find(existsSync);
     if (file === undefined) throw new Error('it is not there');
-    const bytes = await readFile(file);
-    const content = file.endsWith('.md') ? await pageOf(String(bytes)) : bytes;
+    const content = await contentOf(file);
     const type = TYPES[path.extname(file)] ?? 'application/octet-stream';
     const isKept = file.includes(path.join('almanac', 'harbours'));
     const headers = { 'content-type': type, 'cache-control': isKept ? KEPT : 'no-store' };

@@ -1,7 +1,6 @@
 /** The page in JavaScript. It talks to the nodes itself, by WebSocket. */
 
-// In a program of yours: from 'tidecache/cluster'.
-import { DistributedCache } from '/pkg/cluster.js';
+import { DistributedCache } from 'tidecache/cluster';
 
 import { showNote } from './note.mjs';
 
