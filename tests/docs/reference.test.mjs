@@ -1,26 +1,59 @@
-/** docs/api.md, against the sources that it is written from and the package that users get. */
+/** The reference, against the sources that it is written from and the package that users get. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { DistributedCache } from '../../pkg/cluster.js';
+import { CacheNode, DistributedCache } from '../../pkg/cluster.js';
 import { createCache, HttpSemantics } from '../../pkg/http.js';
 import { TTLCache } from '../../pkg/index.js';
-import { reference, REFERENCE } from '../../xtask/docs/reference.mjs';
+import { redisEngine } from '../../pkg/redis.js';
+import { reference } from '../../xtask/docs/reference.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
 
-const page = readFileSync(REFERENCE, 'utf8');
+const pages = reference();
 
 /** The text about each import, by the name of its files in pkg/. */
 const sections = new Map(
-  page
-    .split(/^## \[tidecache\/?/m)
-    .slice(1)
-    .map((text) => [text.slice(0, text.indexOf(']')) || 'index', text]),
+  [...pages.values()]
+    .flatMap((page) => page.split(/^## tidecache\/?/m).slice(1))
+    .map((text) => [text.slice(0, text.indexOf('\n')) || 'index', text]),
 );
 
-test('the page of the API says what the doc comments say', () => {
-  assert.equal(page, reference(), '`node xtask/docs/reference.mjs` writes docs/api.md anew');
+test('the reference says what the doc comments say', () => {
+  for (const [file, text] of pages) {
+    const remedy = `\`node xtask/docs/reference.mjs\` writes ${file} anew`;
+    assert.equal(readFileSync(inRoot(file), 'utf8'), text, remedy);
+  }
+});
+
+test('each method and property of a class has a signature and a description', () => {
+  const members = [...pages.values()].join('').match(/^#### .*\n[^#]*/gm);
+  assert.ok(members.length > 100, `${members.length} members`);
+  const isDescribed = (text) =>
+    /^.*\.constructor\n|```typescript\n[^]+?```\n\n(?!See )./.test(text);
+  assert.deepEqual(
+    members.filter((text) => !isDescribed(text)),
+    [],
+  );
+});
+
+test('the table of members says what each kind of cache offers and refuses', async (t) => {
+  const node = new CacheNode();
+  t.after(() => node[Symbol.asyncDispose]());
+  const { url } = await node.listen();
+  const shared = [{ nodes: [url] }, { engine: redisEngine({ url }) }];
+  const caches = [new TTLCache(), ...shared.map((options) => new DistributedCache(options))];
+  // A closed cache sends nothing, and still says which methods its backend lacks.
+  for (const cache of caches) await cache.close();
+  const rows = [...pages.get('docs/api.md').matchAll(/^\| `(\w+)` \| (.+) \| (.+) \| (.+) \|$/gm)];
+  assert.ok(rows.length > 40, `${rows.length} rows`);
+  for (const [, name, ...cells] of rows) {
+    for (const [at, cache] of caches.entries()) {
+      const code = await (async () => cache[name]())().catch((error) => error.code);
+      const isOffered = name in cache && code !== 'ERR_CACHE_UNSUPPORTED';
+      assert.equal(cells[at] !== 'no', isOffered, `${name}, column ${at + 1}`);
+    }
+  }
 });
 
 test('it names each export of the package under its import', () => {
@@ -46,7 +79,7 @@ test('it names each option that the main calls accept', async () => {
   for (const [file, call] of calls) {
     await assert.rejects(Promise.resolve().then(call), ({ message }) => {
       for (const name of /the options are ([\w, ]+)/.exec(message)[1].split(', ')) {
-        assert.match(sections.get(file), new RegExp(`^- \`${name}[\`:]`, 'm'), name);
+        assert.match(sections.get(file), new RegExp(`^(?:- |It has .*)\`${name}\\b`, 'm'), name);
       }
       return true;
     });

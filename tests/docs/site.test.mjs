@@ -25,7 +25,7 @@ const PAGES = [
   'cluster',
   'playground',
   'benchmarks',
-  'api/index',
+  'reference/adapters',
 ];
 let browser;
 let server;
@@ -134,22 +134,12 @@ test('the first page has a first example that can be copied', async () => {
   await close();
 });
 
-test('the index of the API has a line for each name, by task', async () => {
-  const { page, close } = await visit('api/index', {});
-  const tasks = await page.locator('.vp-doc h2').allInnerTexts();
-  assert.ok(tasks.length > 5, `${tasks}`);
-  const rows = await page.locator('.vp-doc tbody tr').evaluateAll((rows) =>
-    rows.map(({ cells }) => {
-      const { pathname, hash } = new URL(cells[0].querySelector('a').href);
-      return { address: pathname + hash, line: cells[1].textContent.trim() };
-    }),
-  );
-  assert.deepEqual(
-    rows.filter(({ line }) => line.length < 5),
-    [],
-  );
-  const [found] = rows.filter(({ address }) => /TTLCache\.html#getorset$/.test(address));
-  assert.match(found.line, /loader/);
+test('the table of members leads to the description of each', async () => {
+  const { page, close } = await visit('api', {});
+  const row = page.getByRole('row', { name: /^increment/ });
+  await row.getByRole('link').click();
+  const description = page.locator('#ttlcacheincrement ~ p').first();
+  assert.match(await description.innerText(), /^Adds by to the number/);
   await close();
 });
 
@@ -187,7 +177,7 @@ test('its search has guides first, and the API where no guide fits', async () =>
     const [first] = await search(page, words);
     assert.match(first, /^\/(?:guides\/|start)/, words);
   }
-  assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/api[./]/);
+  assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/reference\/http/);
   await close();
 });
 

@@ -1,9 +1,8 @@
 /**
  * Makes the site of the documentation, target/docs, which any static server can serve:
  *
- * 1. docs/api.md is written anew (reference.mjs). docs/ and the README become pages (pages.mjs),
- *    listed beside each page (sidebar.mjs); TypeDoc writes one for each export from the
- *    declarations in pkg/, with an index by task (api.mjs).
+ * 1. The reference is written anew (reference.mjs). docs/ and the README become pages (pages.mjs),
+ *    listed beside each page (sidebar.mjs).
  * 2. VitePress makes HTML of them, with a search that runs in the page.
  * 3. rustdoc's pages go below rust/, the playground below play/.
  * 4. Every link is checked (links.mjs); a broken one fails.
@@ -14,7 +13,6 @@ import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { writeApi } from './api.mjs';
 import { brokenLinks } from './links.mjs';
 import { firstExample, writePages } from './pages.mjs';
 import { writeReference } from './reference.mjs';
@@ -38,7 +36,6 @@ export async function build() {
   await run('cargo', rust, { env: { RUSTDOCFLAGS: '-Dwarnings' } });
   await writeFile(settings('sidebar.json'), JSON.stringify(sidebar(await writePages(pages))));
   await writeFile(settings('theme/first-example.md'), await firstExample());
-  await writeApi(tools, pages);
   await rm(site, { recursive: true, force: true });
   const vitepress = path.join(tools, 'node_modules/vitepress/bin/vitepress.js');
   await run(process.execPath, [vitepress, 'build', pages], {

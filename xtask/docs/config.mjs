@@ -20,7 +20,7 @@ function slugify(text) {
 function boostDocument(address) {
   if (/\/(?:guides\/|start\.)/.test(address)) return 4;
   if (/\/rust[.-]/.test(address)) return 0.5;
-  const last = /\/(?:api[./]|from-|benchmarks|changelog|contributing|design|security)/;
+  const last = /\/(?:api\.|reference\/|from-|benchmarks|changelog|contributing|design|security)/;
   return last.test(address) ? 0.2 : 1;
 }
 
@@ -50,7 +50,6 @@ export default defineConfig({
       page('Start', '/start'),
       page('Why', '/why'),
       page('API', '/api.html'),
-      page('Types', '/api/index'),
       { ...page('Rust', '/rust/tidecache/index.html'), target: '_self' },
       page('Playground', '/playground'),
     ],

@@ -17,6 +17,8 @@ const ELSEWHERE = {
   'CHANGELOG.md': 'changelog.md',
   'CONTRIBUTING.md': 'contributing.md',
   'SECURITY.md': 'security.md',
+  'examples/README.md': 'examples.md',
+  'tests/README.md': 'tests.md',
 };
 
 const LINK = /(?:\[([^[\]]*))?\]\(([^()\s]+)\)/g;

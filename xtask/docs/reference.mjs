@@ -1,319 +1,345 @@
 /**
- * Writes docs/api.md, the API on one page, from the declarations and doc comments of src/ts: each
- * export, method and option, with the main clause of its comment and its `@defaultValue`.
+ * Writes the reference from the declarations and doc comments of src/ts, and from examples.md: a
+ * page for each product in docs/reference, and their index, docs/api.md.
  *
  *     node xtask/docs/reference.mjs        (`cargo xtask docs` does it too)
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import ts from 'typescript';
 
+import { commentOf, Declarations, membersOf, overloads } from './declarations.mjs';
 import { inRoot } from './tools.mjs';
 
-/** Where the page is. */
-export const REFERENCE = inRoot('docs/api.md');
+const ADAPTERS = ['keyv', 'unstorage', 'next', 'apollo', 'hono', 'fastify'];
 
-/** The imports in the order of the page, each with the page that explains it. */
-const ENTRIES = {
-  '': 'semantics',
-  persist: 'persistence',
-  channel: 'persistence',
-  bytes: 'bytes',
-  metrics: 'monitoring',
-  http: 'http',
-  vite: 'guides/service-worker',
-  register: 'guides/service-worker',
-  cluster: 'cluster',
-  redis: 'redis',
-  'redis-node': 'redis',
-  nats: 'nats',
-  lru: 'from-lru-cache',
-  ...Object.fromEntries(
-    ['keyv', 'unstorage', 'next', 'apollo', 'hono', 'fastify'].map((name) => [name, 'adapters']),
-  ),
+/** The pages with their imports, and for each import the page of the manual that explains it. */
+const PAGES = {
+  local: {
+    title: 'Local cache API',
+    entries: {
+      '': 'semantics',
+      persist: 'persistence',
+      channel: 'persistence',
+      bytes: 'bytes',
+      metrics: 'monitoring',
+    },
+  },
+  http: {
+    title: 'Response cache API',
+    entries: { http: 'http', vite: 'guides/service-worker', register: 'guides/service-worker' },
+  },
+  cluster: {
+    title: 'Cluster API',
+    entries: { cluster: 'cluster', redis: 'redis', 'redis-node': 'redis', nats: 'nats' },
+  },
+  lru: { title: 'LRUCache API', entries: { lru: 'from-lru-cache' } },
+  adapters: {
+    title: 'Adapter API',
+    entries: Object.fromEntries(ADAPTERS.map((name) => [name, 'adapters'])),
+  },
 };
+
+const ENTRIES = Object.values(PAGES).flatMap(({ entries }) => Object.keys(entries));
 
 /** Imports that have the exports of another, or some of them. */
 const VARIANTS = { slim: '', js: '', 'http/slim': 'http', 'http/lite': 'http' };
 
-/** Interfaces whose methods programs call; of the others the page has only the names. */
-const CALLED = ['SyncCache', 'Transaction'];
+/** The exports that most readers look for. They come first. */
+const MAIN = ['TTLCache', 'createCache', 'HttpCache', 'DistributedCache'];
 
-/** Options that few programs need, or that repeat others: only their names and defaults. */
-const BRIEF =
-  /^(?:Policy|UndiciStore|Purge|Opaque|Engine|CacheNode|Listen|Redis|Gateway|Nats|Bucket)/;
+/** Types that programs only pass from one import to another. Their members are not shown. */
+const OPAQUE = ['Attachable', 'PairStore', 'Storage'];
 
-/** Where the main clause of a comment ends: at a full stop, or at what explains it. */
-const ENDS = [
-  /\.(?: |$)|; |:? ```|(?<=(?: \S+){4}): | \(`/,
-  /,? such as |, (?:for example|so that|(?:after )?which|whose|also if|as) /,
-];
+/** Methods of `DistributedCache` that a backend refuses. tests/docs calls them all to check it. */
+const REFUSED = { nodes: ['compareAndSet'], engines: ['replicas', 'reconfigure'] };
 
-const LEAD = `# API
+const GENERATED = '<!-- Written by `node xtask/docs/reference.mjs`. -->';
 
-<!-- Written by \`node xtask/docs/reference.mjs\`. -->
+const LEAD = `Each import lists its classes and functions, then their options and other types.
+In the examples, \`cache\` is a new cache of the class that is described.
+A \`?\` marks what you may leave out. [The index](../api.md) has all imports.`;
 
-This page lists every export and option. Defaults are in parentheses; an option without one is off.
-Your editor shows the full comments and types.`;
+const INDEX = `The reference has the signature and description of each export, method and option.
+For the crate, run \`cargo doc --open\`.`;
 
-const COLUMNS = 120;
+const COMPARISON = `A local cache is a \`TTLCache\`. A \`DistributedCache\` runs on
+[nodes](cluster.md) or on an engine: [Redis](redis.md), [NATS](nats.md) or a gateway.
+\`withCache\` and \`@cached\` work with all three. The options \`ifAbsent\` and \`ifVersion\` work
+where \`compareAndSet\` does. Shared members differ in [limits](cluster.md#methods-and-values) and
+in [some results and options](shared.md#what-differs-from-a-local-cache).`;
 
 const importOf = (entry) => `tidecache${entry && `/${entry}`}`;
-const fileOf = (entry) => inRoot('src/ts/entry', `${entry.replace('/', '-') || 'default'}.ts`);
-const code = (text) => `\`${text}\``;
-const has = ({ flags }, flag) => (flags & flag) !== 0;
-const isOurs = (node) => node?.getSourceFile().fileName.includes('/src/ts/') === true;
+const code = (text) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``);
+const slugOf = (heading) => heading.toLowerCase().replace(/[^\w-]/g, '');
+const isClass = ({ flags }) => (flags & ts.SymbolFlags.Class) !== 0;
+const isValue = ({ flags }) => (flags & ts.SymbolFlags.Value) !== 0;
+const hasMembers = ({ declarations }) => declarations.some(({ members }) => members !== undefined);
+const memberName = ({ name }, member) => `${name}${member.startsWith('[') ? '' : '.'}${member}`;
+const join = (paragraphs) => `${paragraphs.filter(Boolean).join('\n\n')}\n`;
 
-/** Returns the text of the page. */
+/** Returns the text of each page by its path. */
 export function reference() {
   checkEntries();
-  const program = ts.createProgram([...Object.keys(ENTRIES), 'http/lite'].map(fileOf), {
-    lib: ['lib.es5.d.ts'],
-    module: ts.ModuleKind.NodeNext,
-    strict: true,
-    types: [],
-  });
-  const page = new Page(program);
-  const sections = Object.keys(ENTRIES).flatMap((entry) => page.section(entry));
-  return `${[LEAD, ...sections].join('\n\n')}\n`;
+  return new Reference().pages();
 }
 
-/** Throws if the package has an import that the page does not know. */
-function checkEntries() {
-  const { exports } = JSON.parse(readFileSync(inRoot('pkg.json'), 'utf8'));
-  const entries = Object.keys(exports).map((name) => name.slice(2));
-  const missing = entries.find(
-    (name) => !(name.includes('.') || name in ENTRIES || name in VARIANTS),
-  );
-  if (missing !== undefined) throw new Error(`add ${missing} to xtask/docs/reference.mjs`);
+/** Writes the pages. */
+export function writeReference() {
+  for (const [file, text] of reference()) writeFileSync(inRoot(file), text);
 }
 
-/** Makes the sections of the page. What several entries export is described in the first. */
-class Page {
-  #program;
-  #checker;
-  /** The exports that an earlier part of the page has described. */
-  #described = new Set();
+/** Makes the pages. What several imports export is described under the first. */
+class Reference {
+  #source = new Declarations([...ENTRIES, 'http/lite']);
+  /** The examples that no page has taken yet, by heading. */
+  #examples = readExamples();
+  /** The page, import and anchor of each symbol, in the order of the pages. */
+  #places = new Map();
+  /** The page that is being written; `undefined` for the index. */
+  #page;
 
-  constructor(program) {
-    this.#program = program;
-    this.#checker = program.getTypeChecker();
+  constructor() {
+    for (const [page, { entries }] of Object.entries(PAGES)) {
+      const slugs = [];
+      for (const entry of Object.keys(entries)) {
+        for (const symbol of this.#newSymbols(entry)) {
+          // GitHub and VitePress number the anchors of equal headings.
+          const slug = slugOf(symbol.name);
+          const count = slugs.filter((one) => one === slug).length;
+          slugs.push(slug);
+          this.#places.set(symbol, { page, entry, anchor: count ? `${slug}-${count}` : slug });
+        }
+      }
+    }
+  }
+
+  pages() {
+    const pages = new Map([['docs/api.md', this.#index()]]);
+    for (const [page, { title, entries }] of Object.entries(PAGES)) {
+      this.#page = page;
+      const sections = Object.entries(entries).flatMap((pair) => this.#section(...pair));
+      pages.set(`docs/reference/${page}.md`, join([`# ${title}`, GENERATED, LEAD, ...sections]));
+    }
+    const [unused] = this.#examples.keys();
+    if (unused !== undefined) throw new Error(`examples.md: the package has no ${unused}`);
+    return pages;
+  }
+
+  /** Returns the exports of an import and the types that they name, unless they have a place. */
+  #newSymbols(entry) {
+    const found = new Set(this.#source.exportsOf(entry));
+    const exported = new Set(ENTRIES.flatMap((one) => this.#source.exportsOf(one)));
+    for (const symbol of found) {
+      const bases = hasMembers(symbol) ? this.#source.inheritedBy(symbol).keys() : [];
+      const types = [...this.#source.typesIn(nodesOf(symbol)), ...bases];
+      for (const type of types.filter((one) => !exported.has(one))) found.add(type);
+    }
+    return [...found].filter((one) => !this.#places.has(one)).sort(byUse);
+  }
+
+  #index() {
+    const imports = ENTRIES.map((entry) => {
+      const values = this.#source.exportsOf(entry).filter(isValue).sort(byUse);
+      const own = values.filter((one) => this.#places.get(one).entry === entry);
+      return [code(importOf(entry)), this.#links(own)];
+    });
+    return join([
+      ...['# API', GENERATED, INDEX, table(['Import', 'Classes and functions'], imports)],
+      ...['## What works where', COMPARISON, this.#comparison()],
+    ]);
+  }
+
+  /** Returns the table of members against the local cache, nodes and engines. */
+  #comparison() {
+    const named = (name) => [...this.#places.keys()].find((one) => one.name === name);
+    const [local, shared] = ['TTLCache', 'DistributedCache'].map(named);
+    const names = new Set([...membersOf(local).keys(), ...membersOf(shared).keys()]);
+    names.delete('constructor');
+    const rows = [...names].map((name) => {
+      const cell = (owner, refused = []) =>
+        membersOf(owner).has(name) && !refused.includes(name)
+          ? `[yes](${this.#address(owner, name)})`
+          : 'no';
+      return [code(name), cell(local), cell(shared, REFUSED.nodes), cell(shared, REFUSED.engines)];
+    });
+    const gaps = (row) => row.map((cell) => Number(cell === 'no')).join('');
+    rows.sort((one, other) => gaps(one) - gaps(other));
+    return table(['Member', 'Local', 'On nodes', 'On engines'], rows);
   }
 
   /** Returns the paragraphs about one import. */
-  section(entry) {
-    const exports = this.#exportsOf(entry);
-    const values = exports.filter((one) => has(one, ts.SymbolFlags.Value));
-    const main = values.filter((one) => !this.#described.has(one) && !one.name.endsWith('Error'));
-    const called = exports.filter((one) => CALLED.includes(one.name));
-    const owners = [...main.filter((one) => has(one, ts.SymbolFlags.Class)), ...called];
-    const groups = this.#optionGroups([...main, ...called]);
-    // lru-cache's documentation explains its API.
-    const isCopy = entry === 'lru';
-    const listed = [...main, ...called, ...(isCopy ? [] : groups.keys())];
-    const rest = exports.filter((one) => !listed.includes(one)).map((one) => one.name);
-    for (const one of exports) this.#described.add(one);
+  #section(entry, manual) {
+    const exports = this.#source.exportsOf(entry);
+    const isHere = (symbol) => this.#places.get(symbol).entry === entry;
+    const others = exports.filter((one) => !isHere(one));
     return [
-      `## [${importOf(entry)}](${ENTRIES[entry]}.md)`,
-      main.map((one) => wrap(`- ${code(this.#head(one))}: ${this.#summary(one)}`)).join('\n'),
-      ...(rest.length === 0 ? [] : [wrap(`Other exports: ${rest.sort().map(code).join(', ')}.`)]),
-      ...this.#variants(entry, values),
-      ...(isCopy ? this.#names(owners, groups) : this.#details(owners, groups)),
+      `## ${importOf(entry)}`,
+      [`[The manual](../${manual}.md) explains its use.`, ...this.#variants(entry)].join('\n'),
+      others.length > 0 && `It also exports ${this.#links(others)}.`,
+      ...[...this.#places.keys()]
+        .filter(isHere)
+        .flatMap((symbol) => [
+          `### ${symbol.name}`,
+          !exports.includes(symbol) && '*Named in signatures, but not exported.*',
+          ...this.#describe(symbol),
+        ]),
     ];
-  }
-
-  /** Returns the methods of `owners` and the options, those without a heading first. */
-  #details(owners, groups) {
-    const options = [...groups].map(([group, users]) => this.#options(group, users));
-    return [
-      ...options.filter((paragraphs) => paragraphs.length === 1),
-      ...owners.map((owner) => this.#methods(owner)),
-      ...options.filter((paragraphs) => paragraphs.length > 1),
-    ].flat();
-  }
-
-  /** Returns the names of all options and of the other members of `owners`. */
-  #names(owners, groups) {
-    const declared = [...groups.keys()].flatMap(({ declarations }) => declarations[0].members);
-    const options = new Set(declared.map(({ name }) => name.text));
-    const members = owners.flatMap((owner) => this.#membersOf(owner)).map(({ name }) => name);
-    const isOption = (name) => options.has(name) && name !== 'size';
-    const list = (names) => names.map(code).join(', ');
-    return [
-      wrap(`Members: ${list(members.filter((name) => !isOption(name)))}.`),
-      wrap(`Options, with lru-cache's defaults: ${list([...options])}.`),
-    ];
-  }
-
-  #exportsOf(entry) {
-    const module = this.#checker.getSymbolAtLocation(this.#program.getSourceFile(fileOf(entry)));
-    return this.#checker
-      .getExportsOfModule(module)
-      .map((one) => (has(one, ts.SymbolFlags.Alias) ? this.#checker.getAliasedSymbol(one) : one));
   }
 
   /** Returns a sentence on each import that is a variant of `entry`. */
-  #variants(entry, values) {
+  #variants(entry) {
+    const values = this.#source.exportsOf(entry).filter(isValue);
     const names = Object.keys(VARIANTS).filter((name) => VARIANTS[name] === entry);
-    const sentences = names.map((name) => {
-      const kept = name.endsWith('lite') ? this.#exportsOf(name) : values;
-      const lacking = values.filter((one) => !kept.includes(one)).map((one) => code(one.name));
-      const what = lacking.length === 0 ? 'has the same exports' : `lacks ${lacking.join(', ')}`;
-      return `${code(importOf(name))} ${what}.`;
+    return names.map((name) => {
+      const kept = name.endsWith('lite') ? this.#source.exportsOf(name) : values;
+      const lacking = this.#links(values.filter((one) => !kept.includes(one)));
+      return `${code(importOf(name))} ${lacking ? `lacks ${lacking}` : 'has the same exports'}.`;
     });
-    return sentences.length === 0 ? [] : [wrap(sentences.join(' '))];
   }
 
-  /** Returns the public members of a class or interface. */
-  #membersOf(owner) {
-    const hidden = ts.ModifierFlags.Private | ts.ModifierFlags.Protected;
-    return this.#checker
-      .getPropertiesOfType(this.#checker.getDeclaredTypeOfSymbol(owner))
-      .filter(({ name, declarations: [node] }) => /^[a-z]/i.test(name) && isOurs(node))
-      .filter(({ declarations: [node] }) => (ts.getCombinedModifierFlags(node) & hidden) === 0);
-  }
-
-  /** Returns a heading and the methods and properties of a class, if it has methods. */
-  #methods(owner) {
-    const members = this.#membersOf(owner);
-    const hasMethods = members.some((one) => has(one, ts.SymbolFlags.Method));
-    if (!hasMethods || this.#isPreset(owner)) return [];
-    const heads = members.map((one) => code(this.#head(one)));
-    return [`### ${owner.name}`, wrap(heads.join(', '))];
-  }
-
-  /** Whether an export is `TTLCache` with a fixed policy. */
-  #isPreset(symbol) {
-    const [base] = this.#checker.getDeclaredTypeOfSymbol(symbol).getBaseTypes() ?? [];
-    return base?.symbol.name === 'TTLCache';
-  }
-
-  #signaturesOf(symbol) {
-    const type = this.#checker.getTypeOfSymbol(symbol);
-    const isOpen = ({ declaration }) =>
-      (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Protected) === 0;
-    const isCallable = has(symbol, ts.SymbolFlags.Function | ts.SymbolFlags.Method);
-    return isCallable ? type.getCallSignatures() : type.getConstructSignatures().filter(isOpen);
-  }
-
-  /** Returns a name with the parameters of its longest signature. */
-  #head(symbol) {
-    const signatures = this.#signaturesOf(symbol);
-    if (signatures.length === 0) return symbol.name;
-    const lists = signatures.map(({ parameters }) => parameters);
-    const longest = lists.reduce((one, other) => (other.length > one.length ? other : one));
-    const least = Math.min(...signatures.map(({ minArgumentCount }) => minArgumentCount));
-    const names = longest.map(({ name, valueDeclaration: node }, at) => {
-      if (node.dotDotDotToken !== undefined) return `...${name}`;
-      const shown = membersOfLiteral(node.type) ?? (ts.isIdentifier(node.name) ? name : 'options');
-      return `${shown}${at < least ? '' : '?'}`;
-    });
-    const start = has(symbol, ts.SymbolFlags.Class) ? 'new ' : '';
-    return `${start}${symbol.name}(${names.join(', ')})`;
-  }
-
-  /** Returns the interfaces of options that these exports take, each with the calls that do. */
-  #optionGroups(symbols) {
-    const groups = new Map();
-    const note = (type, user) => {
-      for (const part of type.isUnion() ? type.types : [type]) {
-        for (const option of this.#checker.getPropertiesOfType(part)) {
-          const { parent } = option.declarations?.[0] ?? {};
-          if (!isOurs(parent) || !/(?:Options|Shell)$/.test(parent.name?.text ?? '')) continue;
-          const group = this.#checker.getSymbolAtLocation(parent.name);
-          groups.set(group, (groups.get(group) ?? new Set()).add(user));
-          const inner = this.#checker.getTypeOfSymbol(option).getNonNullableType();
-          note(this.#checker.getElementTypeOfArrayType(inner) ?? inner, option.name);
-        }
-      }
-    };
-    const visit = (symbol) => {
-      for (const parameter of this.#signaturesOf(symbol).flatMap(({ parameters }) => parameters)) {
-        note(this.#checker.getTypeOfSymbol(parameter).getNonNullableType(), symbol.name);
-      }
-    };
-    for (const symbol of symbols.filter((one) => !this.#isPreset(one))) {
-      visit(symbol);
-      if (has(symbol, ts.SymbolFlags.Class)) this.#membersOf(symbol).forEach(visit);
+  /** A class with methods gets a heading for each member; other types get a list. */
+  #describe(symbol) {
+    const nodes = nodesOf(symbol);
+    if (!hasMembers(symbol)) return this.#declaration(symbol.name, nodes);
+    const head = [
+      ...paragraphsOf(symbol.declarations.find(({ members }) => members !== undefined)),
+      ...this.#inherited(symbol),
+    ];
+    if (!isClass(symbol) || !nodes.some(ts.isMethodDeclaration)) {
+      const items = new Set(nodes.map((node) => this.#item(node)));
+      return [...head, [...items].join('\n'), this.#example(symbol.name), this.#types(nodes)];
     }
-    return groups;
+    const members = [...membersOf(symbol)];
+    return [
+      ...head,
+      members.map(([name]) => `[${code(name)}](${this.#address(symbol, name)})`).join(',\n'),
+      ...members.flatMap(([name, declared]) => {
+        const heading = memberName(symbol, name);
+        return [`#### ${heading}`, ...this.#declaration(heading, declared)];
+      }),
+    ];
   }
 
-  /** Returns a heading, the calls that take these options, and the options. */
-  #options(group, users) {
-    const options = group.declarations[0].members.map(({ name }) =>
-      this.#checker.getSymbolAtLocation(name),
+  #inherited(symbol) {
+    return [...this.#source.inheritedBy(symbol)].map(([owner, names]) => {
+      const what = isClass(owner) ? 'the members' : names.map(code).join(', ');
+      return `It has ${what} of ${this.#links([owner])}.`;
+    });
+  }
+
+  /** Returns signatures with their comments. An overload without one joins the one before it. */
+  #declaration(heading, nodes) {
+    const groups = [];
+    const seen = new Set();
+    for (const node of nodes) {
+      const signature = this.#source.signatureOf(node);
+      const comment = paragraphsOf(this.#source.describing(node));
+      if (groups.length === 0 || comment.length > 0) groups.push({ signatures: [], comment });
+      if (comment.length > 0 || !seen.has(signature)) groups.at(-1).signatures.push(signature);
+      seen.add(signature);
+    }
+    // Blocks of `ts` would be run as examples.
+    const block = (lines) => ['```typescript', ...lines, '```'].join('\n');
+    return [
+      ...groups.flatMap(({ signatures, comment }) => [block(signatures), ...comment]),
+      this.#example(heading),
+      this.#types(nodes),
+    ];
+  }
+
+  /** Returns an option or a field as an item of a list. */
+  #item(node) {
+    const lines = this.#source.signatureOf(node);
+    const signature = lines.replace(/,\n(?=\))|(?<=\()\n */g, '').replace(/\n */g, ' ');
+    const comment = paragraphsOf(node)
+      .join('\n')
+      .replace(/\n(?=.)/g, '\n  ');
+    return `- ${code(signature)}${comment && `<br>\n  ${comment}`}`;
+  }
+
+  #example(heading) {
+    const example = this.#examples.get(heading);
+    this.#examples.delete(heading);
+    return example;
+  }
+
+  /** Links the types that signatures name, except `Key`, a string that nearly all of them have. */
+  #types(nodes) {
+    const types = this.#source.typesIn(nodes).filter(({ name }) => name !== 'Key');
+    return types.length > 0 && `See ${this.#links(types)}.`;
+  }
+
+  #links(symbols) {
+    return symbols.map((one) => `[${code(one.name)}](${this.#address(one)})`).join(', ');
+  }
+
+  #address(symbol, member) {
+    const { page, anchor } = this.#places.get(symbol);
+    const file = page === this.#page ? '' : `${this.#page ? '' : 'reference/'}${page}.md`;
+    return `${file}#${member === undefined ? anchor : slugOf(memberName(symbol, member))}`;
+  }
+}
+
+/** Throws if the package has an import that no page has. */
+function checkEntries() {
+  const { exports } = JSON.parse(readFileSync(inRoot('pkg.json'), 'utf8'));
+  const missing = Object.keys(exports)
+    .map((name) => name.slice(2))
+    .find((name) => !(name.includes('.') || ENTRIES.includes(name) || name in VARIANTS));
+  if (missing !== undefined) throw new Error(`add ${missing} to xtask/docs/reference.mjs`);
+}
+
+/** Returns the examples of examples.md by heading, each with the set-up of its group. */
+function readExamples() {
+  const groups = readFileSync(inRoot('xtask/docs/examples.md'), 'utf8').split(/^## .*/m);
+  const examples = groups.slice(1).flatMap((group) => {
+    const [setup, ...sections] = group.split(/^### /m).map((text) => text.trim());
+    return sections.map((text) => [text.split('\n')[0], text.replace(/.*\n/, () => setup)]);
+  });
+  return new Map(examples);
+}
+
+/** Returns the declarations whose signatures the description of a symbol shows. */
+function nodesOf(symbol) {
+  if (OPAQUE.includes(symbol.name)) return [];
+  return hasMembers(symbol)
+    ? [...membersOf(symbol).values()].flat()
+    : overloads(symbol.declarations);
+}
+
+/** Orders symbols: the main ones, other values, options, errors, other types; each by name. */
+function byUse(one, other) {
+  const rank = (symbol) => {
+    if (MAIN.includes(symbol.name)) return 0;
+    if (isValue(symbol)) return symbol.name.endsWith('Error') ? 3 : 1;
+    return symbol.name.endsWith('Options') ? 2 : 4;
+  };
+  return rank(one) - rank(other) || one.name.localeCompare(other.name, 'en');
+}
+
+/** Returns the whole doc comment of a declaration as paragraphs of Markdown. */
+function paragraphsOf(node) {
+  const { text, tags } = commentOf(node);
+  const notes = tags.map(([tag, words]) => {
+    const sentence = words.replace(/\.?$/, '.');
+    if (tag === 'example') return words.includes('```') ? words : `\`\`\`ts\n${words}\n\`\`\``;
+    if (tag === 'param') return sentence.replace(/^\w+/, '`$&`:');
+    if (tag === 'throws') return `Throws ${sentence.replace(/^\{(\w+)\}/, 'a `$1`,')}`;
+    return `${tag === 'defaultValue' ? 'Default' : tag}: ${sentence}`;
+  });
+  return [text, ...notes]
+    .filter(Boolean)
+    .map((paragraph) =>
+      paragraph
+        .replace(/\{@link\s+(\S+?)\s*\}/g, '`$1`')
+        .replace(/^```[jt]s$/gm, '$& no-run an excerpt of a program'),
     );
-    const calls = `For ${[...users].map(code).join(', ')}:`;
-    if (BRIEF.test(group.name)) {
-      const heads = options.map((one) => this.#optionHead(one));
-      return [wrap(`**${group.name}.** ${calls} ${heads.join(', ')}.`)];
-    }
-    const lines = options.map((one) => wrap(`- ${this.#optionHead(one)}: ${this.#summary(one)}`));
-    return [`### ${group.name}`, wrap(calls), lines.join('\n')];
-  }
-
-  /** Returns the name of an option, its values if they are a few words, and its default. */
-  #optionHead(option) {
-    const type = this.#checker.getTypeOfSymbol(option).getNonNullableType();
-    const values = type.isUnion() ? type.types.map((one) => this.#checker.typeToString(one)) : [];
-    const shown = /^(?:false\|)?"[^"]+"(?:\|"[^"]+"){1,2}$/.test(values.join('|'))
-      ? values.join('|').replaceAll('"', "'")
-      : membersOfLiteral(option.valueDeclaration.type);
-    const fallback = has(option, ts.SymbolFlags.Optional) ? this.#default(option) : 'required';
-    const name = code(shown === undefined ? option.name : `${option.name}: ${shown}`);
-    return fallback === undefined ? name : `${name} (${fallback})`;
-  }
-
-  #default(option) {
-    const tag = option.getJsDocTags(this.#checker).find(({ name }) => name === 'defaultValue');
-    const text = tag && plain(tag.text).split(/[;:] |, as /)[0];
-    return text === 'none' ? undefined : text;
-  }
-
-  /** Returns the main clause of a doc comment as a sentence. */
-  #summary(symbol) {
-    const text = plain(symbol.getDocumentationComment(this.#checker));
-    if (text === '') {
-      const file = path.relative(inRoot(), symbol.declarations[0].getSourceFile().fileName);
-      throw new Error(`${file}: ${symbol.name} has no doc comment`);
-    }
-    return `${ENDS.reduce((rest, end) => rest.split(end)[0], text)}.`;
-  }
 }
 
-/** Returns `{ a, b }` for a type that is written as an object with these members. */
-function membersOfLiteral(type) {
-  if (type === undefined || !ts.isTypeLiteralNode(type)) return undefined;
-  return `{ ${type.members.map(({ name }) => name.getText()).join(', ')} }`;
-}
-
-/** Returns the parts of a comment as one line of Markdown. */
-function plain(parts = []) {
-  const text = parts.map(({ text }) => text).join('');
-  return text
-    .replace(/\{@link (\S+?) ?\}/g, '`$1`')
-    .replace(/\s+/g, ' ')
-    .trim();
-}
-
-/** Breaks a paragraph or an item of a list into lines, but not inside code. */
-function wrap(text) {
-  const indent = text.startsWith('- ') ? '  ' : '';
-  const lines = [];
-  for (const word of text.match(/(?:`[^`]*`|\S)+/g)) {
-    if (lines.length === 0) lines.push(word);
-    else if (lines.at(-1).length + word.length < COLUMNS) lines.push(`${lines.pop()} ${word}`);
-    else lines.push(indent + word);
-  }
-  return lines.join('\n');
-}
-
-/** Writes the page. */
-export function writeReference() {
-  writeFileSync(REFERENCE, reference());
+function table(head, rows) {
+  return [head, head.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) writeReference();

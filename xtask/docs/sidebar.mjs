@@ -5,15 +5,16 @@
  * place of their own; a page that is named and not there is left out.
  */
 const GROUPS = {
-  Start: 'start why api playground overview',
+  Start: 'start why playground overview',
   Guides: 'guides/server guides/memoize guides/browser guides/service-worker guides/*',
   'One process': 'semantics loading policies persistence bytes monitoring errors',
   HTTP: 'http conformance adapters',
   'Shared caches': 'cluster shared redis nats node',
   Rust: 'rust rust-cluster',
+  Reference: 'api reference/local reference/http reference/cluster reference/*',
   'Moving from': 'from-lru-cache from-keyv from-workbox from-*',
   Facts: 'runtimes benchmarks compatibility design *',
-  'The project': 'changelog contributing security',
+  'The project': 'changelog contributing tests examples security',
 };
 
 /** Returns the groups for VitePress. `titles` has the title of each page by its name. */

@@ -1,4 +1,4 @@
-/** The programs that make the site: VitePress and TypeDoc. */
+/** Finds and runs the programs that make the site. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,5 +23,5 @@ export async function run(program, args, { cwd = root, env = {} } = {}) {
   }
 }
 
-/** The folder in whose node_modules `cargo xtask docs` installs them, apart from our own tools. */
+/** The folder in whose node_modules `cargo xtask docs` installs VitePress, apart from our own tools. */
 export const tools = inRoot('target/docs-site');

@@ -281,22 +281,27 @@ export class LRUCache<K, V, FC = unknown> {
     return this.#iterate(false, pairOf<K, V>);
   }
 
+  /** Iterates over the keys, the most recently used first. */
   keys(): Generator<K, void, unknown> {
     return this.#iterate(true, (key) => key);
   }
 
+  /** Iterates over the keys, the least recently used first. */
   rkeys(): Generator<K, void, unknown> {
     return this.#iterate(false, (key) => key);
   }
 
+  /** Iterates over the values, the most recently used first. */
   values(): Generator<V, void, unknown> {
     return this.#iterate(true, (_, value) => value);
   }
 
+  /** Iterates over the values, the least recently used first. */
   rvalues(): Generator<V, void, unknown> {
     return this.#iterate(false, (_, value) => value);
   }
 
+  /** The same as {@link entries}. */
   [Symbol.iterator](): Generator<[K, V], void, unknown> {
     return this.entries();
   }
