@@ -1,0 +1,140 @@
+/** The examples of docs/guides/nodes.md with the packed package, each in the runtime that it names. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { copyFile } from 'node:fs/promises';
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import * as esbuild from 'esbuild';
+import { Miniflare } from 'miniflare';
+import * as vite from 'vite';
+
+import { untilInPage } from '../lib/page-waits.mjs';
+import { reservePorts } from '../lib/ports.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { newCache, PATIENT } from '../node/lib/caches.mjs';
+import { Native } from '../node/lib/native.mjs';
+import { unrunExamples } from '../package/lib/manual.mjs';
+import { makeProject, write } from '../package/lib/project.mjs';
+import { BUN, DENO } from '../package/lib/runtimes.mjs';
+import { TODAY } from '../package/lib/workerd.mjs';
+import { startChromium } from './lib/browsers.mjs';
+import { serve } from './lib/server.mjs';
+
+const token = 'a-token-for-the-guide';
+process.env.CACHE_TOKEN = token;
+
+const examples = await unrunExamples('guides/nodes.md');
+const project = await makeProject('nodes-guide', {
+  'index.html': '<body><script type="module" src="/main.js"></script></body>',
+});
+const site = await serve(path.join(project, 'dist'));
+const browser = await startChromium();
+after(() => Promise.all([browser.close(), site.close()]));
+
+/** Returns the example that needs `what`, with timeouts that no load on the machine reaches. */
+function example(what) {
+  return examples
+    .find(({ reason }) => reason === `needs ${what}`)
+    .code.replace('new CacheNode({', `$& maxTimeout: ${LONG_TIMEOUT_MS},`)
+    .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
+}
+
+/** Builds `main`, and resolves when it has run in `page` and made `names` global. */
+async function open(page, main, names) {
+  await write(project, { 'main.js': `${main}Object.assign(globalThis, { ${names} });` });
+  await vite.build({ configFile: false, logLevel: 'error', root: project });
+  const failed = new Promise((_, reject) => page.on('pageerror', reject));
+  const ran = page.goto(`${site.url}/index.html`).then(() => page.waitForFunction('self.cache'));
+  await Promise.race([ran, failed]);
+}
+
+/** Writes by WebSocket and reads by HTTP. */
+async function roundTrip(t, addresses) {
+  const [writer, reader] = ['ws', 'http'].map((scheme) =>
+    newCache({ nodes: addresses.map((address) => `${scheme}://${address}`), token }),
+  );
+  t.after(() => Promise.all([writer.close(), reader.close()]));
+  await writer.set('tide', 'high');
+  assert.equal(await reader.get('tide'), 'high');
+}
+
+test('three web workers answer when one has ended, and take a new one in its place', async () => {
+  await write(project, { 'node.js': example('a web worker') });
+  const page = await browser.newPage();
+  await open(page, example('a page'), 'cache, nodes');
+  assert.equal((await page.textContent('body')).trim(), 'high');
+  await page.evaluate('nodes[0].address.terminate()');
+  assert.equal(await page.evaluate("cache.set('tide', 'rising')"), true);
+});
+
+for (const [runtime, { program }, flags] of [
+  ['Deno', DENO, ['--allow-net', '--allow-env', '--no-lock', '--node-modules-dir=manual']],
+  ['Bun', BUN, []],
+]) {
+  test(`a server in ${runtime} has a node beside its app`, async (t) => {
+    const [port] = await reservePorts(1);
+    const code = example(runtime).replace('7070', `${port}, hostname: '127.0.0.1'`);
+    await write(project, { 'server.mjs': code });
+    const env = { ...process.env, DENO_NO_UPDATE_CHECK: '1' };
+    const child = spawn(program, ['run', ...flags, 'server.mjs'], { cwd: project, env });
+    t.after(() => child.kill());
+    const response = await until('the server listens', () => {
+      assert.equal(child.exitCode, null);
+      return fetch(`http://127.0.0.1:${port}/`).catch(() => undefined);
+    });
+    assert.equal(await response.text(), 'app');
+    await roundTrip(t, [`127.0.0.1:${port}/cache/`]);
+  });
+}
+
+test('three Durable Objects are a cluster', async (t) => {
+  const scriptPath = path.join(project, 'worker.js');
+  await esbuild.build({
+    bundle: true,
+    conditions: ['workerd'],
+    external: ['*.wasm'],
+    format: 'esm',
+    outfile: scriptPath,
+    stdin: { contents: example('Durable Objects'), resolveDir: project },
+  });
+  for (const name of ['client.wasm', 'node.wasm']) {
+    await copyFile(path.join(project, 'node_modules/tidecache', name), path.join(project, name));
+  }
+  const miniflare = new Miniflare({
+    bindings: { CACHE_TOKEN: token },
+    cf: false,
+    compatibilityDate: TODAY,
+    durableObjects: { NODES: 'Node' },
+    modules: true,
+    modulesRoot: project,
+    modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
+    scriptPath,
+  });
+  t.after(() => miniflare.dispose());
+  const { host } = await miniflare.ready;
+  await roundTrip(t, [`${host}/a`, `${host}/b`, `${host}/c`]);
+});
+
+test('a page gets in by a ticket, and keeps a near copy until the value changes', async (t) => {
+  const flags = [...PATIENT, '--origins', site.url];
+  const native = await Native.start({ flags, env: { TIDECACHE_TOKENS: token } });
+  const writer = newCache({ nodes: [native.ws], token });
+  t.after(() => writer.close().then(() => native.end()));
+  assert.equal((await native.fetch('/v1/kv/tide')).status, 401);
+  await writer.set('tide', 'high');
+
+  const handler = example('a native node').replace('https://cache.example', native.http);
+  const { ticket } = await import(`data:text/javascript,${encodeURIComponent(handler)}`);
+  const main = example('a page with tickets').replace('wss://cache.example', native.ws);
+  const page = await browser.newPage();
+  await page.route('**/ticket', async (route) =>
+    route.fulfill({ json: await (await ticket()).json() }),
+  );
+  await open(page, main, 'cache, readTide');
+  assert.equal(await page.evaluate('readTide().then(readTide)'), 'high');
+  assert.equal(await page.evaluate('cache.getStats().nearHits'), 1);
+  await writer.set('tide', 'low');
+  await untilInPage(page, async () => (await globalThis.readTide()) === 'low');
+  await page.close();
+});
