@@ -1,11 +1,12 @@
 /**
  * Prints the sizes that users download, and fails if one is above its limit.
  *
- *     node xtask/js/size.mjs        (after cargo xtask build)
+ *     node xtask/js/size.mjs           (after cargo xtask build)
+ *     node xtask/js/size.mjs --docs    also writes each into README.md, at `<!-- size:NAME -->`
  *
  * A limit is 5 % above the size at which it was set: compilers and versions of zlib differ.
  */
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -45,6 +46,7 @@ async function bundle(file, uses) {
   return outputFiles[0].contents;
 }
 
+const sizes = new Map();
 for (const { name, file, uses, limit } of LIMITS) {
   const inPackage = path.join(root, 'pkg', file);
   const content = uses === undefined ? await readFile(inPackage) : await bundle(inPackage, uses);
@@ -53,4 +55,12 @@ for (const { name, file, uses, limit } of LIMITS) {
   const verdict = size <= limit ? 'of at most' : 'is ABOVE its limit of';
   console.log(`${name.padEnd(36)}${String(size).padStart(8)} ${verdict} ${limit}`);
   if (size > limit) process.exitCode = 1;
+  sizes.set(name, size);
 }
+
+const readme = path.join(root, 'README.md');
+const text = (await readFile(readme, 'utf8')).replace(/<!-- size:(.+?) -->\d+/g, (_, name) => {
+  if (!sizes.has(name)) throw new Error(`README.md has a size of ${name}; add it to LIMITS`);
+  return `<!-- size:${name} -->${Math.round(sizes.get(name) / 1000)}`;
+});
+if (process.argv.includes('--docs')) await writeFile(readme, text);
