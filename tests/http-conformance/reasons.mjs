@@ -9,7 +9,7 @@ export const CAUSES = [
     tests: ['age-parse-*'],
     why:
       'They want a response with an invalid or repeated `Age` to be stale. RFC 9111, 5.1 says to ' +
-      'ignore the field, or to use its first value.',
+      'ignore the header, or to use its first value.',
   },
   {
     tests: ['stale-close-*'],
@@ -22,12 +22,12 @@ export const CAUSES = [
   {
     tests: ['*-Set-Cookie', 'other-set-cookie'],
     why:
-      'Browsers hide the field from workers, and by default a shared cache stores no response ' +
+      'Browsers hide the header from workers, and by default a shared cache stores no response ' +
       'that sets a cookie.',
   },
   {
     tests: ['*-Set-Cookie2', '*-Clear-Site-Data'],
-    why: 'Browsers hide these fields from workers.',
+    why: 'Browsers hide these headers from workers.',
   },
   {
     tests: ['partial-store-partial-reuse-*'],
