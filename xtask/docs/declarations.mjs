@@ -80,12 +80,12 @@ export class Declarations {
     return `${start}(\n${parameters.map((one) => `  ${one},\n`).join('')})${result}`;
   }
 
-  /** Returns the declaration whose comment describes `node`: a bare property mirrors an option. */
-  describing(node) {
-    if (!ts.isPropertyDeclaration(node) || commentOf(node).text !== '') return node;
+  /** Whether `node` is a property of a class whose constructor has an option of that name. */
+  mirrorsOption(node) {
+    if (!ts.isPropertyDeclaration(node)) return false;
     const options = node.parent.members.find(ts.isConstructorDeclaration)?.parameters[0];
     const option = options && this.#checker.getTypeAtLocation(options).getProperty(nameOf(node));
-    return option?.declarations[0] ?? node;
+    return option !== undefined;
   }
 
   #typeOf(node) {

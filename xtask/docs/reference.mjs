@@ -34,9 +34,14 @@ const PAGES = {
     title: 'Cluster API',
     entries: { cluster: 'cluster', redis: 'redis', 'redis-node': 'redis', nats: 'nats' },
   },
-  lru: { title: 'LRUCache API', entries: { lru: 'from-lru-cache' } },
+  lru: {
+    title: 'LRUCache API',
+    note: 'Options without a description are those of lru-cache, with the same defaults.',
+    entries: { lru: 'from-lru-cache' },
+  },
   adapters: {
     title: 'Adapter API',
+    note: 'Members without a description are defined by the other library.',
     entries: Object.fromEntries(ADAPTERS.map((name) => [name, 'adapters'])),
   },
 };
@@ -117,10 +122,13 @@ class Reference {
 
   pages() {
     const pages = new Map([['docs/api.md', this.#index()]]);
-    for (const [page, { title, entries }] of Object.entries(PAGES)) {
+    for (const [page, { title, note, entries }] of Object.entries(PAGES)) {
       this.#page = page;
       const sections = Object.entries(entries).flatMap((pair) => this.#section(...pair));
-      pages.set(`docs/reference/${page}.md`, join([`# ${title}`, GENERATED, LEAD, ...sections]));
+      pages.set(
+        `docs/reference/${page}.md`,
+        join([`# ${title}`, GENERATED, LEAD, note, ...sections]),
+      );
     }
     const [unused] = this.#examples.keys();
     if (unused !== undefined) throw new Error(`examples.md: the package has no ${unused}`);
@@ -235,7 +243,10 @@ class Reference {
     const seen = new Set();
     for (const node of nodes) {
       const signature = this.#source.signatureOf(node);
-      const comment = paragraphsOf(this.#source.describing(node));
+      const comment = paragraphsOf(node);
+      if (comment.length === 0 && this.#source.mirrorsOption(node)) {
+        comment.push("The value of the constructor's option of this name.");
+      }
       if (groups.length === 0 || comment.length > 0) groups.push({ signatures: [], comment });
       if (comment.length > 0 || !seen.has(signature)) groups.at(-1).signatures.push(signature);
       seen.add(signature);
