@@ -101,10 +101,10 @@ const SAME = { 'slim.cjs': './index.cjs', 'http-slim.cjs': './http.cjs' };
 const isOwnPeer = (file, { callee, arguments: given }) =>
   callee?.name === 'require' && [PEERS[file], SAME[file]].includes(given[0].value);
 
-test('the tarball holds what the exports map names, the papers and nothing else', () => {
+test('the tarball holds what the exports map names, the command, the papers and nothing else', () => {
   const licenses = ['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'];
   const papers = ['CHANGELOG.md', ...licenses, 'README.md', 'llms.txt'];
-  const named = targets(manifest.exports).map((target) => target.slice(2));
+  const named = targets([manifest.exports, manifest.bin]).map((target) => target.slice(2));
   assert.deepEqual(files, [...new Set([...papers, ...named])].sort());
   for (const field of ['main', 'module', 'types']) {
     assert.ok(files.includes(manifest[field].slice(2)), field);
@@ -158,6 +158,7 @@ test('the package needs no other and runs nothing when it is installed', () => {
 test('what is taken from others comes with their license', async () => {
   const licenses = await read('LICENSE-THIRD-PARTY');
   assert.match(licenses, /devalue[^]+Permission is hereby granted, free of charge/);
+  assert.match(licenses, /picomatch[^]+Permission is hereby granted, free of charge/);
 });
 
 test('llms.txt names every entry, and files that are there', async () => {
@@ -201,7 +202,9 @@ test('no code awaits at the top level or imports while it runs', async () => {
   for (const file of [...MODULES, ...SCRIPTS]) {
     const found = await nodes(file, (node, functions) => {
       const awaits = /^(AwaitExpression|ForAwaitStatement)$/.test(node.type) || node.await === true;
-      return node.type === 'ImportExpression' || (awaits && functions === 0);
+      // The plugin runs in Node, and its entry has to load without Vite.
+      const isVite = PEERS[file] === 'vite' && node.source?.value === 'vite';
+      return (node.type === 'ImportExpression' && !isVite) || (awaits && functions === 0);
     });
     assert.deepEqual(found, [], file);
   }

@@ -103,7 +103,10 @@ pub(crate) fn typescript(source: &Source) -> Vec<String> {
     let is_declaration = source.path.contains(".d.");
     let defaults = if is_declaration { &[][..] } else { &["export default", "as default"] };
     let mut complaints = forbid(source, defaults);
-    complaints.extend(forbid(source, &["import("]));
+    // The plugin runs in Node, and its entry has to load without Vite.
+    if source.path != "src/ts/http/vite/worker.ts" {
+        complaints.extend(forbid(source, &["import("]));
+    }
     for (number, line) in source.numbered() {
         let mut words = line.split(|char: char| !is_word(char) && char != '$');
         if words.any(|word| word == "any") {

@@ -94,6 +94,7 @@ const MODULES = ['core', 'bytes', 'http', 'client', 'node'];
 /** Files that are copied as they are. */
 const COPIES = [
   ['packaging/README.md', 'README.md'],
+  ['packaging/cli.mjs', 'cli.mjs'],
   ['packaging/llms.txt', 'llms.txt'],
   ['CHANGELOG.md', 'CHANGELOG.md'],
   ['LICENSE-MIT', 'LICENSE-MIT'],
@@ -248,14 +249,30 @@ async function minifyMore(code) {
   return small;
 }
 
-/** Returns the module of which `tidecache/vite` makes the workers that it writes itself. */
-function bundleWorkerRuntime() {
+/** The functions of which `tidecache/vite` makes workers, with their files in http/flow. */
+const WORKER_FUNCTIONS = {
+  matcherOf: 'matchers',
+  removeWorker: 'built-worker',
+  serveFiles: 'built-worker',
+  serveRoutes: 'built-routes',
+};
+
+/** Returns each of these functions as an expression that has all the code it needs. */
+async function bundleWorkerRuntime() {
   const { variants } = ENTRIES.find(({ entry }) => entry === 'http-lite');
-  return bundleCode({ entry: '../http/flow/built-worker', outputs: ['vite.js'], variants });
+  const expressions = {};
+  for (const [name, file] of Object.entries(WORKER_FUNCTIONS)) {
+    const contents = `import { ${name} } from './${file}.js'; result = ${name};`;
+    const stdin = { contents, resolveDir: inRoot('src/ts/http/flow') };
+    const code = await bundleCode({ stdin, outputs: ['a worker of vite.js'], variants });
+    const bare = code.replace(/\/\* ?@__PURE__ ?\*\/ ?/g, '');
+    expressions[name] = `(function(result){'use strict';${bare}\nreturn result})()`;
+  }
+  return expressions;
 }
 
 /** Returns the code of an entry as an ES module, with a mark for each module that it carries. */
-async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
+async function bundleCode({ entry, stdin, outputs, variants = [], hasNoWasm }) {
   const { outputFiles } = await bundle({
     ...(isRelease && MINIFYING),
     absWorkingDir: root,
@@ -265,7 +282,7 @@ async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
       PACKAGE_VERSION: JSON.stringify(version),
       ...(entry === 'vite' && { WORKER_RUNTIME: JSON.stringify(await bundleWorkerRuntime()) }),
     },
-    entryPoints: [inRoot('src/ts/entry', `${entry}.ts`)],
+    ...(stdin ? { stdin } : { entryPoints: [inRoot('src/ts/entry', `${entry}.ts`)] }),
     external: PEERS,
     format: 'esm',
     inject: AT_HOME.test(outputs[0]) ? [] : [inRoot('src/ts/base/jsdom-globals.ts')],
@@ -285,7 +302,8 @@ async function bundleCode({ entry, outputs, variants = [], hasNoWasm }) {
   });
   const code = outputFiles[0].text;
   // Service workers refuse both of these, and only when the package already is at its users'.
-  if (/\bimport\.meta\b|\bimport\s*\(/.test(code)) {
+  // Only the plugin imports Vite, in Node.
+  if (/\bimport\.meta\b|\bimport\s*\((?!\s*"vite")/.test(code)) {
     throw new Error(`pkg/${outputs[0]} holds import.meta or import()`);
   }
   return isRelease ? minifyMore(code.replace(KNOWN_AS_PURE, '')) : code;

@@ -17,6 +17,7 @@ const BUILD = [
   'binaryen',
   'devalue',
   'esbuild',
+  'picomatch',
   'rollup',
   'rollup-plugin-dts',
   'terser',

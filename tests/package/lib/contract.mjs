@@ -100,7 +100,7 @@ export const HTTP_LITE_NAMES = HTTP_NAMES.filter(
 export const REGISTER_NAMES = ['register', 'watchUpdates'];
 
 /** What `tidecache/vite` exports. */
-export const VITE_NAMES = ['serviceWorker'];
+export const VITE_NAMES = ['serviceWorker', 'writeServiceWorker'];
 
 /** What `tidecache/nats` exports. */
 export const NATS_NAMES = ['natsEngine'];

@@ -1,6 +1,6 @@
-/** The service workers that `tidecache/vite` generates. The plugin embeds this file as text. */
+/** The service workers that `tidecache/vite` generates. It holds their code as text. */
 
-import type { HandlerContext } from '../rules/types.js';
+import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, isPage, PrecacheList, type ListedFile } from '../storage/precache-list.js';
 import {
   BUILT,
@@ -14,19 +14,27 @@ import {
 import { Pages, type PageOptions } from './pages.js';
 import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 
-export { matcherOf } from './matchers.js';
-
 declare const registration: ServiceWorkerRegistration;
 declare const clients: Clients;
 declare const addEventListener: AddListener;
 declare function skipWaiting(): Promise<void>;
 
-/** Precaches the files of a build and serves them. Other requests are left to the browser. */
+/** The options of a generated worker. */
+export interface BuiltOptions extends Omit<PageOptions, 'list' | 'match'> {
+  readonly isStatic?: boolean;
+}
+
+/**
+ * Precaches the files of a build and serves them. Other requests are left to the browser, unless
+ * `findRoute` returns a function that answers.
+ */
 export function serveFiles(
   files: readonly ListedFile[],
-  options: Omit<PageOptions, 'list' | 'match'>,
+  options: BuiltOptions,
+  findRoute?: (call: RouteCall) => (() => Promise<Response>) | undefined,
 ): void {
   const list = new PrecacheList();
+  list.isStatic = Boolean(options.isStatic);
   const resolve = (url: string): string => new URL(url, location.href).href;
   const base = resolve('.');
   for (const file of files) {
@@ -55,12 +63,15 @@ export function serveFiles(
     const { request } = event;
     const isGet = request.method === 'GET';
     const file = isGet ? list.find(request.url) : undefined;
-    if (file ?? (request.mode === 'navigate' || (isGet && list.findSimilar(request)))) {
-      const url = new URL(request.url);
-      const call = { url, request, event, sameOrigin: url.origin === location.origin };
+    const url = new URL(request.url);
+    const call = { url, request, event, sameOrigin: url.origin === location.origin };
+    // A route's copy of a precached page would outlive the scripts of its version.
+    const isListed = file ?? (isGet && request.mode === 'navigate' && list.findSimilar(request));
+    const route = isListed ? undefined : findRoute?.(call);
+    if (isListed || route || pages.mayAnswer(call)) {
       const respond = async (): Promise<Response> =>
         file ? serve(file, event, request) : ((await pages.shell(call)) ?? fetch(request));
-      event.respondWith(pages.answer(call, respond));
+      event.respondWith(pages.answer(call, route ?? respond));
     }
   });
 }

@@ -41,15 +41,15 @@ export interface HttpConfig {
   readonly name: string;
   readonly maxBytes: number;
   readonly maxEntries: number;
-  readonly policy: string | undefined;
+  readonly policy?: string | undefined;
   readonly shared: boolean;
   readonly permissive: boolean;
-  readonly partition: HttpCacheOptions['partition'];
+  readonly partition?: HttpCacheOptions['partition'];
   readonly cacheStatus: string | false;
-  readonly on: HttpCacheOptions['on'];
+  readonly on?: HttpCacheOptions['on'];
   readonly storage: StorageOption;
   readonly targets: readonly string[];
-  readonly fetch: HttpCacheOptions['fetch'];
+  readonly fetch?: HttpCacheOptions['fetch'];
   readonly now: () => number;
 }
 
@@ -89,7 +89,8 @@ const CACHE_NAMES: readonly (keyof HttpCacheOptions)[] = [
   'clock',
 ];
 
-const STRATEGY_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
+/** The options of the named strategies. */
+export const STRATEGY_NAMES: readonly (keyof HttpSemanticsOptions)[] = [
   'cacheName',
   'plugins',
   'maxEntries',
@@ -299,7 +300,8 @@ function readFraction(fraction: number | undefined): number | undefined {
   return fraction;
 }
 
-function readStrings(texts: readonly string[], name: string): readonly string[] {
+/** Returns a copy of an array of strings; throws if it is something else. */
+export function readStrings(texts: readonly string[], name: string): readonly string[] {
   if (!Array.isArray(texts) || texts.some((text) => typeof text !== 'string')) {
     throw wrongType(`${name} is ${describe(texts)}; give an array of strings`);
   }

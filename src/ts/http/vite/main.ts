@@ -19,9 +19,10 @@ import type {
 } from 'vite';
 
 import { isHashed, listFiles, type Build } from './manifest.js';
-import { path } from './node.js';
+import { fs, path } from './node.js';
 import { readSettings, type ServiceWorkerOptions } from './options.js';
-import { registeringScript, REMOVING_WORKER, writeWorker } from './worker.js';
+import { registeringScript, REMOVING_WORKER } from './scripts.js';
+import { writeWorker } from './worker.js';
 
 /**
  * Returns a plugin for Vite that builds a service worker and registers it, so that the app works
@@ -59,13 +60,12 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
     buildStart(this: PluginContext): void {
       const app = appBuildOf(this, config);
       if (app !== undefined) {
-        const outDir = path.resolve(config.root, app.outDir);
-        build = { config, outDir, before: listFiles(outDir), bundled: new Map() };
+        build = startBuild(config, path.resolve(config.root, app.outDir));
       }
     },
     generateBundle(this: PluginContext): void {
       if (settings.register && appBuildOf(this, config) !== undefined) {
-        const source = registeringScript(settings.fileName);
+        const source = registeringScript(settings);
         this.emitFile({ type: 'asset', fileName: scriptName, source });
       }
     },
@@ -86,12 +86,31 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
           }
           const outDir = path.resolve(config.root, output.dir ?? build.outDir);
           const plugins = [watching(this), user.worker?.plugins?.()];
-          await writeWorker({ ...build, outDir }, settings, plugins);
+          await writeWorker(config, { ...build, outDir }, settings, plugins);
         }
       },
     },
   };
   return plugin;
+}
+
+/** Returns a build that knows the earlier files: Vite does not always empty `outDir`. */
+function startBuild({ base, build, logger, publicDir }: ResolvedConfig, outDir: string): Build {
+  const before = listFiles(outDir);
+  const bundled: Build['bundled'] = new Map();
+  return {
+    outDir,
+    base,
+    bundled,
+    hasMoreOutputs: Array.isArray(build.rollupOptions.output),
+    warn: (message) => {
+      logger.warn(`tidecache: ${message}`);
+    },
+    isLeftOver: (name, now) =>
+      before.get(name)?.ctimeMs === now.ctimeMs &&
+      !bundled.has(name) &&
+      !(publicDir !== '' && fs.existsSync(path.resolve(publicDir, name))),
+  };
 }
 
 /** Returns the options of the running build if it builds a browser app. */

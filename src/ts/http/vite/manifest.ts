@@ -1,6 +1,6 @@
 /** Makes the precache manifest from the files that a build has left in `outDir`. */
 
-import type { OutputFile, OutputOptions, ResolvedConfig } from 'vite';
+import type { OutputFile, OutputOptions } from 'vite';
 
 import { describe, wrongType } from '../../base/errors.js';
 import type { PrecacheEntry } from '../rules/types.js';
@@ -29,15 +29,19 @@ const LOADING_TAG = /<script\b[^>]*>|<link\b[^>]*\b(stylesheet|modulepreload)\b[
 const GAP = /(?:\s|<!--(?:(?!-->)[^])*-->)*/.source;
 const FIRST_TAG = /<(?:!doctype|html|head|meta\s+charset)\b(?:"[^"]*"|'[^']*'|[^"'>])*>/.source;
 /** The tags with which a page begins, up to its `charset`. A fragment of a page has none. */
-const PAGE_START = new RegExp(`^(?:\xef\xbb\xbf)?(?:${GAP}${FIRST_TAG})+`, 'i');
-const STAMP = /<meta name="tidecache" content="\w+">/;
+export const PAGE_START = new RegExp(`^(?:\xef\xbb\xbf)?(?:${GAP}${FIRST_TAG})+`, 'i');
+/** The digest in a page. */
+export const STAMP = /<meta name="tidecache" content="\w+">/;
 
 /** A build of the app. */
 export interface Build {
-  readonly config: ResolvedConfig;
   readonly outDir: string;
-  /** The files in `outDir` before the build. */
-  readonly before: ReadonlyMap<string, FileStatus>;
+  readonly base: string;
+  readonly warn: (message: string) => void;
+  /** Whether a file is left from an earlier build. */
+  readonly isLeftOver?: (name: string, status: FileStatus) => boolean;
+  /** Of several outputs, as for old browsers, only the last one has the pages. */
+  readonly hasMoreOutputs?: boolean;
   /** The files that the bundler has written; `imports` are the static ones. */
   readonly bundled: Map<string, { isHashed: boolean; isEntry: boolean; imports: string[] }>;
 }
@@ -46,53 +50,63 @@ export interface Build {
 export interface Manifest {
   readonly entries: PrecacheEntry[];
   readonly bytes: number;
-  readonly pages: Record<'appShell' | 'offlinePage', string | undefined>;
+  readonly pages: Partial<Record<'appShell' | 'offlinePage', string | undefined>>;
 }
 
 /** Returns the manifest, and stamps its pages in `outDir`. Warns about omitted files. */
 export async function makeManifest(build: Build, settings: Settings): Promise<Manifest> {
-  const { config, outDir, bundled } = build;
+  const { base, outDir, bundled, warn } = build;
   const files = listFiles(outDir);
   const names = [...files].flatMap(([name, status]) => {
     const isCopy = COMPRESSED.test(name) && files.has(name.replace(COMPRESSED, ''));
-    return name === settings.fileName || isCopy || isLeftOver(build, name, status) ? [] : [name];
+    return name === settings.fileName || isCopy || build.isLeftOver?.(name, status) ? [] : [name];
   });
   const wanted = names.filter(settings.isWanted);
   const pages = choosePages(build, names, settings);
   const needed = neededAtStart(build, wanted);
   for (const name of [...needed].filter((one) => files.has(one) && !settings.isWanted(one))) {
-    config.logger.warn(`tidecache: the app needs ${name} to start; change include or exclude`);
+    warn(`the app needs ${name} to start; change include or exclude`);
   }
-  const entries: PrecacheEntry[] = [];
-  let bytes = 0;
+  const kept = new Set(wanted);
   for (const name of wanted) {
-    const [{ size }, url] = [files.get(name)!, urlOf(name, config.base)];
+    const [{ size }, url] = [files.get(name)!, urlOf(name, base)];
     if (size > settings.maxFileBytes && !needed.has(name) && !Object.values(pages).includes(url)) {
-      config.logger.warn(
-        `tidecache: ${name} is not precached: it has ${size} bytes, and maxFileBytes is ` +
+      warn(
+        `${name} is not precached: it has ${size} bytes, and maxFileBytes is ` +
           `${settings.maxFileBytes}. Raise maxFileBytes, or name the file in exclude.`,
       );
-      continue;
+      kept.delete(name);
     }
+  }
+  for (const url of settings.importScripts.filter((one) => !/^(https?:)?\/\//.test(one))) {
+    if (!files.has(nameOf(url.split('?')[0]!, base))) {
+      warn(`importScripts has ${url}, which the build lacks; without it the worker cannot start`);
+    }
+  }
+  // Requests to a folder without revisions bypass the worker, and so its routes.
+  const omitted = settings.routes.length > 0 ? names.filter((name) => !kept.has(name)) : [];
+  const routed = new Set(omitted.map(path.dirname));
+  const entries: PrecacheEntry[] = [];
+  let bytes = 0;
+  for (const name of kept) {
     const version = await identify(path.resolve(outDir, name));
-    entries.push({ url, ...version, ...(bundled.get(name)?.isHashed && { revision: null }) });
-    bytes += size;
+    const isFixed = bundled.get(name)?.isHashed && !routed.has(path.dirname(name));
+    entries.push({ url: urlOf(name, base), ...version, ...(isFixed && { revision: null }) });
+    bytes += files.get(name)!.size;
   }
   return { entries, bytes, pages };
 }
 
 /** Returns the URLs of the shell and the offline page; throws if one would not be precached. */
-function choosePages(build: Build, names: string[], settings: Settings): Manifest['pages'] {
-  const { bundled, config } = build;
+export function choosePages(build: Build, names: string[], settings: Settings): Manifest['pages'] {
+  const { bundled, base, hasMoreOutputs } = build;
   const pages = names.filter((name) => isPage(name) && !bundled.get(name)?.isHashed);
   const urls = pages.filter(settings.isWanted).map((name) => urlOf(name, ''));
   const isBuilt = pages.some((name) => bundled.has(name));
   const find = (given: string, option: string): string | undefined => {
-    const below = given.startsWith(config.base) ? given.slice(config.base.length) : given;
-    const name = below.replace(/^\.?\//, '').replace(/(^|\/)$/, '$1index.html');
+    const name = nameOf(given, base).replace(/(^|\/)$/, '$1index.html');
     const url = urls.find((one) => one === name || one === urlOf(name, ''));
-    // Of several outputs, as for old browsers, only the last one has the pages.
-    if (url === undefined && (isBuilt || !Array.isArray(config.build.rollupOptions.output))) {
+    if (url === undefined && (isBuilt || !hasMoreOutputs)) {
       throw wrongType(`${option} is ${describe(given)}; give the path of a precached HTML file`);
     }
     return url;
@@ -145,7 +159,12 @@ async function identify(file: string): Promise<{ revision: string; digest?: stri
   return stamped === page ? { revision } : { revision, digest };
 }
 
-const isPage = (name: string): boolean => name.endsWith('.html');
+/** Returns the path below `outDir` for a URL in an option. */
+const nameOf = (url: string, base: string): string =>
+  (url.startsWith(base) ? url.slice(base.length) : url).replace(/^\.?\//, '');
+
+/** Whether a file is a page. */
+export const isPage = (name: string): boolean => name.endsWith('.html');
 
 /** Returns the files below `root` that may be precached, by their paths with `/`, in order. */
 export function listFiles(root: string): Map<string, FileStatus> {
@@ -185,15 +204,6 @@ export function isHashed(file: OutputFile, { assetFileNames }: OutputOptions): b
       part === 'hash' ? `[\\w-]{${length ?? 8}}` : '.*',
     );
   return Boolean(file.names?.length) && new RegExp(`^${pattern}$`).test(file.fileName);
-}
-
-/** Whether a file is left from an earlier build: Vite does not always empty `outDir`. */
-function isLeftOver({ config, before, bundled }: Build, name: string, now: FileStatus): boolean {
-  return (
-    before.get(name)?.ctimeMs === now.ctimeMs &&
-    !bundled.has(name) &&
-    !(config.publicDir !== '' && fs.existsSync(path.resolve(config.publicDir, name)))
-  );
 }
 
 /**

@@ -1,4 +1,4 @@
-/** The modules of Node that the plugin uses, with types for its calls. */
+/** The modules of Node that `tidecache/vite` uses, with types for its calls. */
 
 import { nodeBuiltin } from '../../base/platform.js';
 
@@ -6,10 +6,10 @@ interface Files {
   existsSync(path: string): boolean;
   readdirSync(path: string): string[];
   readFileSync(path: string): Uint8Array<ArrayBuffer>;
-  readFileSync(path: string, encoding: 'latin1'): string;
+  readFileSync(path: string, encoding: 'latin1' | 'utf8'): string;
   rmSync(path: string): void;
   statSync(path: string, options: { throwIfNoEntry: false }): FileStatus | undefined;
-  writeFileSync(path: string, text: string, encoding?: 'latin1'): void;
+  writeFileSync(path: string, content: string | Uint8Array, encoding?: 'latin1'): void;
 }
 
 /** The result of `stat`. */
@@ -22,7 +22,19 @@ export interface FileStatus {
 /** `node:fs`. */
 export const fs = nodeBuiltin('fs') as Files;
 /** `node:path`. */
-export const path = nodeBuiltin('path') as { resolve(...parts: string[]): string };
+export const path = nodeBuiltin('path') as {
+  resolve(...parts: string[]): string;
+  dirname(path: string): string;
+};
+/** `node:url`. */
+export const urls = nodeBuiltin('url') as { fileURLToPath(url: URL): string };
+/** `node:vm`. */
+export const vm = nodeBuiltin('vm') as { Script: new (code: string) => object };
+/** `node:zlib`. It has Zstandard from Node 22.15 on. */
+export const zlib = nodeBuiltin('zlib') as Record<
+  'brotliCompressSync' | 'gzipSync' | 'zstdCompressSync',
+  ((bytes: Uint8Array) => Uint8Array) | undefined
+>;
 /** `node:crypto`. */
 export const hashes = nodeBuiltin('crypto') as {
   createHash(name: string): { update(bytes: Uint8Array): { digest(encoding: 'hex'): string } };

@@ -1,12 +1,14 @@
-/** The options of the plugin, and their checks. */
+/** The options of the plugin and of `writeServiceWorker`, and their checks. */
 
-import { createFilter } from 'vite';
+import picomatch from 'picomatch/posix.js';
 
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readFlag, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
+import type { BuiltRoute } from '../flow/built-routes.js';
 import type { ByteSize } from '../rules/types.js';
-import { readBytes } from '../storage/options.js';
+import { readBytes, readStrings } from '../storage/options.js';
+import { readRoutes, type WorkerRoute } from './routes.js';
 
 /** A glob or a `RegExp` for the path of a file below `outDir`, such as `'videos/**'`. */
 export type FilePattern = string | RegExp;
@@ -28,6 +30,12 @@ export interface ServiceWorkerOptions {
   readonly appShell?: string | false | { url: string; except?: Matches } | undefined;
   /** For a generated worker: the page that is shown when a navigation fails. */
   readonly offlinePage?: string | undefined;
+  /** For a generated worker: how other requests are cached. The first matching route answers. */
+  readonly routes?: readonly WorkerRoute[] | undefined;
+  /** For a generated worker: the URLs of scripts that it runs first, such as one for push. */
+  readonly importScripts?: readonly string[] | undefined;
+  /** Whether a new version takes over at once, and open tabs reload. @defaultValue `false` */
+  readonly autoUpdate?: boolean | undefined;
   /**
    * Builds a worker that removes itself and its caches, and registers none. @defaultValue `false`
    */
@@ -50,6 +58,9 @@ export interface Settings {
   readonly appShell: string | false | undefined;
   readonly except: Matches;
   readonly offlinePage: string | undefined;
+  readonly routes: readonly BuiltRoute[];
+  readonly importScripts: readonly string[];
+  readonly autoUpdate: boolean;
   readonly remove: boolean;
   readonly fileName: string;
   /** Whether `include` and `exclude` let a file pass. */
@@ -58,11 +69,15 @@ export interface Settings {
   readonly register: boolean;
 }
 
-const NAMES = ['source', 'fileName', 'include', 'exclude', 'maxFileBytes', 'register'];
+const NAMES = [
+  ...['source', 'fileName', 'include', 'exclude', 'maxFileBytes', 'register'],
+  ...['appShell', 'offlinePage', 'remove', 'routes', 'importScripts', 'autoUpdate'],
+];
 
-/** Returns the checked options. */
-export function readSettings(options: ServiceWorkerOptions): Settings {
-  checkNames(options, [...NAMES, 'appShell', 'offlinePage', 'remove']);
+/** Returns the checked options. The caller checks those that `others` names. */
+export function readSettings(options: ServiceWorkerOptions, others: string[] = []): Settings {
+  checkNames(options, [...NAMES, ...others]);
+  const { routes = [], importScripts = [], autoUpdate = false } = options;
   const { source, fileName = 'sw.js', include = [], exclude = [] } = options;
   const { maxFileBytes = '2MB', register = true, offlinePage, remove = false } = options;
   if (!/^\w[\w.-]*\.js$/.test(readString(fileName, 'fileName'))) {
@@ -71,14 +86,18 @@ export function readSettings(options: ServiceWorkerOptions): Settings {
         'worker controls only the pages in and below its own folder',
     );
   }
-  const patterns = [readPatterns(include, 'include'), readPatterns(exclude, 'exclude')] as const;
+  const isIncluded = readPatterns([include].flat().length > 0 ? include : /^/, 'include');
+  const isExcluded = readPatterns(exclude, 'exclude');
   return {
     source: source === undefined ? undefined : readString(source, 'source'),
     ...readShell(options.appShell),
     offlinePage: offlinePage === undefined ? undefined : readString(offlinePage, 'offlinePage'),
+    routes: readRoutes(routes),
+    importScripts: readStrings(importScripts, 'importScripts'),
+    autoUpdate: readFlag(autoUpdate, 'autoUpdate'),
     remove: readFlag(remove, 'remove'),
     fileName,
-    isWanted: createFilter(...patterns, { resolve: false }),
+    isWanted: (name) => isIncluded(name) && !isExcluded(name),
     maxFileBytes: readBytes(maxFileBytes, 'maxFileBytes'),
     register: readFlag(register, 'register') && !remove,
   };
@@ -102,15 +121,22 @@ function readShell(shell: ServiceWorkerOptions['appShell']): Pick<Settings, 'app
   return { appShell: readString(url, 'appShell.url'), except };
 }
 
-function readPatterns(given: FilePattern | readonly FilePattern[], name: string): FilePattern[] {
-  return [given].flat().map((pattern) => {
-    if (typeof pattern === 'string') {
-      // Accepts paths with a leading `/` or `./`, as in URLs.
-      return pattern.replace(/^\.?\//, '');
+/** Returns a function that tells whether one of the patterns matches a file. */
+export function readPatterns(
+  given: FilePattern | readonly FilePattern[],
+  option: string,
+): (name: string) => boolean {
+  const matchers = [given].flat().map((pattern) => {
+    if (isA(pattern, 'RegExp')) {
+      // Unlike `test`, this has no state with the flag `g`.
+      return (name: string) => name.search(pattern) >= 0;
     }
-    if (typeof (Object(pattern) as Partial<RegExp>).test !== 'function') {
-      throw wrongType(`${name} has ${describe(pattern)}; give a glob or a RegExp`);
+    // Accepts the separator of Windows, and a leading `/` or `./` as in URLs.
+    const glob = typeof pattern === 'string' && pattern.replaceAll('\\', '/').replace(/^\.?\//, '');
+    if (!glob) {
+      throw wrongType(`${option} has ${describe(pattern)}; give a glob or a RegExp`);
     }
-    return pattern;
+    return picomatch(glob, { dot: true });
   });
+  return (name) => matchers.some((matches) => matches(name));
 }

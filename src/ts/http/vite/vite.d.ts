@@ -4,11 +4,6 @@
  */
 
 export function build(config: object): Promise<BuildResult | BuildResult[]>;
-export function createFilter(
-  include: readonly (string | RegExp)[],
-  exclude: readonly (string | RegExp)[],
-  options: { resolve: false },
-): (name: string) => boolean;
 
 export interface BuildResult {
   readonly output: readonly OutputFile[];

@@ -1,33 +1,35 @@
-/** The scripts that the plugin writes: the worker with its manifest, and its registration. */
+/** Builds the worker of the plugin with Vite. */
 
-import { build, type OutputFile, type ResolvedConfig } from 'vite';
+import type { OutputFile, ResolvedConfig } from 'vite';
 
 import { wrongType } from '../../base/errors.js';
-import { makeManifest, type Build, type Manifest } from './manifest.js';
+import { isPage, makeManifest, type Build } from './manifest.js';
 import { fs, path } from './node.js';
 import type { Settings } from './options.js';
-
-/** The code of `http/flow/built-worker.ts` as one module. */
-declare const WORKER_RUNTIME: string;
+import {
+  checkOwnWorker,
+  GENERATED,
+  PLACEHOLDER,
+  removingScript,
+  servingScript,
+  VARIABLE,
+  withManifest,
+} from './scripts.js';
 
 /** Where the source is looked for by default. */
 const SOURCES = ['src/sw.ts', 'src/sw.js'];
-/** The placeholder for the manifest in the source. */
-const PLACEHOLDER = 'self.__WB_MANIFEST';
-/** Its name after bundling. Unlike the placeholder, no comment or message has this text. */
-const VARIABLE = '__TIDECACHE_MANIFEST__';
 
 /** Writes the worker of a build, and logs it. `plugins` apply to the app's own worker source. */
 export async function writeWorker(
+  config: ResolvedConfig,
   app: Build,
   settings: Settings,
   plugins: unknown[],
 ): Promise<void> {
-  const { config, outDir } = app;
   const { fileName } = settings;
-  const file = path.resolve(outDir, fileName);
+  const file = path.resolve(app.outDir, fileName);
   if (settings.remove) {
-    fs.writeFileSync(file, (await generate(config, 'runtime.removeWorker();')).code!);
+    fs.writeFileSync(file, (await generate(config, removingScript())).code! + GENERATED);
     config.logger.info(`tidecache: ${fileName} removes itself and its caches`);
     return;
   }
@@ -36,13 +38,10 @@ export async function writeWorker(
   const { code = '', map } = await (source === undefined
     ? generate(config, servingScript(pages, settings))
     : bundle(config, source, plugins));
-  if (!code.includes(VARIABLE)) {
-    throw wrongType(
-      `${source!} does not use ${PLACEHOLDER}, which stands for the files of the build; add ` +
-        `\`cache.precache(${PLACEHOLDER})\``,
-    );
+  if (source !== undefined) {
+    checkOwnWorker(source, code, settings);
   }
-  let text = `const ${VARIABLE}=${JSON.stringify(entries)};${SKIP_WAITING}\n${code}`;
+  let text = withManifest(source === undefined ? code + GENERATED : code, entries, settings);
   if (map) {
     // The semicolon skips the line that was added.
     const moved = { ...(JSON.parse(JSON.stringify(map)) as object), mappings: `;${map.mappings}` };
@@ -52,11 +51,19 @@ export async function writeWorker(
   fs.writeFileSync(file, text);
   const size = `${(bytes / 1000).toFixed(1)} kB`;
   config.logger.info(`tidecache: ${fileName} precaches ${entries.length} files, ${size}`);
+  // A page of `public/`, such as offline.html, does not register the worker.
+  const names = settings.register ? [...app.bundled.keys()] : entries.map(({ url }) => url);
+  if (!names.some(isPage) && !app.hasMoreOutputs) {
+    app.warn(
+      'Vite has built no page, so the site may not work offline. If a framework writes the ' +
+        'pages, remove this plugin and run `tidecache service-worker FOLDER` after the build',
+    );
+  }
 }
 
 /** Returns the whole path of the worker's source; `undefined` if the worker is to be generated. */
 function findSource({ root, publicDir }: ResolvedConfig, settings: Settings): string | undefined {
-  const { source, fileName, appShell, offlinePage } = settings;
+  const { source, fileName } = settings;
   const files = (source === undefined ? SOURCES : [source]).map((one) => path.resolve(root, one));
   const found = files.find((file) => fs.existsSync(file));
   if (found === undefined && source !== undefined) {
@@ -65,27 +72,14 @@ function findSource({ root, publicDir }: ResolvedConfig, settings: Settings): st
   if (found === undefined && publicDir !== '' && fs.existsSync(path.resolve(publicDir, fileName))) {
     throw wrongType(`${publicDir} has a ${fileName}; give it as the option source, or delete it`);
   }
-  if (found !== undefined && (appShell || offlinePage)) {
-    throw wrongType(
-      `appShell and offlinePage are for a generated worker; give them to cache.handler in ${found}`,
-    );
-  }
   return found;
 }
 
-/** Returns the source of a generated worker. */
-function servingScript(pages: Manifest['pages'], { except }: Settings): string {
-  const literals = except.map((one) => (typeof one === 'string' ? JSON.stringify(one) : one));
-  const matchers = literals.map((one) => `runtime.matcherOf(${String(one)})`).join();
-  const options = `{ ...${JSON.stringify(pages)}, except: [${matchers}] }`;
-  return `runtime.serveFiles(${PLACEHOLDER}, ${options});`;
-}
-
-/** Bundles a script that calls the runtime. Of the app's settings only the target applies. */
+/** Compiles a generated worker for the app's target. No other setting of the app applies. */
 function generate(config: ResolvedConfig, script: string): Promise<OutputFile> {
-  const resolveId = (id: string): string => (id === 'runtime' ? '\0runtime' : '\0worker');
-  const load = (id: string): string =>
-    id === '\0runtime' ? WORKER_RUNTIME : `import * as runtime from 'runtime';${script}`;
+  const resolveId = (id: string): string | undefined =>
+    id.endsWith('worker.js') ? '\0worker' : undefined;
+  const load = (id: string): string | undefined => (id === '\0worker' ? script : undefined);
   const options = { ...config.build, minify: true, sourcemap: false };
   const plugin = { name: 'tidecache:runtime', enforce: 'pre', resolveId, load };
   return bundle({ ...config, define: {}, resolve: {}, build: options }, 'worker.js', [plugin]);
@@ -102,6 +96,8 @@ async function bundle(
 ): Promise<OutputFile> {
   const { root, base, mode, envDir, envPrefix, resolve } = config;
   const { outDir, target, minify, sourcemap } = config.build;
+  // eslint-disable-next-line no-restricted-syntax -- The entry has to load without Vite.
+  const { build } = await import('vite');
   const results = await build({
     ...{ root, base, mode, envDir, envPrefix, resolve },
     configFile: false,
@@ -124,40 +120,4 @@ async function bundle(
     },
   });
   return [results].flat()[0]!.output[0]!;
-}
-
-/** Lets a waiting worker take over when a page asks, by the message that Workbox uses too. */
-const SKIP_WAITING =
-  'self.addEventListener("message",e=>{e.data&&e.data.type==="SKIP_WAITING"&&self.skipWaiting()});';
-
-/**
- * The script that the development server sends as the worker. A worker that is left from a build
- * serves that build's pages, so no code of the app can remove it. But the browser looks for a new
- * version after each navigation and finds this one, which removes itself and reloads the tabs.
- * Unlike `removeWorker` it needs no build, and leaves the caches for the next preview.
- * It drops the fragment, because a navigation to the same URL with one would only scroll.
- */
-export const REMOVING_WORKER = `// tidecache/vite: there is no service worker in development.
-addEventListener('install', () => skipWaiting());
-addEventListener('activate', (event) => event.waitUntil(remove()));
-async function remove() {
-  const tabs = await clients.matchAll({ type: 'window' });
-  await registration.unregister();
-  for (const tab of tabs) tab.navigate(tab.url.split('#')[0]).catch(() => {});
-}
-`;
-
-/**
- * Returns the script that registers the worker beside it. It is a file, because a
- * Content-Security-Policy may forbid inline scripts. It waits for `load`, so that precaching does
- * not slow the first visit. If it comes from a CDN, the worker is at the root of the page's origin.
- */
-export function registeringScript(fileName: string): string {
-  return `{
-  const beside = new URL('${fileName}', document.currentScript.src);
-  const url = beside.origin === location.origin ? beside : '/${fileName}';
-  const register = async () => navigator.serviceWorker?.register(url);
-  addEventListener('load', () => register().catch(console.warn));
-}
-`;
 }

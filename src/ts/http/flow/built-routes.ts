@@ -1,0 +1,75 @@
+/** The generated worker with routes. `tidecache/vite` has checked their options. */
+
+import type { RouteCall } from '../rules/types.js';
+import { MAX_BYTES, type StrategyConfig } from '../storage/options.js';
+import type { ListedFile } from '../storage/precache-list.js';
+import { BUILT } from '../storage/precache-store.js';
+import { serveFiles, type BuiltOptions } from './built-worker.js';
+import { CacheState } from './cache-state.js';
+import { Exchange } from './exchange.js';
+import { cacheFirst, cacheOnly, networkFirst, networkOnly, staleWhileRevalidate } from './flows.js';
+import { isRead } from './responses.js';
+
+const FLOWS = {
+  CacheFirst: cacheFirst,
+  CacheOnly: cacheOnly,
+  NetworkFirst: networkFirst,
+  NetworkOnly: networkOnly,
+  StaleWhileRevalidate: staleWhileRevalidate,
+};
+
+/** A checked route. */
+export interface BuiltRoute {
+  readonly match: string | RegExp;
+  readonly method: string | undefined;
+  readonly config: StrategyConfig;
+}
+
+/** Serves the files of a build, and the requests of routes. */
+export function serveRoutes(
+  files: readonly ListedFile[],
+  options: BuiltOptions,
+  given: readonly BuiltRoute[],
+  matcherOf: (match: BuiltRoute['match']) => (call: RouteCall) => unknown,
+): void {
+  // The defaults of `createCache`, without the code of its checks.
+  const state = new CacheState({
+    name: BUILT,
+    maxBytes: MAX_BYTES,
+    maxEntries: Infinity,
+    cacheStatus: 'tidecache',
+    storage: 'auto',
+    shared: false,
+    permissive: false,
+    targets: [],
+    now: Date.now,
+  });
+  state.removesExpired = true;
+  const routes = given.map(({ match, method, config }) => {
+    state.register(config);
+    return {
+      name: String(match),
+      warned: new Set<string>(),
+      matches: matcherOf(match),
+      method,
+      config,
+    };
+  });
+  serveFiles(files, options, (call) => {
+    const { request, event } = call;
+    const route = routes.find(
+      ({ method, matches }) =>
+        (method ? request.method === method : isRead(request)) && matches(call),
+    );
+    // Browsers also send requests for the files of extensions.
+    if (route === undefined || !request.url.startsWith('http')) {
+      return undefined;
+    }
+    return () => {
+      const { config } = route;
+      const incoming = { request, context: event, network: fetch, route };
+      const exchange = new Exchange(state, state.bucket(config.cacheName), config, incoming);
+      return exchange.run(FLOWS[config.name as keyof typeof FLOWS]);
+    };
+  });
+}

@@ -1,0 +1,187 @@
+/** Writes the worker for a finished site, without Vite. */
+
+import { describe, wrongType } from '../../base/errors.js';
+import { readString } from '../../base/options.js';
+import { isA } from '../../base/platform.js';
+import { say } from '../../base/warning.js';
+import {
+  choosePages,
+  isPage,
+  listFiles,
+  makeManifest,
+  PAGE_START,
+  STAMP,
+  type Build,
+} from './manifest.js';
+import { fs, path, urls, vm, zlib } from './node.js';
+import {
+  readPatterns,
+  readSettings,
+  type FilePattern,
+  type ServiceWorkerOptions,
+  type Settings,
+} from './options.js';
+import {
+  checkOwnWorker,
+  FIRST_LINE,
+  GENERATED,
+  PLACEHOLDER,
+  registeringScript,
+  removingScript,
+  servingScript,
+  VARIABLE,
+  withManifest,
+} from './scripts.js';
+
+/** The options of `writeServiceWorker`. Here `source` is a script that is bundled already. */
+export interface FolderOptions extends ServiceWorkerOptions {
+  /** The path at which the folder is served, such as `'/docs/'`. @defaultValue `'/'` */
+  readonly base?: string | undefined;
+  /**
+   * The files whose names change with their content, such as `'_astro/**'`. Chromium serves these
+   * without starting the worker. @defaultValue none
+   */
+  readonly hashed?: FilePattern | readonly FilePattern[] | undefined;
+}
+
+/** Hosts may send these pages with an error status, which would fail the installation. */
+const ERROR_PAGE = /^(404|500)(\/index)?\.html$/;
+
+/**
+ * Writes a service worker into the folder of a built site, and lets its pages register it. Resolves
+ * with the number and size of the precached files. A second run gives the same files.
+ *
+ * ```ts
+ * await writeServiceWorker('dist', { routes: [{ match: '/api/*', strategy: 'NetworkFirst' }] });
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: a wrong option, or the folder is missing, has
+ * no page or has another worker. Nothing is changed then.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is out of range.
+ */
+export async function writeServiceWorker(
+  folder: string | URL,
+  options: FolderOptions = {},
+): Promise<{ files: number; bytes: number }> {
+  const settings = readSettings(options, ['base', 'hashed']);
+  const build = readFolder(folder, options);
+  const { outDir, base } = build;
+  const { fileName, remove, register } = settings;
+  const own = remove ? undefined : readSource(outDir, settings);
+  const names = [...listFiles(outDir).keys()].filter(isPage);
+  const pages = remove ? {} : choosePages(build, names, settings);
+  const isNamed = (name: string): boolean => Object.values(pages).includes(name);
+  const isWanted = (name: string): boolean =>
+    settings.isWanted(name) && (!ERROR_PAGE.test(name) || isNamed(name));
+  const wanted = names.filter(isWanted);
+  if (wanted.length === 0 && !remove) {
+    build.warn('no page is precached, so the site cannot start offline; change include or exclude');
+  }
+  // The host may have more pages than the folder, so a single page answers only if the host fails.
+  const isSingle = names.every((name) => name === 'index.html' || ERROR_PAGE.test(name));
+  if (isSingle && settings.appShell === undefined) {
+    pages.offlinePage ??= wanted[0];
+  }
+
+  const script = `register-${fileName}`;
+  for (const name of names) {
+    setScript(path.resolve(outDir, name), script, register && base);
+  }
+  if (register) {
+    fs.writeFileSync(path.resolve(outDir, script), registeringScript(settings));
+  }
+  const { entries, bytes } = remove
+    ? { entries: [], bytes: 0 }
+    : await makeManifest(build, { ...settings, isWanted });
+  const code = own ?? servingScript({ ...pages, isStatic: true }, settings) + GENERATED;
+  const worker = remove ? removingScript() + GENERATED : withManifest(code, entries, settings);
+  fs.writeFileSync(path.resolve(outDir, fileName), worker);
+  for (const name of [...names, script, fileName]) {
+    compressAgain(path.resolve(outDir, name));
+  }
+  return { files: entries.length, bytes };
+}
+
+/** Returns the site in a folder; throws if there is none. */
+function readFolder(folder: string | URL, { base = '/', hashed = [] }: FolderOptions): Build {
+  const name = isA(folder, 'URL') ? urls.fileURLToPath(folder) : readString(folder, 'the folder');
+  const outDir = path.resolve(name);
+  const remedy = "build the site first, and give the folder that you deploy, such as 'dist'";
+  if (!fs.existsSync(name) || !fs.statSync(outDir, { throwIfNoEntry: false })?.isDirectory()) {
+    throw wrongType(`there is no folder '${name && outDir}'; ${remedy}`);
+  }
+  if (['package.json', 'node_modules'].every((one) => fs.existsSync(path.resolve(outDir, one)))) {
+    throw wrongType(`${outDir} has package.json and node_modules; ${remedy}`);
+  }
+  const names = [...listFiles(outDir).keys()];
+  if (!names.some(isPage)) {
+    throw wrongType(`${outDir} has no page (*.html); ${remedy}`);
+  }
+  if (!/^\/(?!\/)[^?#\\]*$/.test(readString(base, 'base'))) {
+    throw wrongType(`base is ${describe(base)}; give a path such as '/docs/'`);
+  }
+  const isHashed = readPatterns(hashed, 'hashed');
+  const known = names.filter((one) => isHashed(one) && !isPage(one));
+  return {
+    outDir,
+    base: new URL(base.replace(/\/?$/, '/'), 'https://a.example').pathname,
+    bundled: new Map(known.map((one) => [one, { isHashed: true, isEntry: false, imports: [] }])),
+    warn: (message) => {
+      say('warn', `tidecache: ${message}`);
+    },
+  };
+}
+
+/** Returns the code of the app's own worker; `undefined` if the worker is to be generated. */
+function readSource(outDir: string, settings: Settings): string | undefined {
+  const { source, fileName } = settings;
+  const file = source === undefined ? path.resolve(outDir, fileName) : path.resolve(source);
+  const text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined;
+  if (source === undefined) {
+    if (text?.includes(GENERATED) === false) {
+      throw wrongType(`${file} is another worker; give it as the option source, or delete it`);
+    }
+    return undefined;
+  }
+  if (text === undefined) {
+    throw wrongType(`there is no service worker at ${file}; correct the option source`);
+  }
+  // The source may be the result of the plugin or of an earlier run.
+  const code = text.replace(FIRST_LINE, '').replaceAll(PLACEHOLDER, VARIABLE);
+  checkOwnWorker(file, code, settings);
+  try {
+    new vm.Script(code);
+  } catch (error) {
+    throw wrongType(`${file} is not a classic script (${String(error)}); bundle it first`);
+  }
+  return code;
+}
+
+/** Makes a page load `script` from `base`, or with `false` not load it. */
+function setScript(file: string, script: string, base: string | false): void {
+  const old = new RegExp(`<script src="[^"]*/${script}" defer></script>`);
+  // Latin-1 keeps the bytes of any encoding.
+  const page = fs.readFileSync(file, 'latin1').replace(old, '').replace(STAMP, '');
+  const tag = base ? `<script src="${base}${script}" defer></script>` : '';
+  // Other files are fragments, which scripts insert into pages.
+  const isWhole = PAGE_START.test(page) || /<body\b/i.test(page) || /[\\/]index\.html$/.test(file);
+  if (isWhole) {
+    const at = PAGE_START.exec(page)?.[0].length ?? page.length;
+    // The file may be read-only, or a link to a source.
+    fs.rmSync(file);
+    fs.writeFileSync(file, page.slice(0, at) + tag + page.slice(at), 'latin1');
+  }
+}
+
+/** Renews the compressed copies of a changed file, which hosts send in its place. */
+function compressAgain(file: string): void {
+  const formats = { br: zlib.brotliCompressSync, gz: zlib.gzipSync, zst: zlib.zstdCompressSync };
+  for (const [ending, compress] of Object.entries(formats)) {
+    const copy = `${file}.${ending}`;
+    if (fs.existsSync(copy)) {
+      fs.rmSync(copy);
+      if (compress !== undefined) {
+        fs.writeFileSync(copy, compress(fs.readFileSync(file)));
+      }
+    }
+  }
+}

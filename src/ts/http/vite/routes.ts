@@ -1,0 +1,103 @@
+/** The routes of a generated worker, and their checks. */
+
+import { describe, outOfRange, wrongType } from '../../base/errors.js';
+import { checkNames } from '../../base/options.js';
+import { isA } from '../../base/platform.js';
+import type { BuiltRoute } from '../flow/built-routes.js';
+import type { StrategyOptions } from '../rules/types.js';
+import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage/options.js';
+
+/** A route of a generated worker, with the options of its strategy. */
+export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
+  /** A path such as `'/api/*'`, a whole URL with `*`, or a `RegExp` for the whole URL. */
+  readonly match: string | RegExp;
+  /** The name of the strategy. */
+  readonly strategy:
+    'CacheFirst' | 'CacheOnly' | 'NetworkFirst' | 'NetworkOnly' | 'StaleWhileRevalidate';
+  /** The method of its requests, such as `'POST'`. @defaultValue GET and HEAD */
+  readonly method?: string | undefined;
+}
+
+const STRATEGIES: readonly WorkerRoute['strategy'][] = [
+  'CacheFirst',
+  'CacheOnly',
+  'NetworkFirst',
+  'NetworkOnly',
+  'StaleWhileRevalidate',
+];
+/** The options of `fetch` that are data and fit every request. */
+const FETCH_NAMES = [
+  'cache',
+  'credentials',
+  'headers',
+  'mode',
+  'priority',
+  'redirect',
+  'referrerPolicy',
+];
+/** A path without a query, or a URL with a path; neither has the syntax of RegExps or globs. */
+const PATTERN = /^(?!.*[\\{#])(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
+
+/** Returns the checked routes. */
+export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
+  if (!Array.isArray(given)) {
+    throw wrongType(`routes is ${describe(given)}; give an array of { match, strategy }`);
+  }
+  const routes = Array.from(given as readonly WorkerRoute[], (route, at) => {
+    try {
+      return readRoute(route);
+    } catch (error) {
+      const make = error instanceof RangeError ? outOfRange : wrongType;
+      throw make(`routes[${at}]: ${(error as Error).message}`);
+    }
+  });
+  for (const { config } of routes) {
+    const sharing = routes.filter((other) => other.config.cacheName === config.cacheName);
+    const limits = (name: 'maxBytes' | 'maxEntries'): number[] => [
+      ...new Set(sharing.flatMap((other) => other.config[name] ?? [])),
+    ];
+    if (limits('maxBytes').length > 1 || limits('maxEntries').length > 1) {
+      throw outOfRange(
+        `two routes set different limits for '${config.cacheName}'; give each its own cacheName`,
+      );
+    }
+    checkOpaque(config, limits('maxBytes')[0] ?? MAX_BYTES);
+  }
+  return routes;
+}
+
+function readRoute(route: WorkerRoute): BuiltRoute {
+  const names = STRATEGY_NAMES.filter((name) => name !== 'plugins');
+  checkNames(route, ['match', 'strategy', 'method', ...names]);
+  const { match, strategy, method, ...options } = route;
+  if (typeof match === 'string' ? !PATTERN.test(match) : !isA(match, 'RegExp')) {
+    throw wrongType(
+      `match is ${describe(match)}; give a path such as '/api/*', a URL such as ` +
+        "'https://cdn.example/*', or a RegExp without quotes. A function needs a worker of your own",
+    );
+  }
+  if (!STRATEGIES.includes(strategy)) {
+    throw wrongType(`strategy is ${describe(strategy)}; give one of '${STRATEGIES.join("', '")}'`);
+  }
+  if (method !== undefined && !(typeof method === 'string' && /^[A-Z]+$/.test(method))) {
+    throw wrongType(`method is ${describe(method)}; give one name in capitals, such as 'POST'`);
+  }
+  if (options.cacheName === 'precache') {
+    throw outOfRange("cacheName is 'precache', which is reserved; give another name");
+  }
+  if (options.fetchOptions !== undefined) {
+    options.fetchOptions = readFetchOptions(options.fetchOptions);
+  }
+  const encoded = typeof match === 'string' ? match.replace(/[^!-~]/gu, encodeURIComponent) : match;
+  return { match: encoded, method, config: readStrategy(strategy, options) };
+}
+
+/** Returns the options as plain data. The constructor of `Request` checks their values. */
+function readFetchOptions(options: RequestInit): RequestInit {
+  checkNames(options, FETCH_NAMES);
+  const headers: [string, string][] = [];
+  new Request('https://a.example', options).headers.forEach((value, name) =>
+    headers.push([name, value]),
+  );
+  return { ...options, ...(options.headers && { headers }) };
+}
