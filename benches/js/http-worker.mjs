@@ -30,33 +30,53 @@ const WARM_HITS = 20;
 const QUIET_MS = 60;
 const BODY = 'x'.repeat(2_000);
 
+const LIMITS = { maxEntries: 60, maxAgeSeconds: 86_400 };
+const STRATEGY = { cacheName: 'data', ...LIMITS };
+
 const workerOf = (entry) => `import { CacheFirst, createCache, route } from '${entry}';
 const cache = createCache({ name: 'app' });
-const files = cache.precache(self.__WB_MANIFEST);
-const routes = [route('/data/*', new CacheFirst({ cacheName: 'data' }))];
-const handler = cache.handler({ routes, appShell: '/index.html' });
-addEventListener('install', (event) => event.waitUntil(files));
-addEventListener('activate', (event) => event.waitUntil(cache.prunePrecache()));
-addEventListener('fetch', (event) => event.respondWith(handler(event.request, event)));
+cache.precache(self.__WB_MANIFEST);
+const routes = [route('/data/*', new CacheFirst(${JSON.stringify(STRATEGY)}))];
+cache.listen({ routes, appShell: '/index.html' });
 `;
-const ROUTE = { urlPattern: /\/data\//, handler: 'CacheFirst', options: { cacheName: 'data' } };
 
-/** The workers, each with its plugin, what it is asked for, and the peer of one of ours. */
+/** The workers, each with its plugin, what it is asked for, and the peer of a row. */
 const contestants = ({ serviceWorker, VitePWA }) => [
   { name: 'generated', peer: 'pwa', asked: ['script', 'page'], plugin: () => serviceWorker() },
   { name: 'pwa', asked: ['script', 'page'], plugin: () => VitePWA({ manifest: false }) },
-  ...['http', 'http/lite'].map((entry) => ({
-    name: `tidecache/${entry}`,
-    peer: 'pwa with a route',
+  ...Object.entries({
+    'generated with limits': {
+      routes: [{ match: '/data/*', strategy: 'CacheFirst', ...STRATEGY }],
+    },
+    'tidecache/http': { source: 'http.js' },
+    'tidecache/http/lite': { source: 'lite.js' },
+  }).map(([name, options]) => ({
+    name,
+    peer: 'pwa with limits',
     asked: ['route'],
-    plugin: () => serviceWorker({ source: `${path.basename(entry)}.js` }),
+    plugin: () => serviceWorker(options),
   })),
+  // `expiration` adds Workbox's ExpirationPlugin.
   {
-    name: 'pwa with a route',
+    name: 'pwa with limits',
     asked: ['route'],
-    plugin: () => VitePWA({ manifest: false, workbox: { runtimeCaching: [ROUTE] } }),
+    plugin: () => VitePWA(routed({ expiration: LIMITS })),
+  },
+  {
+    name: 'Workbox without limits',
+    peer: 'pwa with limits',
+    asked: ['route'],
+    plugin: () => VitePWA(routed()),
   },
 ];
+
+/** Returns the options of vite-plugin-pwa for one route. */
+function routed(more) {
+  const options = { cacheName: 'data', ...more };
+  const runtimeCaching = [{ urlPattern: /\/data\//, handler: 'CacheFirst', options }];
+  return { manifest: false, workbox: { runtimeCaching } };
+}
+
 const HITS = { script: 'imported script', page: 'page', route: 'route' };
 
 /** Builds, installs and measures the workers, and returns the report. */
@@ -198,7 +218,7 @@ async function timeHits(what, urls) {
   return (performance.now() - began) / urls.length;
 }
 
-/** Returns each of our workers with its peer. */
+/** Returns the worker of each row with its peer. */
 const pairsOf = (apps) =>
   apps
     .filter(({ peer }) => peer !== undefined)

@@ -128,7 +128,7 @@ document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
     'index.html': '<body><script type="module" src="/main.js"></script></body>',
     'main.js': page,
     'public/assets/map.txt': 'a map',
-    'sw.js': exampleWith(http, "addEventListener('install'"),
+    'sw.js': exampleWith(http, 'cache.listen('),
   });
   await buildApp('offline', 'index.html', 'app.js', true);
   const dist = await buildApp('offline', 'sw.js', 'sw.js', false);

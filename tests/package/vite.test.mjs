@@ -322,3 +322,22 @@ test('wrong options are refused at once, also by the entry for require', () => {
     }
   }
 });
+
+test('a build without a page warns, and names the command', async () => {
+  const root = await makeApp({ 'public/offline.html': PAGE });
+  const config = { build: { rollupOptions: { input: path.join(root, 'src/main.js') } } };
+  const { warnings } = await buildApp(root, {}, config);
+  assert.match(warnings.join(), /no page.+tidecache service-worker FOLDER/);
+  assert.deepEqual((await buildApp(root, { register: false }, config)).warnings, []);
+});
+
+test("a generated worker is compiled for the app's target", async () => {
+  const root = await makeApp();
+  await rm(path.join(root, 'src/sw.js'));
+  const plugins = [serviceWorker({ routes: [{ match: '/a/*', strategy: 'CacheFirst' }] })];
+  await build({ build: { target: 'es2019' }, configFile: false, logLevel: 'error', plugins, root });
+  assert.doesNotMatch(
+    await readFile(path.join(root, 'dist/sw.js'), 'utf8'),
+    /this\.#|\?\?=|require\(/,
+  );
+});

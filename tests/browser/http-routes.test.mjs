@@ -1,0 +1,219 @@
+/** Generated workers with routes in Chromium, and the recipes of docs/from-workbox.md. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import { build } from 'vite';
+
+import { until } from '../lib/wait.mjs';
+import { examplesOf } from '../package/lib/examples.mjs';
+import { inRoot, makeProject, write } from '../package/lib/project.mjs';
+import { startChromium } from './lib/browsers.mjs';
+import { findUpdate, firstVisit, startStaticHost } from './lib/static-host.mjs';
+
+const project = await makeProject('worker-routes');
+const { serviceWorker, writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');
+const browser = await startChromium();
+after(() => browser.close());
+
+const SVG = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>';
+const pageOf = (title, more = '') => `<!doctype html><html><head></head><h1>${title}</h1>${more}`;
+const examplesIn = async (page) =>
+  examplesOf(await readFile(inRoot('docs', page), 'utf8')).map(({ code }) => code);
+const optionsOf = async (code) =>
+  (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default;
+
+let count = 0;
+
+async function serveFiles(t, files, headers) {
+  const folder = path.join(project, `site-${count++}`);
+  await write(folder, files);
+  return Object.assign(await startStaticHost(t, folder, headers), { folder });
+}
+
+/** Deploys `files` with a worker, and visits the site. */
+async function visit(t, files, options) {
+  const host = await serveFiles(t, { 'index.html': pageOf('home'), ...files });
+  await writeServiceWorker(host.folder, options);
+  return { host, tab: await firstVisit(t, browser, host.url) };
+}
+
+const get = (tab, ...call) =>
+  tab.evaluate(
+    (given) =>
+      fetch(...given).then(
+        (one) => one.text(),
+        () => 'failed',
+      ),
+    call,
+  );
+const shows = (tab, src) =>
+  tab.evaluate(
+    (one) =>
+      Object.assign(new Image(), { src: one })
+        .decode()
+        .then(
+          () => true,
+          () => false,
+        ),
+    src,
+  );
+
+/** Waits until a request has this result: responses are stored in the background. */
+const gets = (tab, url, text) =>
+  until(`${url} is ${text}`, async () => (await get(tab, url)) === text);
+
+/** Resolves with whether Cache Storage has a body with this text. */
+const isStored = (tab, text) =>
+  tab.evaluate(async (wanted) => {
+    for (const name of await caches.keys()) {
+      for (const one of await (await caches.open(name)).matchAll()) {
+        if ((await one.text().catch(() => '')) === wanted) return true;
+      }
+    }
+    return false;
+  }, text);
+
+test('the recipes keep fonts, images and an API, and forget at a write and a sign-out', async (t) => {
+  const cors = { 'access-control-allow-origin': '*' };
+  const others = {
+    'https://fonts.googleapis.com': await serveFiles(t, { 'a.css': 'h1{font-family:Tide}' }, cors),
+    'https://fonts.gstatic.com': await serveFiles(t, { 'a.woff2': 'glyphs' }, cors),
+    'https://cdn.example': await serveFiles(t, { 'a.svg': SVG }),
+  };
+  const [styles, fonts, cdn] = Object.values(others);
+  const [recipes, signOut] = await examplesIn('from-workbox.md');
+  const options = await optionsOf(recipes.replace(/https:\/\/[\w.]+/g, (one) => others[one].url));
+  const files = {
+    'styled.html': pageOf(
+      'styled',
+      `<link rel="stylesheet" href="${styles.url}/a.css"><img src="${cdn.url}/a.svg">`,
+    ),
+    'lite.js': await readFile(path.join(project, 'node_modules/tidecache/http-lite.js')),
+    'sign-out.js': signOut.replace('tidecache/http/lite', '/lite.js'),
+  };
+  const { host, tab } = await visit(t, files, options);
+  const setDown = (isDown) => [host, styles, fonts, cdn].forEach((one) => (one.isDown = isDown));
+  await write(host.folder, { 'api/me': 'Ada', 'api/list': 'tea' });
+  await tab.goto(`${host.url}/styled.html`);
+  const texts = { '/api/me': 'Ada', '/api/list': 'tea', [`${fonts.url}/a.woff2`]: 'glyphs' };
+  for (const url of Object.keys(texts)) await get(tab, url);
+  setDown(true);
+  for (const [url, text] of Object.entries(texts)) await gets(tab, url, text);
+  const isStyled = async () => {
+    await tab.reload();
+    return tab.$eval(
+      'h1',
+      (h1) => getComputedStyle(h1).fontFamily === 'Tide' && document.images[0].naturalWidth === 9,
+    );
+  };
+  await until('the page has its font and image', isStyled);
+
+  setDown(false);
+  await get(tab, '/api/list', { method: 'PUT' });
+  setDown(true);
+  assert.equal(await get(tab, '/api/list'), 'failed');
+  assert.equal(await tab.evaluate(async () => (await import('/sign-out.js')).forgetUser()), 1);
+  assert.equal(await get(tab, '/api/me'), 'failed');
+  assert.ok(await isStyled());
+});
+
+test("the plugin takes the guide's routes, and an upload without one has progress", async (t) => {
+  const code = (await examplesIn('guides/service-worker.md')).find((one) => /match:/.test(one));
+  const root = path.join(project, 'app');
+  await write(root, {
+    'index.html': pageOf('home'),
+    'public/photos/a': 'a',
+    'public/photos/b': 'b',
+  });
+  await build({
+    configFile: false,
+    logLevel: 'error',
+    plugins: [serviceWorker(await optionsOf(code))],
+    root,
+  });
+  const host = await startStaticHost(t, path.join(root, 'dist'));
+  const tab = await firstVisit(t, browser, host.url);
+  const sent = await tab.evaluate(
+    () =>
+      new Promise((resolve) => {
+        const request = new XMLHttpRequest();
+        let bytes = 0;
+        request.upload.onprogress = ({ loaded }) => (bytes = loaded);
+        request.onloadend = () => resolve(bytes);
+        request.open('POST', '/photos/a');
+        request.send(new Uint8Array(100_000));
+      }),
+  );
+  assert.equal(sent, 100_000);
+  await get(tab, '/photos/a');
+  host.isDown = true;
+  await gets(tab, '/photos/a', 'a');
+  assert.equal(await get(tab, '/photos/b'), 'failed');
+});
+
+test('a route keeps its limits, and its expired responses leave the device', async (t) => {
+  const routes = [
+    { match: /\/FEW\//i, strategy: 'CacheFirst', cacheName: 'few', maxEntries: 1 },
+    { match: '/old/*', strategy: 'CacheFirst', cacheName: 'old', maxAgeSeconds: 3_600 },
+  ];
+  const clock = `const { now } = Date;
+    let ahead = 0;
+    Date.now = () => now() + ahead;
+    addEventListener('fetch', ({ request }) => { if (request.url.endsWith('old/2')) ahead = 7_200_000; });`;
+  const { host, tab } = await visit(
+    t,
+    { 'clock.js': clock },
+    { routes, importScripts: ['clock.js'] },
+  );
+  for (const folder of ['few', 'old']) {
+    for (const name of [`${folder}/1`, `${folder}/2`]) {
+      await write(host.folder, { [name]: name });
+      await get(tab, name);
+      await until(`${name} is stored`, () => isStored(tab, name));
+    }
+    await until(`${folder}/1 is removed`, async () => !(await isStored(tab, `${folder}/1`)));
+  }
+});
+
+test('a route gets the files that are left out of a folder of hashed files', async (t) => {
+  const routes = [{ match: '/assets/*', strategy: 'CacheFirst' }];
+  const options = { routes, hashed: 'assets/**', exclude: '**/*.svg' };
+  const { tab } = await visit(t, { 'assets/a.js': '1', 'assets/b.svg': SVG }, options);
+  assert.ok(await shows(tab, '/assets/b.svg'));
+  await until('the image is stored', () => isStored(tab, SVG));
+});
+
+test('the only page of a folder answers offline, and hides no page of the host', async (t) => {
+  const { host, tab } = await visit(t, { 'data.json': '[]' });
+  await write(host.folder, { 'admin.html': pageOf('admin') });
+  await tab.goto(`${host.url}/admin`);
+  assert.equal(await tab.innerText('h1'), 'admin');
+  host.isDown = true;
+  await tab.goto(`${host.url}/deep/link`);
+  assert.equal(await tab.innerText('h1'), 'home');
+  assert.equal(await get(tab, '/data.json?build=1'), '[]');
+});
+
+test('autoUpdate reloads a tab, no route keeps an old page, and remove ends all', async (t) => {
+  const options = { autoUpdate: true, routes: [{ match: '/*', strategy: 'CacheFirst' }] };
+  const { host, tab } = await visit(t, { 'about.html': pageOf('first') }, options);
+  await tab.goto(`${host.url}/about`);
+  await write(host.folder, { later: 'routed' });
+  await get(tab, '/later?1');
+  await until('a response is stored', () => isStored(tab, 'routed'));
+  for (const [title, next] of [
+    ['second', options],
+    ['third', { remove: true }],
+  ]) {
+    host.isDown = true;
+    await write(host.folder, { 'about.html': pageOf(title) });
+    await writeServiceWorker(host.folder, next);
+    await findUpdate(tab);
+    host.isDown = false;
+    await tab.getByText(title).waitFor();
+  }
+  assert.deepEqual(await tab.evaluate(() => caches.keys()), []);
+});

@@ -1,0 +1,55 @@
+/** A host of static sites, and a visitor of one. */
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import path from 'node:path';
+import { buffer } from 'node:stream/consumers';
+
+const TYPES = {
+  '.css': 'text/css',
+  '.html': 'text/html',
+  '.js': 'text/javascript',
+  '.json': 'application/json',
+  '.svg': 'image/svg+xml',
+};
+
+/** Serves `folder` for the time of a test, unless `host.isDown`. Pages need no `.html`. */
+export async function startStaticHost(t, folder, headers = {}) {
+  const host = { isDown: false };
+  const server = createServer(async (request, response) => {
+    if (host.isDown) return request.socket.destroy();
+    await buffer(request).catch(() => undefined);
+    const { pathname } = new URL(request.url, host.url);
+    for (const name of [pathname, `${pathname}.html`, `${pathname}/index.html`]) {
+      const body = await readFile(path.join(folder, name)).catch(() => undefined);
+      const type = TYPES[path.extname(name)] ?? 'text/plain';
+      const fields = { 'cache-control': 'no-cache', 'content-type': type, ...headers };
+      if (body) return response.writeHead(200, fields).end(body);
+    }
+    response.writeHead(404).end('not found');
+  });
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close().closeAllConnections());
+  return Object.assign(host, { url: `http://127.0.0.1:${server.address().port}` });
+}
+
+/** Opens a page in a new profile, and resolves with its tab once a worker controls that. */
+export async function firstVisit(t, browser, url) {
+  const context = await browser.newContext();
+  t.after(() => context.close());
+  const tab = await context.newPage();
+  await tab.goto(url);
+  await tab.waitForFunction(() => navigator.serviceWorker.controller?.state === 'activated');
+  return tab;
+}
+
+/** Makes the browser look for a new version, until it has found one. */
+export function findUpdate(tab) {
+  return tab.evaluate(() => {
+    // A call may join an earlier check, which has asked before the deployment.
+    navigator.serviceWorker.ready.then(async (registration) => {
+      while (!registration.installing && !registration.waiting) {
+        await registration.update().catch(() => {});
+      }
+    });
+  });
+}

@@ -1,0 +1,206 @@
+/** `tidecache service-worker` and `writeServiceWorker`, in a project without Vite. */
+import assert from 'node:assert/strict';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { brotliDecompressSync, gunzipSync, gzipSync } from 'node:zlib';
+
+import { run, tarball, write } from './lib/project.mjs';
+
+const project = await mkdtemp(path.join(tmpdir(), 'my site #'));
+after(() => rm(project, { recursive: true }));
+await write(project, { 'package.json': '{ "private": true }' });
+await run('npm', ['install', '--offline', '--no-audit', '--no-fund', tarball], { cwd: project });
+const { serviceWorker, writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');
+
+const PAGE = '<!doctype html><meta charset="utf-8"><h1>Häfen</h1>';
+const ROUTE = { match: '/api/*', strategy: 'NetworkFirst' };
+
+const command = (...words) =>
+  run(path.join(project, 'node_modules/.bin/tidecache'), words, { cwd: project });
+const invalid = (message) => ({ code: 'ERR_CACHE_INVALID_ARGUMENT', message });
+
+async function makeSite(files = { 'index.html': PAGE }) {
+  const folder = await mkdtemp(path.join(project, 'built site '));
+  await write(folder, files);
+  return folder;
+}
+
+/** Resolves with the content of each file of a folder. */
+async function filesOf(folder, encoding = 'utf8') {
+  const names = (await readdir(folder, { recursive: true })).filter(path.extname);
+  const read = async (name) => [name, await readFile(path.join(folder, name), encoding)];
+  return Object.fromEntries(await Promise.all(names.map(read)));
+}
+
+/** Writes the worker, and resolves with its list of files. */
+async function listOf(folder, options) {
+  await writeServiceWorker(folder, options);
+  return JSON.parse(/\[.*\]/.exec((await filesOf(folder))['sw.js'])[0]);
+}
+
+test('pages register the worker, and a second run gives the same files', async () => {
+  const folder = await makeSite({
+    'index.html': PAGE,
+    'index.html.gz': '',
+    'index.html.br': '',
+    'bare/index.html': '<h1>bare</h1>',
+    'part.html': '<li>a fragment</li>',
+  });
+  const result = await writeServiceWorker(pathToFileURL(folder), { base: '/my docs' });
+  assert.equal(result.files, 4);
+  const files = await filesOf(folder, null);
+  const tag = '<script src="/my%20docs/register-sw.js" defer></script>';
+  assert.equal(
+    String(files['index.html']).replace(/<meta name.*?>/, ''),
+    PAGE.replace('<h1>', `${tag}<h1>`),
+  );
+  assert.equal(String(files['bare/index.html']), `<h1>bare</h1>${tag}`);
+  assert.equal(String(files['part.html']), '<li>a fragment</li>');
+  assert.deepEqual(gunzipSync(files['index.html.gz']), files['index.html']);
+  assert.deepEqual(brotliDecompressSync(files['index.html.br']), files['index.html']);
+  for (const between of [{ base: '/my docs' }, { routes: [ROUTE] }, { remove: true }]) {
+    await writeServiceWorker(folder, between);
+    assert.equal((await filesOf(folder))['index.html'] === PAGE, 'remove' in between);
+    assert.deepEqual(await writeServiceWorker(folder, { base: '/my docs' }), result);
+    assert.deepEqual(await filesOf(folder, null), files);
+  }
+});
+
+test('a folder or an option that does not fit is an error, and nothing changes', async () => {
+  const page = { 'index.html': PAGE };
+  const own = (code) => ({ ...page, 'sw.js': code });
+  for (const [files, options, message] of [
+    [{ 'app.js': '' }, {}, /has no page/],
+    [{ ...page, 'package.json': '', 'node_modules/a.html': PAGE }, {}, /folder that you deploy/],
+    [page, { offlinePage: '/gone.html' }, /offlinePage is/],
+    [page, { base: 'C:/docs/' }, /base is/],
+    [page, { hashed: 1 }, /hashed has/],
+    [page, { source: 'gone.js' }, /no service worker at/],
+    [own('// by hand'), {}, /is another worker/],
+    [own('// by hand'), { source: 'sw.js' }, /does not use self/],
+    [own("import 'a'; self.__WB_MANIFEST"), { source: 'sw.js' }, /bundle it first/],
+    [own('self.__WB_MANIFEST'), { source: 'sw.js', routes: [ROUTE] }, /for a generated worker/],
+  ]) {
+    const folder = await makeSite(files);
+    const source = options.source && path.join(folder, options.source);
+    await assert.rejects(writeServiceWorker(folder, { ...options, source }), invalid(message));
+    assert.deepEqual(await filesOf(folder), files);
+  }
+  for (const folder of ['', path.join(project, 'gone'), path.join(project, 'package.json')]) {
+    await assert.rejects(writeServiceWorker(folder), invalid(/there is no folder/));
+  }
+});
+
+test('the plugin and the function refuse the same wrong routes', async () => {
+  const folder = await makeSite();
+  const matches = ['api/*', '/\\.png$/', '/*.{png,jpg}', '/a?b', 'https://a.example', () => true];
+  const wrong = [
+    ...matches.map((match) => ({ match })),
+    ...[{ urlPattern: '/a' }, { plugins: [] }, { strategy: 'HttpSemantics' }, { method: 'post' }],
+    ...[
+      { maxEntries: 0 },
+      { maxBytes: 'much' },
+      { maxAgeSeconds: '1d' },
+      { cacheName: 'precache' },
+    ],
+  ];
+  for (const [options, message] of [
+    ...wrong.map((one) => [
+      { routes: [ROUTE, { ...ROUTE, ...one }] },
+      new RegExp(`^routes\\[1\\]: .*${Object.keys(one)}`),
+    ]),
+    [{ routes: [{ ...ROUTE, fetchOptions: { mode: 'corse' } }] }, /corse/],
+    [{ routes: [1, 2].map((maxEntries) => ({ ...ROUTE, maxEntries })) }, /different limits/],
+    [{ routes: ROUTE }, /routes is/],
+    [{ importScripts: 'a.js' }, /importScripts is/],
+    [{ autoUpdate: 'yes' }, /autoUpdate is/],
+  ]) {
+    assert.throws(() => serviceWorker(options), invalid(message));
+    await assert.rejects(writeServiceWorker(folder, options), invalid(message));
+  }
+});
+
+test('error pages are listed only by name, and hashed files have no revision', async () => {
+  const folder = await makeSite({
+    'index.html': PAGE,
+    '404.html': PAGE,
+    'a/b.js': '',
+    'a/c.png': '',
+  });
+  const options = { hashed: 'a\\**', exclude: '**/*.{png,jpg}', register: false };
+  const names = (list) => list.map(({ url, revision }) => (revision ? url : `${url} hashed`));
+  assert.deepEqual(names(await listOf(folder, options)), ['a/b.js hashed', 'index.html']);
+  assert.equal((await listOf(folder, { offlinePage: '404.html' }))[0].url, '404.html');
+});
+
+test('a script or all pages that are missing from the worker cause a warning', async (t) => {
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const folder = await makeSite({ 'index.html': PAGE, 'a.js': '' });
+  await writeServiceWorker(folder, { exclude: '*.html', importScripts: ['/a.js?1', 'b.js'] });
+  assert.equal(mock.callCount(), 2);
+  assert.match(mock.calls.map((call) => call.arguments).join(), /no page is precached.+has b\.js/);
+});
+
+test('a bundled worker gets the list of files, also in place and twice', async () => {
+  const folder = await makeSite({
+    'index.html': PAGE,
+    'sw.js': 'console.log(self.__WB_MANIFEST.length)',
+  });
+  const source = path.join(folder, 'sw.js');
+  assert.deepEqual(await listOf(folder, { source }), await listOf(folder, { source }));
+  const script = `self = new EventTarget(); ${await readFile(source, 'utf8')}`;
+  assert.equal(await run(process.execPath, ['-e', script]), '2\n');
+});
+
+test('only a worker with routes has their code', async () => {
+  const folder = await makeSite();
+  for (const [routes, limit] of [
+    [[], 5_300],
+    [[ROUTE], 23_000],
+  ]) {
+    await writeServiceWorker(folder, { routes });
+    const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });
+    assert.ok(length <= limit, `${length} bytes after gzip`);
+  }
+});
+
+test('the command reads its options from JSON and from modules', async () => {
+  const json = JSON.stringify({ base: '/häfen/', routes: [ROUTE] });
+  const configs = {
+    'my options.json': `\ufeff${json}\r\n`,
+    'powershell.json': Buffer.from(`\ufeff${json}`, 'utf16le'),
+    'my options.mjs': `export default ${json};`,
+    'options.cjs': `module.exports = ${json};`,
+  };
+  await write(project, configs);
+  const expected = await makeSite();
+  await writeServiceWorker(expected, JSON.parse(json));
+  for (const name of Object.keys(configs)) {
+    const folder = await makeSite();
+    const said = await command('service-worker', path.basename(folder), '--config', name);
+    assert.match(said, /sw\.js precaches 2 files/);
+    assert.deepEqual(await filesOf(folder), await filesOf(expected));
+  }
+});
+
+test('the command explains a mistake without a stack, and its help has every option', async () => {
+  await write(project, { 'broken.json': '{ a }', 'named.mjs': 'export const routes = [];' });
+  for (const [words, message] of [
+    [['my', 'site'], /\(2\):\n.+in quotes.+\nUsage.+$/],
+    [['dist', '--routes'], /\(2\):\n.+--routes.+\nUsage.+$/],
+    [['dist'], /\(1\):\n.+there is no folder.+$/],
+    [['dist', '-c', 'gone.json'], /there is no file 'gone\.json'.+$/],
+    [['dist', '-c', 'broken.json'], /broken\.json cannot be read.+$/],
+    [['dist', '-c', 'named.mjs'], /named\.mjs has no options.+export default.+$/],
+  ]) {
+    await assert.rejects(command('service-worker', ...words), { message });
+  }
+  const help = await command('--help');
+  const { message } = await writeServiceWorker('dist', { unknown: 1 }).catch((error) => error);
+  for (const name of message.split('the options are ')[1].split(', '))
+    assert.ok(help.includes(` ${name}`), name);
+});
