@@ -242,6 +242,7 @@ const PACKAGE_INPUTS: &[&str] = &[
     "tsconfig.json",
     "package.json",
     "packaging/README.md",
+    "packaging/cli.mjs",
     "packaging/llms.txt",
     "pkg.json",
     "Cargo.toml",

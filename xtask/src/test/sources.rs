@@ -22,6 +22,7 @@ pub(super) const PACKAGE: &[&str] = &[
     "package.json",
     "tsconfig.json",
     "packaging/README.md",
+    "packaging/cli.mjs",
     "packaging/llms.txt",
     "xtask/js/build.mjs",
     "xtask/js/manifest.mjs",

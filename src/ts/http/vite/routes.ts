@@ -73,7 +73,7 @@ function readRoute(route: WorkerRoute): BuiltRoute {
   if (typeof match === 'string' ? !PATTERN.test(match) : !isA(match, 'RegExp')) {
     throw wrongType(
       `match is ${describe(match)}; give a path such as '/api/*', a URL such as ` +
-        "'https://cdn.example/*', or a RegExp without quotes. A function needs a worker of your own",
+        "'https://cdn.example/*', or a RegExp without quotes. A function needs your own worker",
     );
   }
   if (!STRATEGIES.includes(strategy)) {
