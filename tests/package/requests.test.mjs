@@ -227,3 +227,58 @@ test('no more is read than is wanted', async () => {
   const words = await readRequests(pieces(Buffer.alloc(999)), { name: 'a.u32', most: 9 });
   assert.equal(words.ids.length, 9);
 });
+
+const read = (content, name = 'a.csv') => readRequests(pieces(content, 100), { name });
+
+test('a request without a size gets that of its key, and the summary counts them', async () => {
+  const requests = [
+    ['/a', '-'],
+    ['/a', 70],
+    ['/b', '-'],
+    ['/a', 80],
+    ['/a', '-'],
+  ];
+  for (const [head, line] of [
+    ['', (url, size) => `::1 - - [22/Nov/2026:09:00:00 +0000] "GET ${url} HTTP/1.1" 304 ${size}`],
+    ['url,size\n', (url, size) => `${url},${size}`],
+    ['url;bytes\n', (url, size) => `${url};${size === '-' ? 'n/a' : size}`],
+    ['', (url, size) => JSON.stringify({ url, size: size === '-' ? null : size })],
+  ]) {
+    const { sizes, summary } = await read(head + requests.map((one) => line(...one)).join('\n'));
+    assert.deepEqual([...sizes], [70, 70, 0, 80, 70]);
+    assert.match(summary, /Requests without a size: 3;/);
+  }
+});
+
+test('sizes are read as spreadsheets write them', async () => {
+  const forms = ['1,234', '1234.0', '1234,00', '1,234.00', '1.234,00', '1\u202f234', "1'234"];
+  for (const size of [...forms, '1.234E+03', '1233.6', '+1234']) {
+    const { sizes, summary } = await read(`url,size\n/a,7\n/a,"${size}"\n`);
+    assert.deepEqual([...sizes], [7, 1234], size);
+    assert.doesNotMatch(summary, /size/i);
+  }
+});
+
+test('a size that is unclear is named, and no size is used', async () => {
+  for (const size of ['1.234', '12 kB', '-5', 'large']) {
+    const { sizes, summary } = await read(`url;size\n/a;7\n/a;${size}\n/b;7\n`);
+    assert.equal(sizes, undefined);
+    assert.ok(summary.includes(`The sizes are not used: request 2 has "${size}"`), summary);
+  }
+});
+
+test('an archive is refused by the name of its format, whatever the file is called', async () => {
+  const tar = `${'access.log'.padEnd(257, '\0')}ustar\x0000`.padEnd(512, '\0') + plain;
+  for (const [content, format] of [
+    [tar, 'tar'],
+    [gzipSync(tar), 'tar'],
+    [`PK\x03\x04${plain}`, 'zip'],
+    [Buffer.from(`\xfd7zXZ\0${plain}`, 'latin1'), 'xz'],
+    [`BZh91AY&SY${plain}`, 'bzip2'],
+  ]) {
+    for (const name of ['logs', 'a.u32.gz']) {
+      await assert.rejects(read(content, name), new RegExp(`archive \\(${format}\\).*Unpack`));
+    }
+  }
+  await assert.rejects(read(gzipSync(plain), 'old.TAR.gz'), /archive \(tar\)/);
+});

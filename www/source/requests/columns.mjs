@@ -54,6 +54,9 @@ const SIZE = new RegExp(
 /** @param {string} cell */
 export const isEmpty = (cell) => cell === '' || cell === '-';
 
+/** What logs and spreadsheets write in place of a number. */
+export const NO_NUMBER = /^(-|#?n\/?a|nan|null|none)$/i;
+
 /**
  * @param {string} cell
  * @returns {Kind}
@@ -104,7 +107,11 @@ export function headOf(rows, count) {
       ({ at, kind }) =>
         kind === 'text' && row[at] && rows.some((other) => other[at] === row[at] && fits(other)),
     );
-  const isValues = (/** @type {Row} */ row) => fits(row) || sharesWord(row);
+  // Neither a title nor a name is a path or stands for a missing number.
+  const hasValue = (/** @type {Row} */ row) =>
+    typed.some(({ at }) => NO_NUMBER.test(row[at] ?? '')) ||
+    (row.length === count && typed.some(({ at }) => row[at]?.startsWith('/')));
+  const isValues = (/** @type {Row} */ row) => fits(row) || sharesWord(row) || hasValue(row);
   const top = rows.slice(0, typed.length > 0 ? Math.max(rows.findIndex(isValues), 0) : 20);
   const namesKey = (/** @type {Row} */ row, /** @type {number} */ place) =>
     row.map(wordsOf).some((words, at) => {

@@ -29,7 +29,7 @@ import {
 /** @typedef {import('./tables.mjs').Table} Table */
 /**
  * A request, or why a line is none.
- * @typedef {{ key: string, size?: number | undefined } | 'writes' | 'others'} Asked
+ * @typedef {{ key: string, size?: string | undefined } | 'writes' | 'others'} Asked
  */
 /**
  * A column that may be named as the key.
@@ -121,7 +121,7 @@ function accessLog(request) {
   const askedBy = (line) => {
     const [, method = '', key, size] = request.exec(line) ?? [];
     if (key === undefined) return 'others';
-    return READS.test(method) ? { key, size: numberOf(size) } : 'writes';
+    return READS.test(method) ? { key, size } : 'writes';
   };
   const key = 'the address of each GET and HEAD';
   return { name: 'an access log', key, columns: [], read: (lines) => lines.map(askedBy) };
@@ -188,7 +188,7 @@ function rowReader({ names, count }, key, { method, query, size }) {
     const [, said = of(method), address = cell, bytes] = (hasRequests && requestIn(cell)) || [];
     if (!READS.test(said)) return 'writes';
     const asked = isEmpty(of(query)) ? '' : `?${of(query).replace(/^\?/, '')}`;
-    return { key: address + asked, size: numberOf(of(size) || bytes) };
+    return { key: address + asked, size: of(size) || bytes };
   };
 }
 
@@ -204,9 +204,4 @@ function choicesOf(columns) {
     value: String(at + 1),
     label: `${name || at + 1}: ${first.slice(0, 40)}`,
   }));
-}
-
-/** @param {string | undefined} text */
-function numberOf(text) {
-  return /^\d+$/.test(text ?? '') ? Number(text) : undefined;
 }

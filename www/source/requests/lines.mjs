@@ -7,12 +7,41 @@ const LINE_CHARS_MAX = 1 << 20;
 /** The bytes that tell the encoding. */
 const HEAD_BYTES = 1 << 16;
 
+/** How archives begin, a character a byte. */
+const ARCHIVES = Object.entries({
+  tar: { at: 257, marks: ['ustar\0', 'ustar  \0'] },
+  zip: { at: 0, marks: ['PK\x03\x04', 'PK\x05\x06'] },
+  '7z': { at: 0, marks: ['7z\xbc\xaf'] },
+  rar: { at: 0, marks: ['Rar!\x1a'] },
+  xz: { at: 0, marks: ['\xfd7zXZ'] },
+  bzip2: { at: 4, marks: ['1AY&SY'] },
+  lz4: { at: 0, marks: ['\x04"M\x18'] },
+});
+
 /**
- * Yields what a gzip or zstd stream holds, or the bytes as they are.
+ * Yields what a gzip or zstd stream holds, or the bytes as they are. Refuses archives.
+ * @param {Chunks} chunks
+ * @param {string} name of the file; the oldest format of tar has no mark
+ * @returns {Chunks}
+ */
+export async function* unpacked(chunks, name) {
+  const { head, all } = await peek(decompressed(chunks), 512);
+  const text = String.fromCharCode(...head.subarray(0, 512));
+  const archive = /\.(tar(\.(gz|zst))?|tgz)$/i.test(name)
+    ? 'tar'
+    : ARCHIVES.find(([, { at, marks }]) => marks.some((mark) => text.startsWith(mark, at)))?.[0];
+  if (archive !== undefined) {
+    const orElse = archive === 'zip' ? ', or save a spreadsheet as CSV' : '';
+    throw new Error(`it is no text but an archive (${archive}). Unpack it and give a log${orElse}`);
+  }
+  yield* all;
+}
+
+/**
  * @param {Chunks} chunks
  * @returns {Chunks}
  */
-export async function* unpacked(chunks) {
+async function* decompressed(chunks) {
   const { head, all } = await peek(chunks);
   const begins = (/** @type {number[]} */ ...bytes) => bytes.every((byte, at) => head[at] === byte);
   if (begins(0x1f, 0x8b)) {

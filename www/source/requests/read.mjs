@@ -3,6 +3,7 @@
  * `cargo xtask hit-ratio` read them here. A log of gigabytes is read piece by piece; what is kept
  * is a number a request, and each key once.
  */
+import { NO_NUMBER } from './columns.mjs';
 import { formatOf } from './formats.mjs';
 import { linesOf, unpacked } from './lines.mjs';
 
@@ -22,6 +23,8 @@ import { linesOf, unpacked } from './lines.mjs';
 
 /** Lines that tell the format. */
 const SAMPLE = 1_000;
+/** Marks a request without a size, such as one that Apache has answered with 304. */
+const NO_SIZE = 2 ** 32 - 1;
 
 /**
  * Reads a log. Its `name` tells ids in little-endian words of 32 bits (`.u32`) from text.
@@ -34,8 +37,8 @@ export async function readRequests(chunks, { name, key, most = Infinity }) {
   const gathered = new Gathered(most);
   const isWords = /\.u32(\.\w+)?$/i.test(name);
   const format = isWords
-    ? await readWords(unpacked(chunks), gathered)
-    : await readText(linesOf(unpacked(chunks)), key, gathered);
+    ? await readWords(unpacked(chunks, name), gathered)
+    : await readText(linesOf(unpacked(chunks, name)), key, gathered);
   if (gathered.count === 0)
     throw new Error(
       gathered.skipped.writes > 0 ? `${name} has no GET or HEAD` : `${name} holds no requests`,
@@ -49,7 +52,11 @@ export async function readRequests(chunks, { name, key, most = Infinity }) {
     ...(log.names.length === 1 && log.ids.length > 1 ? [`All keys are the same. ${pick}`] : []),
     ...(isGuess ? [`The column is a guess. ${pick}`] : []),
   ];
-  return { ...log, warnings, summary: [summaryOf(log), ...warnings].join(' ') };
+  return {
+    ...log,
+    warnings,
+    summary: [summaryOf(log), ...gathered.aboutSizes(), ...warnings].join(' '),
+  };
 }
 
 /** @param {Pick<Requests, 'format' | 'key' | 'names' | 'skipped'>} log */
@@ -121,7 +128,9 @@ class Gathered {
   skipped = { writes: 0, others: 0 };
   #ids = new Uint32Array(1 << 16);
   #sizes = new Uint32Array(1 << 16);
-  #hasSizes = true;
+  #withoutSize = 0;
+  /** The first size that could not be read, in words. */
+  #badSize = '';
   /** @type {Map<string, number>} */
   #numbers = new Map();
   #most;
@@ -153,20 +162,60 @@ class Gathered {
       this.#numbers.set(` ${asked.key}`.slice(1), id);
     }
     this.#ids[this.count] = id;
-    this.#sizes[this.count] = Math.min(asked.size ?? 0, 2 ** 32 - 1);
-    this.#hasSizes &&= asked.size !== undefined;
+    const size = asked.size === undefined ? NO_SIZE : sizeOf(asked.size);
+    this.#sizes[this.count] = size;
+    this.#withoutSize += size === NO_SIZE ? 1 : 0;
     this.count += 1;
+    if (Number.isNaN(size)) {
+      this.#badSize ||= `request ${this.count} has ${JSON.stringify(asked.size?.slice(0, 80))}`;
+    }
+  }
+
+  /** Returns a sentence if sizes are unusable, or if some are missing. */
+  aboutSizes() {
+    if (this.#badSize !== '') {
+      return [`The sizes are not used: ${this.#badSize}; write bytes as plain digits.`];
+    }
+    if (this.#withoutSize === 0 || this.#withoutSize === this.count) return [];
+    const count = this.#withoutSize.toLocaleString('en');
+    return [`Requests without a size: ${count}; each gets the first size of its key, or 0.`];
+  }
+
+  #completeSizes() {
+    if (this.#badSize !== '' || this.#withoutSize === this.count) return undefined;
+    const sizes = this.#sizes.subarray(0, this.count);
+    const first = new Uint32Array(this.#numbers.size);
+    sizes.forEach((size, at) => {
+      if (size !== NO_SIZE) first[this.#ids[at] ?? 0] ||= size;
+    });
+    return sizes.map((size, at) => (size === NO_SIZE ? (first[this.#ids[at] ?? 0] ?? 0) : size));
   }
 
   all() {
     return {
       ids: this.#ids.slice(0, this.count),
       names: [...this.#numbers.keys()],
-      sizes: this.#hasSizes ? this.#sizes.slice(0, this.count) : undefined,
+      sizes: this.#completeSizes(),
       isCut: this.isCut,
       skipped: this.skipped,
     };
   }
+}
+
+/**
+ * Returns a size in whole bytes, {@link NO_SIZE}, or NaN if it is no number. `1.234` is NaN too: it
+ * is a fraction in one country and a thousand times as much in another.
+ * @param {string} text
+ */
+function sizeOf(text) {
+  if (text === '' || NO_NUMBER.test(text)) return NO_SIZE;
+  const [, whole, , rest = ''] =
+    /^\+?([1-9]\d{0,2}([,.'\u2019\s])\d{3}(?:\2\d{3})*)([.,]\d+)?$/.exec(text) ??
+    /^\+?(\d+)()((?:[.,]\d+)?(?:e\+?\d+)?)$/i.exec(text) ??
+    [];
+  if (whole === undefined || /^\+?\d{1,3}\.\d{3}$/.test(text)) return NaN;
+  const size = Number(whole.replace(/\D/g, '') + rest.replace(',', '.'));
+  return Math.min(Math.round(size), NO_SIZE - 1);
 }
 
 /** @param {Uint32Array} full */

@@ -154,9 +154,12 @@ fn words(bytes: &[u8]) -> Vec<u32> {
     bytes.as_chunks::<4>().0.iter().map(|&word| u32::from_le_bytes(word)).collect()
 }
 
+/// Returns whether a CSV file needs no [`read_log`], which knows weights such as `-` and `12.0`.
 fn is_plain(text: &str) -> bool {
     let head = text.lines().next().unwrap_or_default().trim_end();
-    matches!(head, "key" | "key,weight") && !text.contains('"')
+    let mut pairs = text.lines().skip(1).filter_map(|line| line.trim_end().rsplit_once(','));
+    let is_weighed = head == "key,weight" && pairs.all(|(_, weight)| weight.parse::<i64>().is_ok());
+    (head == "key" || is_weighed) && !text.contains('"')
 }
 
 /// Returns the trace in a text that [`is_plain`].
@@ -236,6 +239,14 @@ mod tests {
         assert_eq!(trace.keys, ["a", "b c"]);
         assert_eq!((trace.footprint(), trace.weight()), (32, 34));
         assert_eq!(from_csv("bare", "key\n7\n7\n").map(|trace| trace.footprint()), Ok(1));
+    }
+
+    #[test]
+    fn weights_that_are_no_integers_are_left_to_the_reader_of_logs() {
+        assert!(is_plain("key,weight\r\na,2\r\n"));
+        for weight in ["-", "", "2.0", "1 234"] {
+            assert!(!is_plain(&format!("key,weight\na,2\nb,{weight}\n")), "{weight}");
+        }
     }
 
     #[test]
