@@ -1,6 +1,7 @@
 /** `DistributedCache`: the public client of a cluster. */
 
 import { WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
+import { supportUsing } from '../../base/dispose.js';
 import { CacheError, CacheKeyError, className, describe, wrongType } from '../../base/errors.js';
 import { asOptions, readKeys, readPairs } from '../../base/inputs.js';
 import { readTags } from '../../base/lifetime.js';
@@ -118,6 +119,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that the engine does not support.
    */
   constructor(options: DistributedOptions<V> | EngineOptions<V>) {
+    supportUsing(new.target);
     // `namespace` passes the parts of the new object in place of options.
     const parts = options instanceof Parts ? (options as Parts<V>) : partsOf(options);
     this.#options = parts.options;

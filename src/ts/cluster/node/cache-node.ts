@@ -1,5 +1,6 @@
 /** One node of a cluster, hosted in JavaScript. */
 
+import { supportUsing } from '../../base/dispose.js';
 import { kindOf, outOfRange, wrongType } from '../../base/errors.js';
 import { readEpoch } from '../links/addresses.js';
 import type { PortLike } from '../links/types.js';
@@ -86,6 +87,7 @@ export class CacheNode implements AsyncDisposable {
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
    */
   constructor(options: CacheNodeOptions = {}) {
+    supportUsing(new.target);
     this.#host = new NodeHost(readNodeOptions(options));
   }
 

@@ -12,6 +12,7 @@
  * A failure of the storage never fails a request.
  */
 
+import { supportUsing } from '../../base/dispose.js';
 import { CacheError, className, describe, wrongType } from '../../base/errors.js';
 import { checkNames, readString } from '../../base/options.js';
 import { warnOnce } from '../../base/warning.js';
@@ -91,6 +92,7 @@ export class HttpCache {
   readonly #precaching: Promise<unknown>[] = [];
 
   constructor(options: HttpCacheOptions = {}) {
+    supportUsing(new.target);
     this.#state = new CacheState(readHttpOptions(options));
     this.#precache = new Precache(this.#state, this.#answer.bind(this), this.#network);
     this.#register(this.#default);

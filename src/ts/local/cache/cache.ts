@@ -7,6 +7,7 @@
  * or `clear` does not wait for them, and cancels the sets of its keys whose hooks still run.
  */
 
+import { supportUsing } from '../../base/dispose.js';
 import {
   CacheError,
   CacheKeyError,
@@ -176,6 +177,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is out of range.
    */
   constructor(options: CacheOptions<V> = {}) {
+    supportUsing(new.target);
     // `namespace` passes the scope of the new object in place of options.
     const scope =
       options instanceof Scope

@@ -7,6 +7,7 @@
  */
 
 import { setTimer } from '../../base/clock.js';
+import { supportUsing } from '../../base/dispose.js';
 import {
   CacheConflictError,
   CacheError,
@@ -54,6 +55,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   #ended: 'committed' | 'rolled back' | undefined;
 
   constructor(scope: Scope<V>, options: TransactionOptions = {}) {
+    supportUsing(new.target);
     this.#scope = scope;
     const { retries, timeout } = readOptions(options);
     if (retries !== 0) {

@@ -6,6 +6,7 @@
  * harmless as a late message on any link.
  */
 
+import { supportUsing } from '../../../base/dispose.js';
 import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import type { Duration } from '../../../base/types.js';
@@ -130,6 +131,7 @@ class RedisTransport implements Transport {
   #wasLost = false;
 
   constructor(client: Emitter, link: RedisLink, prefix: string, settings: readonly string[]) {
+    supportUsing(new.target);
     this.#link = link;
     this.#prefix = prefix;
     this.#settings = settings;
