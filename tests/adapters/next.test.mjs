@@ -30,7 +30,8 @@ const IMPORTS = Object.keys(JSON.parse(await readFile(inRoot('pkg.json'), 'utf8'
 /** One app for all cases, since its build costs most. Pages say who has made them. */
 const APP = {
   'package.json': '{ "name": "app", "private": true, "type": "module" }',
-  'next.config.mjs': `const inApp = (name) => new URL(name, import.meta.url).pathname;
+  'next.config.mjs': `import { fileURLToPath } from 'node:url';
+const inApp = (name) => fileURLToPath(new URL(name, import.meta.url));
 export default {
   cacheComponents: true,
   partialPrefetching: false,

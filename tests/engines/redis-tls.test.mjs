@@ -33,8 +33,8 @@ before(async () => {
   [tlsPort] = await reservePorts(1);
   servers = await RedisServers.start(PROGRAMS.redis, [
     `tls-port ${tlsPort}`,
-    `tls-cert-file ${cert}`,
-    `tls-key-file ${key}`,
+    `tls-cert-file "${cert}"`,
+    `tls-key-file "${key}"`,
     'tls-auth-clients no',
   ]);
 });

@@ -50,7 +50,7 @@ test('the systemd unit passes all files that the example configuration names', (
     writeFileSync(path.join(folder, name), own);
   }
   const [, flags] = /^ExecStart=\S+ (.+)$/m.exec(unit);
-  const given = flags.replace('${CREDENTIALS_DIRECTORY}', folder).split(' ');
+  const given = flags.split(' ').map((word) => word.replace('${CREDENTIALS_DIRECTORY}', folder));
   const { status, stderr } = spawnSync(program, [...given, '--check'], { encoding: 'utf8' });
   assert.equal(status, 0, stderr);
 });

@@ -5,7 +5,8 @@
  * Prints a line of sizes at the end: the first load is what index.html asks for by itself.
  */
 import { createHash } from 'node:crypto';
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { cp, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -17,10 +18,11 @@ const inRoot = (name) => path.join(root, name);
 const dist = inRoot('www/dist');
 
 /** Puts the package where the bundler and tsc look for it, as a package manager would. */
-function install() {
+async function install() {
   const folder = inRoot('target/www/node_modules/tidecache');
-  rmSync(folder, { recursive: true, force: true });
-  cpSync(inRoot('pkg'), folder, { recursive: true });
+  // On Windows, `rmSync` and `cpSync` of some versions of Node fail on paths beyond ASCII.
+  await rm(folder, { recursive: true, force: true });
+  await cp(inRoot('pkg'), folder, { recursive: true });
 }
 
 /** Finds the package where it was installed, by its exports map, as for any program. */
@@ -104,7 +106,7 @@ export function gzipBytes(names, folder = dist) {
 }
 
 async function main() {
-  install();
+  await install();
   await buildPage();
   await buildWorker();
   const first = firstLoad();

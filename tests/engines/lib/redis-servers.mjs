@@ -39,8 +39,8 @@ class Server {
     const lines = [
       `port ${this.port}`,
       'bind 127.0.0.1',
-      `dir ${this.folder}`,
-      `pidfile ${path.join(this.folder, `${this.port}.pid`)}`,
+      `dir "${this.folder}"`,
+      `pidfile "${path.join(this.folder, `${this.port}.pid`)}"`,
       ...(this.more.some((line) => line.startsWith('sentinel'))
         ? []
         : [

@@ -9,7 +9,7 @@ import vm from 'node:vm';
 
 import '../lib/untracked.mjs';
 import { until } from '../../lib/wait.mjs';
-import { packageFile } from '../lib/package.mjs';
+import { loadFresh } from '../lib/package.mjs';
 import { amount } from '../lib/random.mjs';
 import { deferred, turn } from '../lib/tools.mjs';
 import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
@@ -23,7 +23,7 @@ export async function load(url, context, next) {
   return { format: 'module', shortCircuit: true, source };
 }`;
 register(`data:text/javascript,${encodeURIComponent(HOOK)}`);
-const { CacheNode, DistributedCache } = await import(packageFile('cluster-workerd.js'));
+const { CacheNode, DistributedCache } = await loadFresh('cluster-workerd.js');
 
 /** Returns a node by this id that is asked by requests, and fails while `isDown`. */
 function startNode(t, id) {

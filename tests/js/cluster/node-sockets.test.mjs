@@ -283,8 +283,8 @@ realTest('without the package ws a node answers HTTP and says so', async (t) => 
   const program = path.join(folder, 'program.mjs');
   await writeFile(
     program,
-    `import { CacheNode } from '${entry}';
-     import * as ws from '${ws}';
+    `import { CacheNode } from "${entry}";
+     import * as ws from "${ws}";
      const node = new CacheNode();
      const found = await node.listen();
      const health = await fetch(found.url + '/healthz');

@@ -143,8 +143,7 @@ test('without its module a cache passes everything through', async (t) => {
   WebAssembly.Module = function () {
     throw new EvalError('forbidden');
   };
-  const { packageFile } = await import('../lib/package.mjs');
-  const fresh = await import(`${packageFile('http.js')}?without`);
+  const fresh = await loadFresh('http.js');
   const errors = [];
   const on = ({ type, error }) => type === 'error' && errors.push(error);
   const cache = fresh.createCache({ storage: 'memory', on });

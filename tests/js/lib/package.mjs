@@ -5,7 +5,6 @@
  * running tests does not change what they load.
  */
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -16,6 +15,8 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+
+import { copyFiles } from './files.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 const built = path.join(root, 'pkg');
@@ -56,7 +57,7 @@ function install() {
   }
   mkdirSync(path.dirname(folder), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
-  cpSync(built, path.join(draft, 'node_modules/tidecache'), { recursive: true });
+  copyFiles(built, path.join(draft, 'node_modules/tidecache'));
   const entries = ['', '/slim', '/cluster', '/http', '/http/slim', '/bytes', '/lru', '/metrics'];
   for (const entry of [...entries, '/persist', '/channel', '/nats', '/redis-node', '/http/lite']) {
     const name = `tidecache${entry}`;

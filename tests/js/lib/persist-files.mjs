@@ -1,7 +1,9 @@
 /** The files of `persist: file(path)`. */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+
+import { copyFiles } from './files.mjs';
 
 const parent = fileURLToPath(new URL('../../../target/tmp', import.meta.url));
 mkdirSync(parent, { recursive: true });
@@ -17,7 +19,7 @@ export const journalOf = (name) => `${name}.tidecache-journal`;
 /** Returns the path of a copy of a file and of all beside it: what a kill would leave now. */
 export function copyOf(name) {
   const copy = newFile();
-  cpSync(path.dirname(name), path.dirname(copy), { recursive: true });
+  copyFiles(path.dirname(name), path.dirname(copy));
   return copy;
 }
 

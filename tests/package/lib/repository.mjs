@@ -3,6 +3,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { after, before } from 'node:test';
+import { pathToFileURL } from 'node:url';
 
 import { inRoot, root, run, write } from './project.mjs';
 
@@ -31,7 +32,7 @@ export function useRepository(name) {
         await rm(path.join(kept, kind, one), { recursive: true });
     }
   });
-  return { folder, url: `file://${repository}`, env: { CARGO_TARGET_DIR: compiled } };
+  return { folder, url: pathToFileURL(repository).href, env: { CARGO_TARGET_DIR: compiled } };
 }
 
 async function commitAll(folder, repository) {

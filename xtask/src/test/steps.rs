@@ -58,10 +58,10 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack as typed",
+        name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{linted} wasm-pack test --headless --chrome"],
+        commands: &["{linted} wasm-pack test --headless --chrome {runner-by-name}"],
     },
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
@@ -321,10 +321,10 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack as typed",
+        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{linted} wasm-pack test --headless --firefox"],
+        commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
     },
     Step {
         name: "wasm-node", about: "tests/wasm.rs in Node",
@@ -453,6 +453,11 @@ pub(super) const SHORTHANDS: &[(&str, &str)] = &[
         "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json {runner} cargo test {pages}",
     ),
     ("{runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner {linted}"),
+    // wasm-pack gives cargo the runner's whole path, which cargo splits at a space.
+    (
+        "{runner-by-name}",
+        ". --config=target.wasm32-unknown-unknown.runner='wasm-bindgen-test-runner'",
+    ),
     ("{chromium}", "CHROMEDRIVER={CHROMEDRIVER}"),
     ("{firefox}", "GECKODRIVER={GECKODRIVER}"),
     // Clippy as the compiler: `cargo clippy` would check all dependencies once more.

@@ -244,14 +244,17 @@ test('threads hear of one another', async (t) => {
 
 test('a channel keeps no process alive', async () => {
   const script = `
-    import { TTLCache } from '${project}/node_modules/tidecache/index.js';
-    import { broadcast } from '${project}/node_modules/tidecache/channel.js';
+    import { TTLCache } from 'tidecache';
+    import { broadcast } from 'tidecache/channel';
     const cache = new TTLCache({ channel: broadcast('alone') });
     await cache.set('k', 1);
     console.log(await cache.get('k'));
   `;
   const args = ['--input-type=module', '--eval', script];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit'] });
+  const child = spawn(process.execPath, args, {
+    cwd: project,
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
   const [code] = await once(child, 'close');
   assert.equal(code, 0);
 });

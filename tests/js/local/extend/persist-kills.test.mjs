@@ -70,8 +70,8 @@ test('a process that ends by itself loses nothing, and leaves one file', async (
 
 test('a store that fails does not keep a process alive', async () => {
   const script = `
-    import { TTLCache } from '${project}/node_modules/tidecache/index.js';
-    import { persistIn } from '${project}/node_modules/tidecache/persist.js';
+    import { TTLCache } from 'tidecache';
+    import { persistIn } from 'tidecache/persist';
     const write = async () => {
       // As long as a disk takes, so that the process has something to do.
       await new Promise((resolve) => setImmediate(resolve));
@@ -87,7 +87,10 @@ test('a store that fails does not keep a process alive', async () => {
     process.on('exit', () => console.log(errors));
   `;
   const args = ['--input-type=module', '--eval', script];
-  const ending = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ending = spawn(process.execPath, args, {
+    cwd: project,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   let said = '';
   ending.stdout.on('data', (chunk) => (said += chunk));
   assert.deepEqual([...(await once(ending, 'close')), said], [0, null, '1\n']);

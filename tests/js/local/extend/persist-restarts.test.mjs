@@ -6,6 +6,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
+import { hasLinks } from '../../lib/files.mjs';
 import { load, project } from '../../lib/package.mjs';
 import {
   copyOf,
@@ -133,43 +134,48 @@ function linkTo(target) {
   return link;
 }
 
-test('writes go to the file behind symbolic links, which need not exist yet', async () => {
-  const shared = newFile();
-  const links = [linkTo(linkTo(shared)), linkTo(shared)];
-  const first = open(links[0]);
-  await fillUp(first);
-  await first.delete('fill 0');
-  assert.deepEqual(filesBeside(shared), ['cache.bin', journalOf('cache.bin')]);
-  const second = open(links[1]);
-  assert.equal((await second.items()).length, 99);
-  await second.clear();
-  assert.equal(isOnDisk(shared, 'fill'), false);
-  for (const link of links) {
-    assert.deepEqual([lstatSync(link).isSymbolicLink(), filesBeside(link)], [true, ['cache.bin']]);
-  }
-});
+if (hasLinks()) {
+  test('writes go to the file behind symbolic links, which need not exist yet', async () => {
+    const shared = newFile();
+    const links = [linkTo(linkTo(shared)), linkTo(shared)];
+    const first = open(links[0]);
+    await fillUp(first);
+    await first.delete('fill 0');
+    assert.deepEqual(filesBeside(shared), ['cache.bin', journalOf('cache.bin')]);
+    const second = open(links[1]);
+    assert.equal((await second.items()).length, 99);
+    await second.clear();
+    assert.equal(isOnDisk(shared, 'fill'), false);
+    for (const link of links) {
+      assert.deepEqual(
+        [lstatSync(link).isSymbolicLink(), filesBeside(link)],
+        [true, ['cache.bin']],
+      );
+    }
+  });
 
-test('a journal beside a link, as 0.2.0 leaves it, is applied and folded in', async () => {
-  const name = newFile();
-  const link = linkTo(name);
-  const killed = open(name);
-  await fillUp(killed);
-  await killed.delete('fill 0');
-  renameSync(journalOf(name), journalOf(link));
-  await open(link).delete('fill 1');
-  assert.equal((await open(name).items()).length, 98);
-  assert.deepEqual(filesBeside(link), ['cache.bin']);
-});
+  test('a journal beside a link, as 0.2.0 leaves it, is applied and folded in', async () => {
+    const name = newFile();
+    const link = linkTo(name);
+    const killed = open(name);
+    await fillUp(killed);
+    await killed.delete('fill 0');
+    renameSync(journalOf(name), journalOf(link));
+    await open(link).delete('fill 1');
+    assert.equal((await open(name).items()).length, 98);
+    assert.deepEqual(filesBeside(link), ['cache.bin']);
+  });
 
-test('a loop of links is reported and left as it is', async () => {
-  const name = newFile();
-  symlinkSync(name, name);
-  const cache = open(name);
-  await cache.set('a', 1);
-  await cache.close();
-  assert.match(cache.errors[0], /ELOOP/);
-  assert.ok(lstatSync(name).isSymbolicLink());
-});
+  test('a loop of links is reported and left as it is', async () => {
+    const name = newFile();
+    symlinkSync(name, name);
+    const cache = open(name);
+    await cache.set('a', 1);
+    await cache.close();
+    assert.match(cache.errors[0], /ELOOP/);
+    assert.ok(lstatSync(name).isSymbolicLink());
+  });
+}
 
 /** Resolves with a private file that has a secret in its snapshot and in its journal. */
 async function withSecrets() {
@@ -206,11 +212,12 @@ test('what is cleared on a full disk does not come back, and the file works on',
 
 test('a namespace is cleared in the space of the old file, which stays private', async (t) => {
   const { name, cache } = await withSecrets();
+  const { mode } = statSync(name);
   fillDisk(t, () => statSync(name).size > 0);
   await cache.namespace('user').clear();
   assert.deepEqual([isOnDisk(name, 'secret'), cache.errors], [false, []]);
   assert.equal((await open(name).items()).length, 100);
-  assert.equal(statSync(name).mode & 0o777, 0o600);
+  assert.equal(statSync(name).mode, mode);
 });
 
 test('a cache that has only read leaves what another has written to its store', async () => {

@@ -5,14 +5,15 @@ import {
   existsSync,
   promises,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs';
 import test from 'node:test';
 
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
+import { hasLinks } from '../../lib/files.mjs';
 import { load } from '../../lib/package.mjs';
 import {
   copyOf,
@@ -185,7 +186,11 @@ test('a journal of a newer version stays, and flush says so', async () => {
 
 test('a write stores all again if somebody has replaced or removed a file', async () => {
   const other = await dump(new TTLCache());
-  const changes = [(name) => writeFileSync(name, other), rmSync, (name) => rmSync(journalOf(name))];
+  const changes = [
+    (name) => writeFileSync(name, other),
+    unlinkSync,
+    (name) => unlinkSync(journalOf(name)),
+  ];
   for (const change of changes) {
     const { name, cache } = await filled();
     await cache.delete('fill 0');
@@ -364,13 +369,15 @@ test('a removal is stored even if the journal cannot be written', async (t) => {
   assert.deepEqual([(await afterKill(name).items()).length, cache.errors], [98, []]);
 });
 
-test('a link in place of the journal is not followed', async () => {
-  const { name, cache } = await filled();
-  symlinkSync(`${name}.elsewhere`, journalOf(name));
-  await cache.delete('fill 0');
-  assert.deepEqual(filesBeside(name), ['cache.bin']);
-  assert.equal(await afterKill(name).has('fill 0'), false);
-});
+if (hasLinks()) {
+  test('a link in place of the journal is not followed', async () => {
+    const { name, cache } = await filled();
+    symlinkSync(`${name}.elsewhere`, journalOf(name));
+    await cache.delete('fill 0');
+    assert.deepEqual(filesBeside(name), ['cache.bin']);
+    assert.equal(await afterKill(name).has('fill 0'), false);
+  });
+}
 
 test('damage in the head of a record brings back no later removal', async () => {
   const { name, cache } = await filled();
@@ -392,7 +399,7 @@ test('while the disk fails, few removals encode the cache, and a clear tries', a
   const name = newFile();
   const cache = open(name);
   await fillUp(cache, 10_000);
-  rmSync(name);
+  unlinkSync(name);
   const renamed = t.mock.method(promises, 'rename', () => Promise.reject(new Error('ENOSPC')));
   for (let at = 0; at < 15; at++) assert.equal(await cache.delete(`fill ${at}`), true);
   assert.deepEqual([renamed.mock.callCount(), cache.errors.length], [2, 15]);
