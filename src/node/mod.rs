@@ -42,6 +42,9 @@
 // A new command, or any other new variant, needs a decision in every match.
 #![deny(clippy::wildcard_enum_match_arm)]
 
+#[cfg(not(unix))]
+compile_error!("the server (feature `node`) needs Linux or macOS: on Windows use WSL 2");
+
 pub(crate) mod access;
 pub(crate) mod config;
 pub(crate) mod engine;
