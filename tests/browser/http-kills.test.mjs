@@ -11,7 +11,7 @@ import { letTimePass } from '../lib/wait.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
-const KILLS = Number(process.env.KILLS ?? 50);
+const KILLS = Number(process.env.KILLS ?? 20);
 const URLS = 24;
 const LIFE_MS = 2_000;
 

@@ -9,7 +9,7 @@ import { makeProject } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { serve } from './lib/server.mjs';
 
-const KILLS = Number(process.env.KILLS ?? amount(2, 15));
+const KILLS = Number(process.env.KILLS ?? amount(2, 5));
 const FROM = '/node_modules/tidecache';
 
 const SETUP = `

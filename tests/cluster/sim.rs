@@ -31,7 +31,7 @@ use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};
 #[test]
 fn no_seed_breaks_a_promise() {
     let first = number("SEED").unwrap_or(1);
-    let usual = if number("SEED").is_some() { 1 } else { amount(3, longer(100, 300)) };
+    let usual = if number("SEED").is_some() { 1 } else { amount(3, longer(50, 300)) };
     let seeds = number("SEEDS").unwrap_or(usual);
     let started = Instant::now();
     let (next, virtual_ms) = (AtomicU64::new(first), AtomicU64::new(0));
@@ -81,7 +81,7 @@ fn seeds_that_found_faults_break_no_promise() {
 /// Swarm testing finds what a mixture of all faults hides.
 #[test]
 fn no_swarm_breaks_a_promise() {
-    for seed in 1..=amount(3, longer(50, 200)) {
+    for seed in 1..=amount(3, longer(25, 200)) {
         let mut plan = Plan::of_swarm(seed, Rules::ALL);
         plan.faults.warm_restart_ppm = 0;
         let violations = run(plan).violations;
@@ -92,7 +92,7 @@ fn no_swarm_breaks_a_promise() {
 /// Whatever is evicted, and whatever is asked for.
 #[test]
 fn as_many_nodes_as_may_be_fall_silent_and_nothing_fails() {
-    for seed in 1..=amount(3, longer(50, 200)) {
+    for seed in 1..=amount(3, longer(25, 200)) {
         let violations = run(Plan::of_silence(seed, Rules::ALL)).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
     }

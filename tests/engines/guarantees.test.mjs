@@ -8,6 +8,7 @@ import { after, before, describe, test } from 'node:test';
 
 import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
+import { longer } from '../js/lib/random.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { BACKENDS, startServers, stopServers } from './lib/backends.mjs';
 import { letOthersAsk } from './lib/caches.mjs';
@@ -159,7 +160,7 @@ rule(
     const random = randomBy(Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed));
     const [one, two] = await caches(2);
     const model = new Model();
-    for (let at = 0; at < 300; at++) {
+    for (let at = 0; at < longer(150, 300); at++) {
       await step(random(2) === 0 ? one : two, model, random, isEngine).catch((error) => {
         error.message += ` (SEED=${seed}, step ${at})`;
         throw error;

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
 import { TTLCache, withCache } from '../../pkg/index.js';
-import { forSeeds, told } from '../js/lib/random.mjs';
+import { forSeeds, longer, told } from '../js/lib/random.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { Clients } from './lib/clients.mjs';
@@ -173,7 +173,9 @@ describe('a random program gets the answers of a TTLCache', { concurrency: 3 }, 
   for (const backend of [...KINDS, ...others]) {
     test(backend.name, async (t) => {
       const clients = await Clients.of(t, backend);
-      await forSeeds(1, (random) => compare(clients, random, KINDS.includes(backend) ? 200 : 30));
+      await forSeeds(1, (random) =>
+        compare(clients, random, KINDS.includes(backend) ? longer(70, 200) : 30),
+      );
     });
   }
 });

@@ -10,7 +10,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
 import { Line } from '../../benches/js/links-line.mjs';
-import { forSeeds, Random } from '../js/lib/random.mjs';
+import { forSeeds, longer, Random } from '../js/lib/random.mjs';
 import { letTimePass } from '../lib/wait.mjs';
 import { KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { Clients, releasedApi, STEM } from './lib/clients.mjs';
@@ -266,6 +266,8 @@ async function search(t, backend) {
   }
 }
 
+const SOME = KINDS.filter(({ name }) => ['nodes', 'ioredis on redis'].includes(name));
+
 describe('no call returns an outdated value', { concurrency: 3 }, () => {
-  for (const backend of KINDS) test(backend.name, (t) => search(t, backend));
+  for (const backend of longer(SOME, KINDS)) test(backend.name, (t) => search(t, backend));
 });

@@ -12,6 +12,7 @@ import path from 'node:path';
 
 import ts from 'typescript';
 
+import { longer } from '../js/lib/random.mjs';
 import { inRoot, makeProject, run, write } from './lib/project.mjs';
 import { versionOf } from './lib/runtimes.mjs';
 
@@ -50,6 +51,9 @@ const LOADERS = {
     files: ['legacy.ts'],
   },
 };
+
+/** The loaders that each platform is used with. `cargo xtask soak seeds` checks all pairs. */
+const USUAL = { page: ['bundler', 'older decorators'], worker: ['bundler'], node: ['node'] };
 
 /** CommonJS as TypeScript has it; and a class of one kind is a class of the other. */
 const REQUIRED = `import tidecache = require('tidecache');
@@ -155,7 +159,11 @@ async function main() {
   const project = await makeProject('types', { ...copies, 'required.cts': REQUIRED });
   const combinations = Object.keys(COMPILERS).flatMap((compiler) =>
     Object.keys(PLATFORMS).flatMap((platform) =>
-      Object.keys(LOADERS).map((loader) => ({ compiler, platform, loader })),
+      longer(USUAL[platform], Object.keys(LOADERS)).map((loader) => ({
+        compiler,
+        platform,
+        loader,
+      })),
     ),
   );
   let failed = 0;

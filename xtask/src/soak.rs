@@ -103,6 +103,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
         Tool::new(project, "node")
             .args(["--test", "--test-reporter=spec", file])
             .envs(setup::browser_environment(project))
+            .env("LONG_SEARCHES", "1")
             .envs(variables.clone())
             .inherited()?;
     }

@@ -12,7 +12,7 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 
-import { amount, forSeeds, Random, told } from '../../js/lib/random.mjs';
+import { amount, forSeeds, longer, Random, told } from '../../js/lib/random.mjs';
 import { write } from '../../package/lib/project.mjs';
 import { load, project } from './apps.mjs';
 
@@ -44,7 +44,7 @@ const WRITES = ['/list', '/tagged', '/sign-in', '/sign-out'];
  */
 export async function compare({ plugins, start, mayDiffer }) {
   const counts = { requests: 0, hits: 0 };
-  await forSeeds(amount(3, 8), async (random, seed) => {
+  await forSeeds(amount(3, longer(4, 8)), async (random, seed) => {
     const chosen = plugins.filter(() => seed === 1 || random.happens(0.6));
     const order = [...chosen, 'cache']
       .map((name) => [random.next(), name])

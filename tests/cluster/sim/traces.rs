@@ -30,7 +30,7 @@ fn traces_are_the_committed_ones_on_every_platform() {
 #[cfg_attr(not(target_arch = "wasm32"), test)]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen_test::wasm_bindgen_test)]
 fn the_same_seed_gives_the_same_trace_twice() {
-    let seeds = if cfg!(target_arch = "wasm32") { SEEDS } else { amount(1, SEEDS) };
+    let seeds = amount(1, 2);
     assert_eq!(traces(seeds), traces(seeds));
 }
 

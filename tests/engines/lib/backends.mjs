@@ -8,6 +8,7 @@ import { DistributedCache } from '../../../pkg/cluster.js';
 import { natsEngine } from '../../../pkg/nats.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { redisNode } from '../../../pkg/redis-node.js';
+import { longer } from '../../js/lib/random.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
 import { PATIENCE, of, startGateway } from './gateway.mjs';
@@ -139,14 +140,17 @@ const nats = backend(
   { minTtlMs: 1000 },
 );
 
+const SERVERS = ['redis', 'valkey', 'cluster'];
+
+/** Each library, server and transport; `cargo xtask soak seeds` has more of their combinations. */
 export const BACKENDS = [
   nodes,
-  ...Object.keys(LIBRARIES).flatMap((library) =>
-    ['redis', 'valkey', 'cluster'].map((kind) => redis(library, kind)),
+  ...Object.keys(LIBRARIES).flatMap((library, at) =>
+    longer([SERVERS[at]], SERVERS).map((kind) => redis(library, kind)),
   ),
   nats,
-  ...['valkey', 'cluster', 'nats'].map((kind) => gateway('ws', kind)),
-  ...['valkey', 'nats'].map((kind) => gateway('http', kind)),
+  ...longer(['cluster', 'nats'], ['valkey', 'cluster', 'nats']).map((kind) => gateway('ws', kind)),
+  ...longer(['valkey'], ['valkey', 'nats']).map((kind) => gateway('http', kind)),
 ];
 
 /** One backend of each kind, for long tests of what lies above the backends. */

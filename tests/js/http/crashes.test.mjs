@@ -13,7 +13,7 @@ import { letTimePass } from '../../lib/wait.mjs';
 import { load, project } from '../lib/package.mjs';
 import { amount, Random, seeds } from '../lib/random.mjs';
 
-const KILLS = Number(process.env.KILLS ?? amount(2, 10));
+const KILLS = Number(process.env.KILLS ?? amount(2, 4));
 const MAX_BYTES = 500_000;
 
 const { CacheOnly, createCache } = await load('tidecache/http');

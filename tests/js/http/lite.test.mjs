@@ -6,7 +6,7 @@ import fc from 'fast-check';
 
 import '../lib/untracked.mjs';
 import { load } from '../lib/package.mjs';
-import { amount } from '../lib/random.mjs';
+import { amount, longer } from '../lib/random.mjs';
 import { manualClock } from '../lib/tools.mjs';
 
 const [whole, lite] = [await load('tidecache/http'), await load('tidecache/http/lite')];
@@ -78,7 +78,7 @@ test('variants, ranges, conditions, ages and writes are as with the module', asy
   const requests = fc.array(REQUEST, { minLength: 4, maxLength: 10 });
   await fc.assert(fc.asyncProperty(RESPONSE, requests, isAlike), {
     seed,
-    numRuns: amount(30, 200),
+    numRuns: amount(30, longer(60, 200)),
   });
 });
 

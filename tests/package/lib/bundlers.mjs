@@ -13,6 +13,7 @@ import { rollup } from 'rollup';
 import * as vite from 'vite';
 import webpack from 'webpack';
 
+import { longer } from '../../js/lib/random.mjs';
 import { versionOf } from './runtimes.mjs';
 
 /** What every bundler here takes: `target` is 'node' or 'browser', `format` 'esm', 'cjs', 'iife'. */
@@ -31,6 +32,8 @@ async function bundleByWebpack({ project, entry, to, target, format }) {
     entry: `./${entry}`,
     experiments: { outputModule: esm },
     mode: 'production',
+    // Terser takes most of the time.
+    optimization: { minimize: longer(target === 'browser', true) },
     output: { filename, module: esm, path: path.join(project, to) },
     target: target === 'node' ? 'node20' : 'web',
   });

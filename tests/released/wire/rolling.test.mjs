@@ -7,6 +7,7 @@ import { describe, test } from 'node:test';
 
 import * as ws from 'ws';
 
+import { longer } from '../../js/lib/random.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { Native } from '../../node/lib/native.mjs';
@@ -127,7 +128,7 @@ async function readAll({ clients }, round, when) {
   }
 }
 
-const UPGRADES = VERSIONS.flatMap((release) => [
+const UPGRADES = longer([VERSIONS[0], VERSIONS.at(-1)], VERSIONS).flatMap((release) => [
   [release, 'CacheNode', startScript('today')],
   [release, 'tidecache-node', startNative],
 ]);

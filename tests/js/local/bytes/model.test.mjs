@@ -29,10 +29,10 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache of bytes limited by entries does as its twin', () =>
-  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(3, longer(6, 60)), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by bytes does as its twin', () =>
-  runScripts(amount(3, longer(15, 60)), 2_000, (random) => ({
+  runScripts(amount(3, longer(6, 60)), 2_000, (random) => ({
     maxWeight: random.below(600) + 40,
   })));
 

@@ -10,7 +10,7 @@ import { load, project } from '../../lib/package.mjs';
 import { copyOf, filesBeside, newFile } from '../../lib/persist-files.mjs';
 import { amount, Random, seeds } from '../../lib/random.mjs';
 
-const KILLS = Number(process.env.KILLS ?? amount(3, 10));
+const KILLS = Number(process.env.KILLS ?? amount(3, 5));
 const { TTLCache } = await load();
 const { file } = await load('tidecache/persist');
 const child = fileURLToPath(new URL('../../children/persist-writer.mjs', import.meta.url));

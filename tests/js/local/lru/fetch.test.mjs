@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { LRUCache as Original } from 'lru-cache';
 
 import { load } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
+import { amount, longer } from '../../lib/random.mjs';
 import { deferred, turn } from '../../lib/tools.mjs';
 import { statusOf, timers } from './twins.mjs';
 
@@ -164,7 +164,7 @@ test('random fetches do as those of lru-cache', async () => {
     fc.asyncProperty(settings, scripts, async (chosen, script) => {
       await both((Class) => run(Class, chosen, script));
     }),
-    { numRuns: amount(60, 400), includeErrorInReport: true, ...SEEDED },
+    { numRuns: amount(60, longer(120, 400)), includeErrorInReport: true, ...SEEDED },
   );
 });
 

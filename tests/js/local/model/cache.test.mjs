@@ -31,10 +31,10 @@ async function runScripts(seedCount, steps, drawLimits) {
 }
 
 test('a cache limited by entries does as its twin', () =>
-  runScripts(amount(4, longer(32, 125)), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
+  runScripts(amount(4, longer(12, 125)), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
 test('a cache limited by weight does as its twin', () =>
-  runScripts(amount(3, longer(18, 70)), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
+  runScripts(amount(3, longer(8, 70)), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
 test('a cache limited by both does as its twin', () =>
   runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({

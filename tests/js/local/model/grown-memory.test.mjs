@@ -7,7 +7,7 @@ import test from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { amount, forSeeds, longer } from '../../lib/random.mjs';
 import { VirtualPlatform } from '../../lib/virtual-platform.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawSetup, POLICIES, REASONS } from './script.mjs';
@@ -60,20 +60,20 @@ function drawPair(random, limits) {
 
 test('a cache does as its twin when each call moves the memory', async () => {
   isGrowing = true;
-  await forSeeds(amount(6, 36), async (random, seed) => {
+  await forSeeds(longer(6, 36), async (random, seed) => {
     const limits = { policy: POLICIES[seed % 3], maxSize: random.below(24) + 1 };
     const { pair, setup } = drawPair(random, limits);
     await runScript(pair, setup, random, 1_000);
     await pair.cache.close();
   });
-  assert.ok(calls > amount(1_700, 10_000) || process.env.SEED !== undefined, `only ${calls} calls`);
+  assert.ok(calls > longer(1_700, 10_000) || process.env.SEED !== undefined, `only ${calls} calls`);
 });
 
 for (const grows of [false, true]) {
   const where = grows ? ', also when each call moves the memory' : '';
   test(`the order of uses is exact where stamps begin anew${where}`, async () => {
     isGrowing = grows;
-    await forSeeds(amount(3, 24), async (random, seed) => {
+    await forSeeds(amount(3, longer(6, 24)), async (random, seed) => {
       const limits = { policy: POLICIES[seed % 3], maxSize: random.below(12) + 1, keys: 16 };
       const { pair, setup } = drawPair(random, { ...limits, jitter: 0 });
       const { slots } = pair.cache.sync;

@@ -5,7 +5,7 @@ import test from 'node:test';
 import sinon from 'sinon';
 
 import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, Random } from '../../lib/random.mjs';
+import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
 import { deferred, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
@@ -80,7 +80,7 @@ async function historyOf(random, timers, ask) {
 test('getOrSetMany has the results, events and counters of a getOrSet for each key', async (t) => {
   const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   t.after(() => timers.restore());
-  await forSeeds(amount(40, 200), async (_, seed) => {
+  await forSeeds(amount(40, longer(60, 200)), async (_, seed) => {
     const expected = await historyOf(new Random(seed), timers, oneByOne);
     assert.deepEqual(await historyOf(new Random(seed), timers, together), expected);
   });
