@@ -27,7 +27,8 @@ fuzz_target!(|input: (&str, &str, &str, u16, bool, [i32; 3])| {
         assert!(plan.conditional.len() <= response.len() + 64);
         validates((method, request), (status, response), received_at_ms);
         invalidates(method, status, response);
-        if let Range::Part { start, end, .. } = range((method, request), (status, response), 1_000) {
+        if let Range::Part { start, end, .. } = range((method, request), (status, response), 1_000)
+        {
             assert!(start < end);
         }
     }

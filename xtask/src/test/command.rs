@@ -7,7 +7,7 @@
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
 //!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
 //!   come beginnings of names, with commas between them, that are left to other steps. Files
-//!   `*-packed.test.*` need a release, and are left out of a run without one;
+//!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release;
 //! - `{built:NAME}`: that program or example, as cargo has left it;
 //! - the names of [`SHORTHANDS`].
 //!
@@ -16,7 +16,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use super::steps::SHORTHANDS;
+use super::steps::{LONG_FILES, SHORTHANDS};
 use crate::project::Project;
 use crate::setup::{WasmCompiler, browser_environment};
 use crate::shell::{Failure, Tool};
@@ -101,7 +101,10 @@ fn compiles_for_wasm(line: &str) -> bool {
 fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String>, Failure> {
     let Some(which) = tests_of(word) else { return Ok(vec![program(project, word)?]) };
     let files = test_files(project, which)?;
-    Ok(files.into_iter().filter(|file| has_release || !is_packed(file)).collect())
+    Ok(files
+        .into_iter()
+        .filter(|file| has_release || !(is_packed(file) || is_long(file)))
+        .collect())
 }
 
 /// Returns the PATH of a word `{tests:PATH}`.
@@ -112,6 +115,10 @@ fn tests_of(word: &str) -> Option<&str> {
 /// Returns whether a test file needs the package as it is released.
 pub(super) fn is_packed(file: &str) -> bool {
     file.contains("-packed.test.")
+}
+
+fn is_long(file: &str) -> bool {
+    LONG_FILES.iter().any(|name| file == format!("tests/js/{name}.test.mjs"))
 }
 
 /// Returns the command `line` for the test file `file` alone, if that is one of its files.
@@ -253,6 +260,15 @@ mod tests {
             .map(|file| project.relative(&file).expect("below it"))
             .filter(|file| !run.contains(file));
         assert_eq!(idle.collect::<Vec<_>>(), Vec::<String>::new());
+    }
+
+    #[test]
+    fn long_files_exist_and_run_on_a_release_alone() {
+        let long = |has_release| {
+            let files = super::expand(&Project::locate(), "{tests:tests/js}", has_release);
+            files.expect("it has files").iter().filter(|file| super::is_long(file)).count()
+        };
+        assert_eq!([long(false), long(true)], [0, super::LONG_FILES.len()]);
     }
 
     #[test]

@@ -68,7 +68,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     say(&format!("{} passed, {} failed", total.passed, total.failed));
     if run.request.is_whole && !run.request.is_all {
         let wide = names(STEPS.iter().filter(|step| step.tier == Tier::Wide));
-        say("not run here, but by `cargo xtask test --all`: the packed package, all seeds, and");
+        say("not run here, but by `cargo xtask test --all`: the release, long tests, more seeds,");
         say(&wide);
     }
     Ok(ExitCode::from(u8::from(total.failed > 0)))

@@ -47,7 +47,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "rust-features", about: "the Rust tests that features change; xtask and axum",
+        name: "rust-features", about: "the Rust tests that features change; xtask, axum, fuzz/",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
         commands: &[
@@ -55,6 +55,7 @@ pub(super) const STEPS: &[Step] = &[
             "{linted} cargo test --quiet --no-fail-fast {programs} --lib --test released \
              --test wire --bin xtask --bin hit-ratio --bin tidecache-axum",
             "{linted} cargo test --quiet {programs} --doc",
+            "{linted} cargo test --quiet {programs} --test fuzz",
         ],
     },
     Step {
@@ -410,7 +411,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "git-features", about: "from git: the crate with several features, and the server",
+        name: "git-features", about: "from git: the crate with tokio and without std, the server",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
         from: &[RUST, &["tests/package"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
@@ -422,6 +423,34 @@ pub(super) const STEPS: &[Step] = &[
         from: &[],
         commands: &["{node-test} {tests:tests/adapters/next-webpack}"],
     },
+];
+
+/// Long searches, and tests of load, memory and kills, below tests/js. Like the files
+/// `*-packed.test.mjs` they run only on a release, unless they are named.
+pub(super) const LONG_FILES: &[&str] = &[
+    "cluster/balancers",
+    "cluster/bursts",
+    "cluster/edge",
+    "cluster/node-sockets",
+    "cluster/outages",
+    "http/crashes",
+    "http/deaths",
+    "http/eviction",
+    "http/growth",
+    "http/policy",
+    "local/bytes/memory",
+    "local/bytes/model",
+    "local/cache/loads-memory",
+    "local/cache/process",
+    "local/extend/persist-kills",
+    "local/extend/persist-writes",
+    "local/lru/model",
+    "local/model/grown-memory",
+    "local/model/platform",
+    "local/slots/adaptive",
+    "local/slots/growth",
+    "local/slots/samples",
+    "local/store/spaces",
 ];
 
 /// What [`Programs`] stands for.
