@@ -262,6 +262,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
+        name: "offline-site", about: "a VitePress site works offline by the guide",
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
+        from: &[PACKAGE, &["tests/frameworks", "tests/browser/lib", "docs/guides"]],
+        commands: &["{node-test} {tests:tests/frameworks!newest}"],
+    },
+    Step {
         name: "examples", about: "the examples of engines and the one in Rust run to their end",
         tier: Wide, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["examples"]],
@@ -415,6 +421,12 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
         from: &[RUST, &["tests/package"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
+    },
+    Step {
+        name: "offline-sites", about: "the newest Astro, Nuxt, React Router and SvelteKit offline",
+        tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS],
+        from: &[],
+        commands: &["{node-test} {tests:tests/frameworks/newest}"],
     },
     Step {
         name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
