@@ -78,6 +78,7 @@ test('a folder or an option that does not fit is an error, and nothing changes',
     [{ ...page, 'package.json': '', 'node_modules/a.html': PAGE }, {}, /folder that you deploy/],
     [page, { offlinePage: '/gone.html' }, /offlinePage is/],
     [page, { base: 'C:/docs/' }, /base is/],
+    [page, { base: '/docs/ ' }, /base is/],
     [page, { hashed: 1 }, /hashed has/],
     [page, { source: 'gone.js' }, /no service worker at/],
     [own('// by hand'), {}, /is another worker/],
@@ -97,7 +98,15 @@ test('a folder or an option that does not fit is an error, and nothing changes',
 
 test('the plugin and the function refuse the same wrong routes', async () => {
   const folder = await makeSite();
-  const matches = ['api/*', '/\\.png$/', '/*.{png,jpg}', '/a?b', 'https://a.example', () => true];
+  const matches = [
+    'api/*',
+    '/\\.png$/',
+    '/*.{png,jpg}',
+    '/a?b',
+    '/a ',
+    'https://a.example',
+    () => true,
+  ];
   const wrong = [
     ...matches.map((match) => ({ match })),
     ...[{ urlPattern: '/a' }, { plugins: [] }, { strategy: 'HttpSemantics' }, { method: 'post' }],

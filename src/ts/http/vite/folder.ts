@@ -116,7 +116,7 @@ function readFolder(folder: string | URL, { base = '/', hashed = [] }: FolderOpt
   if (!names.some(isPage)) {
     throw wrongType(`${outDir} has no page (*.html); ${remedy}`);
   }
-  if (!/^\/(?!\/)[^?#\\]*$/.test(readString(base, 'base'))) {
+  if (!/^\/(?!\/|.*\s$)[^?#\\]*$/.test(readString(base, 'base'))) {
     throw wrongType(`base is ${describe(base)}; give a path such as '/docs/'`);
   }
   const isHashed = readPatterns(hashed, 'hashed');

@@ -36,7 +36,7 @@ const FETCH_NAMES = [
   'referrerPolicy',
 ];
 /** A path without a query, or a URL with a path; neither has the syntax of RegExps or globs. */
-const PATTERN = /^(?!.*[\\{#])(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
+const PATTERN = /^(?!.*([\\{#]|\s$))(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
 
 /** Returns the checked routes. */
 export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
