@@ -198,3 +198,16 @@ test('the window of W-TinyLFU is the hundredth that it is said to be', async () 
     );
   });
 });
+
+test('whatIf is drawn as a curve for each policy, and more capacity gives more hits', async () => {
+  await visit('live', async (page) => {
+    await slide(page, 'speed', 75);
+    await page.getByLabel('Eviction policy').selectOption('sieve');
+    await page.waitForFunction(() => document.querySelectorAll('.what-if circle').length === 12);
+    await page.locator('.what-if summary').click();
+    await waitForText(page, '.what-if thead', /^capacityLRUAdaptiveSIEVE$/);
+    const cells = await page.locator('.what-if td:nth-child(2)').allTextContents();
+    const [half, same, double] = cells.map((cell) => parseFloat(cell));
+    assert.ok(0 < half && half < same && same < double, `${cells}`);
+  });
+});

@@ -88,6 +88,16 @@ export const LIVE_MARKUP = `
       </div>
     </form>
     <div>
+      <section class="card what-if" aria-labelledby="what-if-title">
+        <h2 id="what-if-title">Hit rate at other capacities</h2>
+        <p class="note">Estimated by <code>whatIf(pages)</code> from the requests so far.</p>
+        <ul class="legend"></ul>
+        <div class="chart" role="img" aria-label="The estimated hit rate by capacity and policy">
+        </div>
+        <details><summary>Show as a table</summary>
+          <table class="numbers"><caption class="unseen">Hit rates by capacity</caption></table>
+        </details>
+      </section>
       <div class="halves">
         <section class="card" aria-labelledby="counts-title">
           <h2 id="counts-title">Counts</h2>

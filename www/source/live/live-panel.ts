@@ -15,6 +15,7 @@ import { LiveLoad, type LoadSettings } from './live-load';
 import { drawMap, fillMapTable } from './live-map';
 import { LIVE_MARKUP } from './live-markup';
 import { PlacesMap } from './places-map';
+import { WhatIfCurve } from './what-if-curve';
 
 const SPAN_MS = 30_000;
 const WINDOW_MS = 2_000;
@@ -65,6 +66,8 @@ export class LivePanel extends Panel {
       signal,
     );
     const places = new PlacesMap(this.find('.places'));
+    const curve = new WhatIfCurve(this.find('.what-if'));
+    curve.draw(load);
     const placeOf = (key: string): string => places.describe(load, key);
     const entries = new EntriesTable(this.find('.entries'), () => load, placeOf, signal);
     this.listen('form', 'input', () => {
@@ -104,6 +107,7 @@ export class LivePanel extends Panel {
     });
     every(drawingMs(), signal, () => {
       this.#draw(load, chart);
+      curve.draw(load);
       places.draw(load);
       void entries.draw();
     });
