@@ -97,7 +97,7 @@ const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
  * @throws {CacheError} `ERR_CACHE_CLOSED`
  */
 export function whatIf(cache: Measured): WhatIfWatch {
-  return watch(metricsOf(cache));
+  return watch(metricsOf(cache, ''));
 }
 
 /**
@@ -274,13 +274,14 @@ function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   }));
 }
 
-function metricsOf(cache: Measured): Metrics & { readonly events?: readonly string[] } {
+function metricsOf(
+  cache: Measured,
+  orElse = ', or a DistributedCache',
+): Metrics & { readonly events?: readonly string[] } {
   const of = Object(cache) as Record<symbol, (() => Metrics) | undefined>;
   const read = of[Symbol.for('tidecache.metrics')];
   if (typeof read !== 'function') {
-    throw wrongType(
-      `the cache is ${describe(cache)}; give a TTLCache of this package, or a DistributedCache`,
-    );
+    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package${orElse}`);
   }
   return read.call(cache);
 }

@@ -57,6 +57,8 @@ const WARM_UP_READS = 8;
 const TOLERANCE = 0.1;
 /** How many misses may wait for their fill. Some never get one. */
 const MISSED_MAX = 4096;
+/** The fewest writes between two checks of the sample's size. */
+const CHECK_WRITES_MIN = 100;
 const FILTER_MASK = 2 ** 15 - 1;
 
 /** Starts watching a cache, or joins the simulation that it has. */
@@ -178,7 +180,9 @@ class Simulation implements Observer {
       this.#sample.awaitFill(entry.key);
     }
     const fills = staleMs !== undefined || entry.isFilled || this.#fillBalance > 0;
-    this.#read(entry.key, now, staleMs, isFresh && fills ? entry : undefined);
+    // A stale hit without a load is that of `getEntry` with `allowStale`.
+    const accepted = isFresh ? staleMs : (staleMs ?? Infinity);
+    this.#read(entry.key, now, accepted, isFresh && fills ? entry : undefined);
   }
 
   miss(key: string, staleMs?: number): void {
@@ -223,7 +227,7 @@ class Simulation implements Observer {
     }
     // How many entries fit into `maxWeight` shows only as they come. Amortised O(1).
     if (--this.#writesUntilCheck < 0 && this.#store !== undefined) {
-      this.#writesUntilCheck = Math.max(this.#store.slots.size, TWIN_ENTRIES);
+      this.#writesUntilCheck = Math.max(this.#store.slots.size, CHECK_WRITES_MIN);
       if (Math.abs(Math.log2(this.#wantedRate() / sample.rate)) > 1) {
         this.#resample(now);
       }
@@ -419,8 +423,8 @@ class Sample {
 
   #regroup(entry: Sampled, groups: readonly string[]): void {
     for (const group of entry.groups) {
-      const keys = this.groups.get(group)!;
-      if (keys.delete(entry.key) && keys.size === 0) {
+      const keys = this.groups.get(group);
+      if (keys?.delete(entry.key) === true && keys.size === 0) {
         this.groups.delete(group);
       }
     }

@@ -9,7 +9,7 @@ import { DataPointType, MeterProvider, MetricReader } from '@opentelemetry/sdk-m
 import { load } from '../../lib/package.mjs';
 
 const { TTLCache } = await load();
-const { instrument, metricsText, publish } = await load('tidecache/metrics');
+const { instrument, metricsText, publish, whatIf } = await load('tidecache/metrics');
 
 /** Returns a cache that has counted something, with a namespace that has too. */
 async function used(name = 'users') {
@@ -184,4 +184,17 @@ test('what is no cache, no API and no channel is a TypeError', () => {
     assert.throws(() => instrument(cache, wrong), refusal);
     assert.throws(() => publish(cache, wrong ?? {}), refusal);
   }
+});
+
+test('instrument exports the estimates of a whatIf that begins later', async () => {
+  const reader = new Reader();
+  const cache = new TTLCache({ name: 'sized', maxSize: 10 });
+  const end = instrument(cache, { metrics: new MeterProvider({ readers: [reader] }) });
+  whatIf(cache);
+  for (let at = 0; at < 1_000; at++) await cache.getOrSet(`k${at % 20}`, () => 1);
+  const { dataPoints } = (await reader.read()).get('tidecache.what_if_hit_ratio');
+  const attributes = { cache: 'sized', namespace: '', policy: 'lru', factor: 2 };
+  assert.deepEqual([dataPoints[2].attributes, dataPoints[2].value], [attributes, 0.98]);
+  assert.equal(dataPoints.length, 8);
+  end();
 });
