@@ -82,7 +82,7 @@ export class Declarations {
 
   /** Whether `node` is a property of a class whose constructor has an option of that name. */
   mirrorsOption(node) {
-    if (!ts.isPropertyDeclaration(node)) return false;
+    if (!ts.isPropertyDeclaration(node) && !ts.isGetAccessor(node)) return false;
     const options = node.parent.members.find(ts.isConstructorDeclaration)?.parameters[0];
     const option = options && this.#checker.getTypeAtLocation(options).getProperty(nameOf(node));
     return option !== undefined;
