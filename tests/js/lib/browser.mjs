@@ -57,7 +57,7 @@ export class Browser {
   #cache(held) {
     const urlOf = (request) => new URL(request.url ?? request, 'http://origin.test').href;
     return {
-      keys: async () => [...held.keys()].map((url) => new Request(url)),
+      keys: async () => [...held].map(([url, { asked }]) => new Request(url, { headers: asked })),
       match: async (request) => {
         const { body, headers } = held.get(urlOf(request)) ?? {};
         return body && new Response(body, { headers });
@@ -70,7 +70,7 @@ export class Browser {
         if (this.bytes() - before + body.size > this.quota) {
           throw new DOMException('there is no room', 'QuotaExceededError');
         }
-        held.set(urlOf(request), { body, headers });
+        held.set(urlOf(request), { body, headers, asked: request.headers });
       },
     };
   }

@@ -7,11 +7,15 @@
 
 import type { Bucket } from '../storage/bucket.js';
 import { TooLong } from '../storage/buffered-body.js';
+import { CALL_MS } from '../storage/timeouts.js';
 
 /** How many bytes a reader may be behind. */
 const AHEAD = { highWaterMark: 1_048_576, size: (chunk: Uint8Array) => chunk.byteLength };
 
 type Controller = ReadableStreamDefaultController<Uint8Array>;
+
+const isFull = (half: Controller | undefined): boolean =>
+  half !== undefined && (half.desiredSize ?? 0) <= 0;
 
 /** A body as two streams. If the caller cancels its stream, that of the store gets an error. */
 export class SplitBody {
@@ -68,7 +72,14 @@ export class SplitBody {
     try {
       for (;;) {
         while (!this.#hasRoom()) {
-          await new Promise<void>((resolve) => (this.#wake = resolve));
+          const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+          if (this.#caller && !isFull(this.#caller)) {
+            // The caller waits for the store, which may never continue.
+            unless(woken, CALL_MS, () => {
+              this.giveUp(new Error('the storage has stopped writing'));
+            });
+          }
+          await woken;
         }
         const { done, value } = await this.#reader.read();
         if (done) {
@@ -92,8 +103,6 @@ export class SplitBody {
   }
 
   #hasRoom(): boolean {
-    const isFull = (half: Controller | undefined): boolean =>
-      half !== undefined && (half.desiredSize ?? 0) <= 0;
     const ignoresCaller = this.#isAtStorePace && this.#store !== undefined;
     return !(isFull(this.#store) || (!ignoresCaller && isFull(this.#caller)));
   }
@@ -183,10 +192,16 @@ export const waitMsFor = (headers: string): number =>
     ? FILE_WAIT_MS
     : SHORT_WAIT_MS;
 
+/** Sets a timer that keeps no process alive. */
+export function later(ms: number, call: () => void): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(call, ms);
+  (timer as { unref?: () => void }).unref?.();
+  return timer;
+}
+
 /** Calls `late` after `ms` unless `ended` has resolved. The timer keeps no process alive. */
 export function unless(ended: Promise<unknown>, ms: number, late: () => void): void {
-  const timer = setTimeout(late, ms);
-  (timer as { unref?: () => void }).unref?.();
+  const timer = later(ms, late);
   void ended.then(() => {
     clearTimeout(timer);
   });

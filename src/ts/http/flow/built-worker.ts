@@ -11,6 +11,7 @@ import {
   PRECACHES,
   PrecacheStore,
 } from '../storage/precache-store.js';
+import { storedOr } from '../storage/timeouts.js';
 import { Pages, type PageOptions } from './pages.js';
 import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 
@@ -42,13 +43,11 @@ export function serveFiles(
     list.add({ ...file, url: /^\w[\w./-]*$/.test(file.url) ? base + file.url : resolve(file.url) });
   }
   const store = new PrecacheStore(BUILT, list);
-  const serve = async (file: ListedFile, event?: HandlerContext, request?: Request) => {
-    const stored = await store.match(file, request).catch(() => undefined);
-    if (!stored) {
+  const serve = (file: ListedFile, event?: HandlerContext, request?: Request) =>
+    storedOr(store.match(file, request), () => {
       event?.waitUntil?.(store.repair());
-    }
-    return stored ?? fetch(request ?? file.url);
-  };
+      return fetch(request ?? file.url);
+    });
   const match = (url: string, event?: HandlerContext): Promise<Response | undefined> =>
     serve(list.find(resolve(url))!, event).catch(() => undefined);
   const pages = new Pages({ ...options, list, match });

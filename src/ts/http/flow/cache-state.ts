@@ -9,11 +9,10 @@ import { headText } from '../rules/fields.js';
 import { retryCompileAsync, httpModule } from '../rules/module.js';
 import { Rules } from '../rules/rules.js';
 import type { HttpCacheEvent, HttpCacheStats } from '../rules/types.js';
-import { Bucket, type BucketHost } from '../storage/bucket.js';
+import { Bucket, PRECACHE, type BucketHost } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
 import type { Limits } from '../storage/records.js';
-import { removalOf, type RemovalFilter } from '../storage/removal.js';
-import { DEFER_MS } from '../storage/response-store.js';
+import { removalOf, withRemoval, type Removal, type RemovalFilter } from '../storage/removal.js';
 import {
   cacheStorage,
   namesBelow,
@@ -23,11 +22,15 @@ import {
   type BucketChange,
   type ChangeMessage,
 } from '../storage/storage.js';
-import { OpenBodies, SHORT_WAIT_MS, type SplitBody } from './bodies.js';
+import { inTime, STORAGE_WAIT_MS } from '../storage/timeouts.js';
+import { later, OpenBodies, SHORT_WAIT_MS, type SplitBody } from './bodies.js';
 import { Collapsing } from './collapsing.js';
 
-/** Name of the bucket with precached files. */
-export const PRECACHE = 'precache';
+export { PRECACHE };
+
+/** A pause is this time without requests. Under steady load, each tenth such period is one. */
+const PAUSE_MS = 1_000;
+const BUSY_PERIODS_MAX = 10;
 
 /** The part of their limits that the buckets use after the quota was exceeded. */
 const USABLE_AFTER_QUOTA = 0.8;
@@ -90,7 +93,13 @@ export class CacheState implements BucketHost {
   readonly #work = new Set<Promise<unknown>>();
   /** The part of their limits that the buckets may use. */
   #usable = 1;
-  #isQuotaScheduled = false;
+  #isQuotaDue = false;
+  #isMaintenanceScheduled = false;
+  /** The last maintenance. `settled` does not wait for it, since it repeats while it fails. */
+  #maintenance = Promise.resolve();
+  /** The largest `maxAgeSeconds` of the strategies of each bucket, in milliseconds. */
+  readonly #maxAges = new Map([['default', Infinity]]);
+  outdated: readonly Removal[] = [];
   /** Prefix of the names of its buckets in the storage. No other cache has the same. */
   readonly prefix: string;
   #channel: BroadcastChannel | undefined;
@@ -119,7 +128,7 @@ export class CacheState implements BucketHost {
    * Sets the limits of a strategy's bucket.
    * @throws {RangeError} another strategy has set other limits.
    */
-  register({ cacheName, maxBytes, maxEntries }: StrategyConfig): void {
+  register({ cacheName, maxBytes, maxEntries, maxAgeMs }: StrategyConfig): void {
     const before = this.#ownLimits.get(cacheName);
     const own = {
       maxBytes: before?.maxBytes ?? maxBytes,
@@ -131,6 +140,7 @@ export class CacheState implements BucketHost {
         `two strategies set different limits for '${cacheName}'; use equal limits or two names`,
       );
     }
+    this.#maxAges.set(cacheName, Math.max(maxAgeMs, this.#maxAges.get(cacheName) ?? 0));
     if (!before || own.maxBytes !== before.maxBytes || own.maxEntries !== before.maxEntries) {
       this.#ownLimits.set(cacheName, own);
       const bucket = this.buckets.get(cacheName) ?? this.#opening.get(cacheName);
@@ -163,7 +173,7 @@ export class CacheState implements BucketHost {
   }
 
   /**
-   * Resolves with a bucket after its records are loaded. Waits for `init` if it is in progress.
+   * Resolves with a bucket after it has tried to open its store. Waits for a running `init`.
    * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
    */
   async ready(name: string): Promise<Bucket> {
@@ -173,7 +183,7 @@ export class CacheState implements BucketHost {
     await httpModule.compiling;
     try {
       const bucket = this.bucket(name);
-      await bucket.ready();
+      await bucket.reopen();
       return bucket;
     } catch (error) {
       if (await retryCompileAsync(error)) {
@@ -231,11 +241,17 @@ export class CacheState implements BucketHost {
   }
 
   /** Resolves with all buckets of this cache, including those that only other contexts use. */
-  async all(): Promise<readonly Bucket[]> {
+  async all(isWanted: (name: string) => boolean = () => true): Promise<readonly Bucket[]> {
     this.checkOpen();
-    const stored = namesBelow(this.prefix, await storedNames(this.config.storage));
-    const names = new Set([...this.buckets.keys(), ...stored]);
-    return Promise.all(Array.from(names, (name) => this.ready(name)));
+    const [names] = await this.#names();
+    return Promise.all(names.filter(isWanted).map((name) => this.ready(name)));
+  }
+
+  /** Resolves with the names of the known buckets, and the storage's listing, which may fail. */
+  async #names(): Promise<[string[], Promise<string[]>]> {
+    const listing = storedNames(this.config.storage).then((all) => namesBelow(this.prefix, all));
+    const stored = await listing.catch(() => []);
+    return [[...new Set([...this.buckets.keys(), ...stored])], listing];
   }
 
   /**
@@ -255,15 +271,48 @@ export class CacheState implements BucketHost {
     return true;
   }
 
-  /** Divides the quota again, after a delay, because a request may be waiting. */
   #scheduleQuota(): void {
-    if (!this.#isQuotaScheduled && cacheStorage(this.config.storage)) {
-      this.#isQuotaScheduled = true;
-      setTimeout(() => {
-        this.#isQuotaScheduled = false;
-        void (this.isClosed || this.track(this.#divideQuota()));
-      }, DEFER_MS);
+    if (cacheStorage(this.config.storage)) {
+      this.#isQuotaDue = true;
+      this.scheduleMaintenance();
     }
+  }
+
+  /** Does the work that no response needs at the next pause. */
+  scheduleMaintenance(): void {
+    const requests = (): number => this.counts.hits + this.counts.misses;
+    const wait = (period: number, before = requests()): void => {
+      later(PAUSE_MS, () => {
+        if (requests() !== before && period < BUSY_PERIODS_MAX) {
+          wait(period + 1);
+        } else if (!this.isClosing) {
+          this.#maintenance = this.#maintenance.then(() => this.#maintain());
+        }
+      });
+    };
+    if (!this.#isMaintenanceScheduled) {
+      this.#isMaintenanceScheduled = true;
+      wait(1);
+    }
+  }
+
+  async #maintain(): Promise<void> {
+    this.#isMaintenanceScheduled = false;
+    if (this.#isQuotaDue && !this.isClosing) {
+      this.#isQuotaDue = false;
+      await this.track(this.#divideQuota());
+    }
+    const maintain = (bucket: Bucket): Promise<void> => {
+      const maxAgeMs = this.removesExpired && this.#maxAges.get(bucket.name);
+      return bucket.maintain(maxAgeMs ? this.config.now() - maxAgeMs : -Infinity);
+    };
+    const repeat = async (): Promise<void> => {
+      for (const removal of this.outdated) {
+        await this.#invalidate(removal);
+      }
+    };
+    // What fails here was reported at its first failure, or is not needed.
+    await Promise.allSettled([repeat(), ...Array.from(this.buckets.values(), maintain)]);
   }
 
   /**
@@ -288,15 +337,43 @@ export class CacheState implements BucketHost {
 
   /**
    * Removes all matching responses from all buckets, including those that only other contexts use.
-   * Resolves with their number.
+   * Resolves with their number; rejects if some may be left.
    */
-  async removeAll(removed: RemovalFilter, sparesPrecache = false): Promise<number> {
-    const removal = removalOf(removed);
-    const buckets = sparesPrecache ? evictable(await this.all()) : await this.all();
-    return sum(await Promise.all(buckets.map((bucket) => bucket.purge(removal))));
+  async removeAll(removed: RemovalFilter): Promise<number> {
+    this.checkOpen();
+    return this.#purge(removalOf(removed), false);
   }
 
-  /** Removes responses that an unsafe request has made invalid, from all buckets. */
+  async #purge(removal: Removal, isOfWrite: boolean): Promise<number> {
+    const [names, listing] = await this.#names();
+    // After a write precached files stay, because the application needs them without a network.
+    const purges = names
+      .filter((name) => !isOfWrite || name !== PRECACHE)
+      .map(async (name) => {
+        const bucket = await this.ready(name);
+        const isStored = (await listing.catch(() => names)).includes(name);
+        return bucket.purge(removal, { isOfWrite, isStored });
+      });
+    await Promise.allSettled(purges);
+    await listing;
+    return sum(await Promise.all(purges));
+  }
+
+  /** Stores one of the `outdated` removals. After a failure the next pause repeats it. */
+  async #invalidate(removal: Removal): Promise<void> {
+    try {
+      await this.#purge(removal, true);
+      this.outdated = this.outdated.filter((other) => other !== removal);
+    } catch (error) {
+      this.scheduleMaintenance();
+      throw error;
+    }
+  }
+
+  /**
+   * Removes responses that an unsafe request has made invalid, from all buckets. It resolves in
+   * time whatever the storage does; this context no longer serves them then.
+   */
   async forgetOutdated(
     rules: Rules,
     { method, url }: Pick<Request, 'method' | 'url'>,
@@ -312,8 +389,11 @@ export class CacheState implements BucketHost {
       const urls = targets.flatMap((target) =>
         rules.invalidates({ method, url: target, headers: '' }, answer),
       );
-      // Precached files stay, because the application needs them without a network.
-      await (urls.length > 0 && !this.isClosed && this.removeAll({ urls }, true));
+      if (urls.length > 0 && !this.isClosed) {
+        const removal = removalOf({ urls });
+        this.outdated = withRemoval(this.outdated, removal);
+        await within(STORAGE_WAIT_MS, this.track(this.#invalidate(removal), url));
+      }
     };
     await this.track(forget(), url);
   }
@@ -388,6 +468,8 @@ export class CacheState implements BucketHost {
     await within(SHORT_WAIT_MS, this.settled());
     await this.openBodies.close();
     await this.settled();
+    await this.#maintenance;
+    await (this.#isMaintenanceScheduled && !this.isClosed && this.#maintain());
     this.isClosed = true;
     this.#channel?.close();
   }
@@ -410,7 +492,7 @@ export class CacheState implements BucketHost {
 /** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */
 async function estimate(): Promise<StorageEstimate> {
   try {
-    return await navigator.storage.estimate();
+    return await inTime(navigator.storage.estimate());
   } catch {
     return {};
   }

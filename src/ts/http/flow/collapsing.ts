@@ -6,6 +6,8 @@
 import { endFlight } from '../../base/single-flight.js';
 import { abortable, within } from '../../base/waiting.js';
 import type { StoredHead } from '../rules/rules.js';
+import { STORAGE_WAIT_MS } from '../storage/timeouts.js';
+import { unless } from './bodies.js';
 
 /** Longest time to wait for another request, because some bodies never end. */
 const WAIT_MS = 10_000;
@@ -36,6 +38,11 @@ export class Turn {
   /** Without `onLeave`, the turn blocks no other request. Requests that have waited get those. */
   constructor(onLeave = nothing) {
     this.#onLeave = onLeave;
+  }
+
+  /** Ends the turn soon, even if the storage never finishes its write. */
+  limit(): void {
+    unless(this.ended, STORAGE_WAIT_MS, this.leave);
   }
 
   /** Ends the turn, and drops its reference to the request. Further calls have no effect. */

@@ -3,6 +3,7 @@
  * the response continues within `waitUntil`.
  */
 
+import { within } from '../../base/waiting.js';
 import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
@@ -12,6 +13,7 @@ import { keyOf, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
+import { STORAGE_WAIT_MS } from '../storage/timeouts.js';
 import { LONG_WAIT_MS, unless, type SplitBody } from './bodies.js';
 import type { CacheState } from './cache-state.js';
 import type { Turn } from './collapsing.js';
@@ -82,6 +84,8 @@ export class Exchange {
   /** Bytes of the stored body in the response. */
   servedBytes = 0;
   #preload: Promise<unknown> | undefined;
+  /** How much longer it waits for the storage; without a limit if the network is no way out. */
+  storageWaitMs = STORAGE_WAIT_MS;
   /** The key under which the request is looked up. */
   key = '';
   /** Whether a response was already served, so that a network request is not counted as a miss. */
@@ -142,6 +146,7 @@ export class Exchange {
       }
       return withoutRedirectFlag(this.request, instead);
     } finally {
+      this.storageWaitMs = Infinity;
       if (this.#preload !== undefined) {
         // Browsers warn of a preload that is not used.
         this.background(this.#preload.catch(() => undefined));
@@ -188,9 +193,25 @@ export class Exchange {
     return ended;
   }
 
+  /** Resolves as a call of the bucket does, or with `undefined` when the request's time is up. */
+  async waitFor<T>(call: Promise<T>): Promise<T | undefined> {
+    const start = performance.now();
+    const result = await within(Math.max(0, this.storageWaitMs), call);
+    this.storageWaitMs -= performance.now() - start;
+    return result;
+  }
+
   /** Resolves with the stored response that matches, fresh or stale. */
   async lookup(): Promise<StoredRecord | undefined> {
-    await this.bucket.ready();
+    const { bucket } = this;
+    await (bucket.isReady || this.waitFor(bucket.ready()));
+    const found = this.#choose();
+    // Without the network, a store that has failed to open is worth another attempt.
+    const isFinal = found !== undefined || bucket.isOpen || this.storageWaitMs < Infinity;
+    return isFinal ? found : bucket.open().then(() => this.#choose());
+  }
+
+  #choose(): StoredRecord | undefined {
     const { maxAgeMs } = this.config;
     const now = this.now();
     const fitting = variantsOf(this).filter((record) => {
@@ -244,6 +265,7 @@ export class Exchange {
           : send(request, this.#network, options, conditional);
       return await answerOf(await sending, { ...times, receivedAt: this.now() }, isTimed);
     } catch (error) {
+      this.storageWaitMs = request.signal.aborted ? 0 : Infinity;
       for (const plugin of this.plugins('fetchDidFail')) {
         await plugin.fetchDidFail!({ ...this.call(), error });
       }

@@ -72,9 +72,11 @@ export const networkOnly: Flow = async (exchange) => {
 };
 
 /** Serves the stored response, else answers 504. */
-export const cacheOnly: Flow = async (exchange) =>
-  (isRead(exchange.head) ? await fromCache(exchange) : undefined) ??
-  gatewayTimeout(exchange, 'CacheOnly, and it is not stored');
+export const cacheOnly: Flow = async (exchange) => {
+  exchange.storageWaitMs = Infinity;
+  const stored = isRead(exchange.head) ? await fromCache(exchange) : undefined;
+  return stored ?? gatewayTimeout(exchange, 'CacheOnly, and it is not stored');
+};
 
 /**
  * Resolves with the stored response, if there is one. With `isFirst`, a response that may belong to
@@ -146,7 +148,7 @@ async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
   if (turn.hasWaited) {
     // A request that comes after the whole response waits only for the store.
     state.counts.coalesced += isWriting ? 0 : 1;
-    await bucket.refresh();
+    await exchange.waitFor(bucket.refresh());
   }
   return turn;
 }

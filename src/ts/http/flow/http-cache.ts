@@ -31,6 +31,7 @@ import type {
 } from '../rules/types.js';
 import { checkOpaque, readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
 import type { ListedFile } from '../storage/precache-list.js';
+import { notRemoved } from '../storage/storage.js';
 import { callFetch, requestOf } from './any-fetch.js';
 import { CacheState } from './cache-state.js';
 import { Exchange, type Incoming } from './exchange.js';
@@ -232,6 +233,7 @@ export class HttpCache {
   /**
    * Removes responses by URL, prefix of URLs, or tag. Resolves with their number.
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: all options are missing, or a URL is invalid.
+   * @throws {CacheError} `ERR_CACHE_STORAGE`: the storage has failed, and some may be left.
    */
   async purge(options: PurgeOptions): Promise<number> {
     checkNames(options, ['url', 'prefix', 'tag']);
@@ -242,21 +244,25 @@ export class HttpCache {
     const exact = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
     const urls = exact === undefined ? [] : [exact];
-    const count = await this.#precache.purge({ urls, prefix: start, tag });
+    const count = await this.#precache.purge({ urls, prefix: start, tag }).catch(notRemoved);
     this.#state.emit('purged', exact ?? start ?? '', '', `${count} entries`);
     return count;
   }
 
-  /** Removes the responses of one user. Resolves with their number. */
+  /** Removes the responses of one user. Resolves with their number, or rejects like `purge`. */
   async clearPartition(partition: string): Promise<number> {
-    const count = await this.#state.removeAll({ partition: readString(partition, 'partition') });
-    await Promise.all([...this.#state.buckets.values()].map((bucket) => bucket.compact()));
+    const count = await this.#state
+      .removeAll({ partition: readString(partition, 'partition') })
+      .catch(notRemoved);
+    await Promise.all([...this.#state.buckets.values()].map((bucket) => bucket.compact())).catch(
+      notRemoved,
+    );
     return count;
   }
 
-  /** Removes all responses. Resolves with their number. */
+  /** Removes all responses. Resolves with their number, or rejects like `purge`. */
   async clear(): Promise<number> {
-    return this.#precache.purge({ prefix: '' });
+    return this.#precache.purge({ prefix: '' }).catch(notRemoved);
   }
 
   /** Returns the counters, frozen. */

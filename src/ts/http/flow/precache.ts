@@ -35,8 +35,9 @@ import {
   type Removal,
   type RemovalFilter,
 } from '../storage/removal.js';
-import { DEFER_MS, isQuota } from '../storage/response-store.js';
+import { isQuota } from '../storage/response-store.js';
 import { cacheStorage } from '../storage/storage.js';
+import { cacheNames, inTime, storedOr, timed } from '../storage/timeouts.js';
 import { evictable, PRECACHE, type CacheState } from './cache-state.js';
 import type { Incoming } from './exchange.js';
 import { send, usualType, type Network } from './network.js';
@@ -96,7 +97,7 @@ export class Precache {
     if (this.#files) {
       return this.#files.serve(file, request, context);
     }
-    return (await this.#readOfWorker(file)) ?? this.#answer(request, context);
+    return storedOr(this.#readOfWorker(file), () => this.#answer(request, context));
   }
 
   /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */
@@ -131,7 +132,7 @@ export class Precache {
 
   /** Removes responses from all buckets and precaches. Resolves with their number. */
   async purge(removed: RemovalFilter): Promise<number> {
-    const bucket = (await this.#state.all()).find(({ name }) => name === PRECACHE);
+    const [bucket] = await this.#state.all((name) => name === PRECACHE);
     const before = bucket?.records.all() ?? [];
     const count = await this.#state.removeAll(removed);
     await this.#dropCopies(before, bucket?.records.all() ?? []);
@@ -223,6 +224,8 @@ function readEntry(entry: unknown): ListedFile {
 const REMOVALS = '/.tidecache/removals';
 /** The header field of a cache key that holds its {@link FileNote}. */
 const NOTE = 'tidecache-file';
+/** How long the search for missing files is deferred. */
+const DEFER_MS = 100;
 /** How often the search for missing files is deferred while there are hits. */
 const PAUSES_MAX = 20;
 /** Extensions of files that are never HTML. */
@@ -267,9 +270,25 @@ class WorkerFiles extends PrecacheStore {
       // Browsers warn of a preload that is not used.
       context?.waitUntil?.(Promise.allSettled([context.preloadResponse]));
     }
-    const stored = await this.match(file, request).catch((error: unknown) => {
-      state.emit('error', request.url, PRECACHE, String(error), error);
+    const stored = this.#stored(file, request, context);
+    stored.catch((error: unknown) => {
+      state.reportError(error, request.url, PRECACHE);
     });
+    return storedOr(stored, async () => {
+      state.emit('miss', request.url, PRECACHE, 'asked the network');
+      const response = await send(request, this.#network, { cache: 'reload' });
+      return this.#withStatus(request, response, { fwd: 'uri-miss', fwdStatus: response.status });
+    });
+  }
+
+  /** Resolves with a listed file, if it is stored or can be stored now. */
+  async #stored(
+    file: ListedFile,
+    request: Request,
+    context?: HandlerContext,
+  ): Promise<Response | undefined> {
+    const state = this.#state;
+    const stored = await this.match(file, request);
     if (!stored) {
       return this.#recover(file, request, context);
     }
@@ -291,7 +310,7 @@ class WorkerFiles extends PrecacheStore {
   }
 
   protected override async keys(): Promise<string[]> {
-    const notes = await notesOf(await caches.open(this.cacheName));
+    const notes = await notesOf(await timed(caches).open(this.cacheName));
     this.held = new Map(notes.map((note) => [note.key, note]));
     return [...this.held.keys()];
   }
@@ -307,7 +326,7 @@ class WorkerFiles extends PrecacheStore {
     const tags = response.headers.get('cache-tag')?.split(/\s*,\s*/) ?? [];
     const note = { key, url, bytes: bytes.byteLength, tags };
     const request = new Request(key, { headers: { [NOTE]: JSON.stringify(note) } });
-    const cache = await caches.open(this.cacheName);
+    const cache = await inTime(caches.open(this.cacheName));
     await cache.put(request, response.clone()).catch(async (error: unknown) => {
       if (!isQuota(error)) {
         throw error;
@@ -317,7 +336,9 @@ class WorkerFiles extends PrecacheStore {
       await cache.put(request, response);
     });
     // A purge records its removal before it lists files, so it or this check removes the file.
-    if ((await removalsOf(cache)).some((one) => askedAt < one.at && isSelected(one, note))) {
+    if (
+      (await inTime(removalsOf(cache))).some((one) => askedAt < one.at && isSelected(one, note))
+    ) {
       await cache.delete(key, { ignoreVary: true });
     } else {
       this.held.set(key, note);
@@ -365,8 +386,12 @@ class WorkerFiles extends PrecacheStore {
     }
   }
 
-  /** Stores and serves a missing file. If it cannot be stored, forwards the request. */
-  async #recover(file: ListedFile, request: Request, context?: HandlerContext): Promise<Response> {
+  /** Stores and serves a missing file. Resolves with `undefined` if it cannot be stored. */
+  async #recover(
+    file: ListedFile,
+    request: Request,
+    context?: HandlerContext,
+  ): Promise<Response | undefined> {
     const parts = { fwd: 'uri-miss', fwdStatus: 200, stored: true } as const;
     const missing = isPage(file.url) ? await this.missing(this.list.all()).catch(() => []) : [];
     if (missing.some(({ url }) => !isPage(url))) {
@@ -374,13 +399,9 @@ class WorkerFiles extends PrecacheStore {
       context?.waitUntil?.(work);
     } else if (await this.fill([file]).catch(() => false)) {
       const stored = await this.match(file, request);
-      if (stored) {
-        return this.#withStatus(request, stored, parts);
-      }
+      return stored && this.#withStatus(request, stored, parts);
     }
-    this.#state.emit('miss', request.url, PRECACHE, 'asked the network');
-    const response = await send(request, this.#network, { cache: 'reload' });
-    return this.#withStatus(request, response, { fwd: 'uri-miss', fwdStatus: response.status });
+    return undefined;
   }
 
   /** Returns a response with this cache's `Cache-Status` in place of the stored one. */
@@ -410,32 +431,33 @@ async function purgeFiles(
   own?: WorkerFiles,
 ): Promise<number> {
   const removal = removalOf(removed);
-  const urls: string[] = [];
+  let count = 0;
   for (const cacheName of await precachesOf(name)) {
-    const cache = await caches.open(cacheName);
+    const cache = await timed(caches).open(cacheName);
     const removals = withRemoval(await removalsOf(cache), removal);
     // A purge has to work when there is no space left.
-    await cache.put(REMOVALS, new Response(JSON.stringify(removals))).catch(() => undefined);
-    for (const { key, url } of (await notesOf(cache)).filter((note) => isSelected(removal, note))) {
+    const put = cache.put(REMOVALS, new Response(JSON.stringify(removals)));
+    await put.catch((error: unknown) => (isQuota(error) ? undefined : put));
+    const notes = (await notesOf(cache)).filter((note) => isSelected(removal, note));
+    // The copies go first: after a failure, only the files would tell a second purge of them.
+    await dropCopies(name, (url) => notes.some((note) => note.url === url));
+    for (const { key } of notes) {
       await cache.delete(key, { ignoreVary: true });
       own?.held.delete(key);
-      urls.push(url);
     }
+    count += notes.length;
   }
-  await dropCopies(name, (url) => urls.includes(url));
-  return urls.length;
+  return count;
 }
 
 /** Resolves with the file of a key from any precache of a name. */
 async function readFile(name: string, key: string): Promise<Response | undefined> {
-  const read = (cacheName: string) => caches.match(key, { cacheName, ignoreVary: true });
+  const read = (cacheName: string) => timed(caches).match(key, { cacheName, ignoreVary: true });
   return (await Promise.all((await precachesOf(name)).map(read))).find(Boolean);
 }
 
 async function precachesOf(name: string): Promise<string[]> {
-  // Where storage is forbidden, nothing is stored.
-  const names = await caches.keys().catch(() => []);
-  return names.filter((one) => one.startsWith(`${PRECACHES}${name}/`));
+  return (await cacheNames()).filter((one) => one.startsWith(`${PRECACHES}${name}/`));
 }
 
 async function notesOf(cache: Cache): Promise<FileNote[]> {

@@ -65,15 +65,18 @@ async function find(exchange: Exchange): Promise<Found | undefined> {
 /** Resolves with a response if the network is not needed, else with `undefined`. */
 async function fromCache(exchange: Exchange): Promise<Response | undefined> {
   const { cache } = exchange.request;
+  const isCacheOnly =
+    cache === 'only-if-cached' ||
+    /only-if-cached/i.test(fieldOf(exchange.head.headers, 'cache-control') ?? '');
+  if (isCacheOnly) {
+    exchange.storageWaitMs = Infinity;
+  }
   const found = await find(exchange);
   const isForced = cache === 'force-cache' && found !== undefined && !variesUnseen(found.record);
   if (found !== undefined && (isForced || cache === 'only-if-cached')) {
     return serveFound(exchange, found);
   }
   if (found === undefined) {
-    const isCacheOnly =
-      cache === 'only-if-cached' ||
-      /only-if-cached/i.test(fieldOf(exchange.head.headers, 'cache-control') ?? '');
     return isCacheOnly
       ? gatewayTimeout(exchange, 'only-if-cached, and it is not stored')
       : undefined;
@@ -133,7 +136,10 @@ async function fromOrigin(exchange: Exchange): Promise<Response> {
   try {
     answer = await within(mayServeStale ? exchange.timeLeftMs() : Infinity, asking);
   } catch (error) {
-    const stale = found?.plan.mayServeDisconnected && (await serveStale(exchange, found));
+    // The storage may have been late or have failed before.
+    const held = found ?? (await find(exchange));
+    const mayServe = held?.plan.mayServeDisconnected || held?.plan.verdict === 'fresh';
+    const stale = mayServe && (await serveStale(exchange, held));
     if (!stale || exchange.request.signal.aborted) {
       throw error;
     }
@@ -185,7 +191,7 @@ async function conclude(
     // It updates or removes the stored response to GET (RFC 9111, 4.3.5).
     const verdict = exchange.rules.head(record, answer);
     await (verdict === 'update' && update(exchange, record, answer));
-    await (verdict === 'invalidate' && exchange.bucket.remove([record]));
+    await (verdict === 'invalidate' && exchange.waitFor(exchange.bucket.remove([record])));
   }
   return store(exchange, answer, fwd);
 }
@@ -229,10 +235,12 @@ async function update(
 ): Promise<StoredRecord> {
   const { requestedAt, receivedAt } = answer;
   const headers = exchange.withoutCookies(exchange.rules.freshen(record, answer));
-  const head = { headers, requestedAt, receivedAt };
-  const updated = { ...record, ...head };
+  const updated = { ...record, headers, requestedAt, receivedAt };
   // In a shared cache, fields for one user are not stored.
-  return userRefusal(exchange, updated) === '' ? exchange.bucket.freshen(record, head) : updated;
+  if (userRefusal(exchange, updated) === '') {
+    await exchange.waitFor(exchange.bucket.freshen(updated));
+  }
+  return updated;
 }
 
 /** Returns the reason for asking the origin, as in RFC 9211. */
@@ -244,5 +252,5 @@ function forwardReason(exchange: Exchange, found: Found | undefined): ForwardRea
   if (fitting.some(({ part }) => part !== undefined)) {
     return 'partial';
   }
-  return exchange.bucket.count(exchange.key) > fitting.length ? 'vary-miss' : 'uri-miss';
+  return exchange.bucket.records.count(exchange.key) > fitting.length ? 'vary-miss' : 'uri-miss';
 }

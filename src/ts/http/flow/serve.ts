@@ -27,15 +27,19 @@ interface StatusParts extends CacheStatusParts {
 export const OF_THE_BODY = ['content-length', 'content-range', 'transfer-encoding'];
 
 /**
- * Resolves with the stored response for a request; `undefined` if its body is missing or a plugin
- * rejects it.
+ * Resolves with the stored response for a request; `undefined` if its body is missing or late, or
+ * a plugin rejects it.
  */
 export async function serve(
   exchange: Exchange,
   record: StoredRecord,
   parts: StatusParts = {},
 ): Promise<Response | undefined> {
-  let served: Response | null | undefined = await respond(exchange, record, parts);
+  const reading = respond(exchange, record, parts);
+  const isInMemory = exchange.bucket.peek(record) !== undefined;
+  let served: Response | null | undefined = await (isInMemory
+    ? reading
+    : exchange.waitFor(reading));
   if (served === undefined) {
     return undefined;
   }

@@ -46,6 +46,7 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
   if (status === 0 || answer.body === null || NULL_BODY.includes(status)) {
     // The body of an opaque response is hidden, so a clone is stored.
     const writing = write(exchange, answer, status === 0 ? response.clone() : null);
+    exchange.turn?.limit();
     exchange.background(writing.finally(exchange.turn?.leave));
     return passOn(exchange, answer, fwd, answer);
   }
@@ -355,6 +356,7 @@ async function putStream(
   buffered.original = original;
   if (turn !== undefined) {
     turn.isWriting = true;
+    turn.limit();
   }
   // Only `changed` of the event needs the hash.
   const digest = state.config.on && { digest: digestOf(buffered) };

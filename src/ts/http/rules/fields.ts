@@ -46,7 +46,7 @@ let isCookieSeen: boolean | undefined;
 
 /** Whether a response varies by cookies, although scripts cannot read them here. */
 export function variesUnseen({ headers }: { headers: string }): boolean {
-  return !seesCookies() && BY_COOKIE.test(headers);
+  return BY_COOKIE.test(headers) && !seesCookies();
 }
 
 /** Whether scripts can read the `Cookie` field of requests. In browsers they cannot. */

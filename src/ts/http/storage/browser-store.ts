@@ -12,15 +12,16 @@ import type { BufferedBody } from './buffered-body.js';
 import { META, metaOf, requestTimeOf, STORAGE_PREFIX, type StoredRecord } from './record.js';
 import { isRemoved, withRemoval, type Removal } from './removal.js';
 import {
-  DEFER_MS,
   entriesFor,
   inBatches,
+  isForbidden,
   replay,
   type BodyPart,
   type JournalEntry,
   type OnError,
   type ResponseStore,
 } from './response-store.js';
+import { inTime, timed } from './timeouts.js';
 
 /** Prefix of the URLs of bodies. Nothing is fetched from them. */
 const BODIES = '/.tidecache/';
@@ -29,10 +30,16 @@ const ORPHAN_AGE_MS = 60_000;
 
 /** Uses one cache of Cache Storage and one database. */
 export class BrowserStore implements ResponseStore {
+  hints = '';
   readonly #caches: CacheStorage;
   readonly #name: string;
   readonly #failed: OnError;
+  /** `undefined` before `open`, and if the browser has no IndexedDB for this origin. */
   #journal: Journal | undefined;
+  /** Kept between the attempts of `open`, so that they share a connection. */
+  #unopened: Journal | undefined;
+  /** Bodies without a record are deleted if they were requested before; 0 once that is done. */
+  #sweepBefore = Date.now() - ORPHAN_AGE_MS;
 
   constructor(caches: CacheStorage, name: string, failed: OnError) {
     this.#caches = caches;
@@ -41,17 +48,52 @@ export class BrowserStore implements ResponseStore {
   }
 
   async open(): Promise<readonly StoredRecord[]> {
-    const opening = new Journal(this.#name).connect().catch((error: unknown) => {
+    const journal = (this.#unopened ??= new Journal(this.#name));
+    const loading = journal.load().catch((error: unknown) => {
+      if (hasDatabase() && !isForbidden(error)) {
+        throw error;
+      }
       this.#failed(error);
       return undefined;
     });
-    [this.#journal] = await Promise.all([opening, this.#cache()]);
-    const records = (await this.#journal?.load()) ?? new Map<string, StoredRecord>();
-    if (records.size > 0) {
-      setTimeout(() => void this.#sweep(records).catch(this.#failed), DEFER_MS);
-      return [...records.values()];
+    const [loaded] = await Promise.all([loading, this.#cache()]);
+    this.#journal = loaded && journal;
+    this.hints = loaded?.hints ?? '';
+    return loaded?.records[0] ? loaded.records : this.#rebuild();
+  }
+
+  /** Skips the bodies of `known`. With `isRebuild`, deletes those that carry no record. */
+  async scan(known: readonly StoredRecord[] = [], isRebuild = false): Promise<StoredRecord[]> {
+    const found: StoredRecord[] = [];
+    await this.#forOthers(known, async (cache, request) => {
+      const body = await cache.match(request);
+      const record = body && metaOf(body);
+      checkFormat(record?.version);
+      if (record !== undefined) {
+        found.push({ ...record, bytes: record.bytes || (await inTime(body!.blob())).size });
+      } else if (isRebuild) {
+        await cache.delete(request);
+      }
+    });
+    return found;
+  }
+
+  async list(): Promise<readonly StoredRecord[]> {
+    const recorded = (await this.#journal?.records()) ?? [];
+    return [...recorded, ...(await this.scan(recorded))];
+  }
+
+  async maintain(records: readonly StoredRecord[], hints: string | undefined): Promise<void> {
+    const before = this.#sweepBefore;
+    // Both steps would create again what a program has deleted.
+    if ((hints !== undefined || before > 0) && !(await this.isDeleted())) {
+      this.#sweepBefore = 0;
+      await (hints !== undefined && this.#journal?.writeHints(hints));
+      // An id without a time is foreign and deleted.
+      const sweep = (cache: Cache, request: Request) =>
+        requestTimeOf({ id: idOf(request) }) > before || cache.delete(request);
+      await (before > 0 && this.#forOthers(records, sweep));
     }
-    return this.#rebuild();
   }
 
   async refresh(): Promise<readonly JournalEntry[]> {
@@ -67,13 +109,18 @@ export class BrowserStore implements ResponseStore {
   }
 
   async writeBody(record: StoredRecord, body: BufferedBody | Response): Promise<number> {
+    // A body that is still arriving takes as long as the network does.
+    const cache = await inTime(this.#caches.open(this.#name));
     if (body instanceof Response) {
-      await (await this.#cache()).put(BODIES + record.id, body);
+      await cache.put(BODIES + record.id, body);
       return 0;
     }
     const known = body.isWhole ? { ...record, bytes: body.bytes } : record;
-    const stored = body.original?.clone() ?? wrapped(body.body(), known);
-    await (await this.#cache()).put(BODIES + record.id, stored);
+    const put = cache.put(
+      BODIES + record.id,
+      body.original?.clone() ?? wrapped(body.body(), known),
+    );
+    await (body.isWhole ? inTime(put) : put);
     return body.bytes;
   }
 
@@ -88,7 +135,7 @@ export class BrowserStore implements ResponseStore {
       const url = BODIES + record.id;
       const held = await this.#find(url);
       if (held && !record.isOpaque && metaOf(held)?.receivedAt !== record.receivedAt) {
-        await (await this.#cache()).put(url, wrapped(await held.blob(), record));
+        await (await this.#cache()).put(url, wrapped(await inTime(held.blob()), record));
       }
     }
     return records;
@@ -100,12 +147,12 @@ export class BrowserStore implements ResponseStore {
   }
 
   async isDeleted(): Promise<boolean> {
-    return !(await this.#caches.has(this.#name));
+    return !(await inTime(this.#caches.has(this.#name)));
   }
 
   async remove(ids: readonly string[]): Promise<void> {
     const cache = await this.#cache();
-    await Promise.all(ids.map((id) => cache.delete(BODIES + id)));
+    await inBatches(ids, (id) => cache.delete(BODIES + id));
     await this.#journal?.append(ids.map((id) => ({ remove: id })));
   }
 
@@ -113,37 +160,23 @@ export class BrowserStore implements ResponseStore {
     await this.#journal?.compact();
   }
 
-  /** Restores the records from the bodies. Removes bodies without one. */
-  async #rebuild(): Promise<StoredRecord[]> {
-    const found: StoredRecord[] = [];
-    const cache = await this.#cache();
-    await inBatches(await cache.keys(), async (request) => {
-      const body = await cache.match(request);
-      const record = body && metaOf(body);
-      checkFormat(record?.version);
-      if (record === undefined) {
-        await cache.delete(request);
-      } else {
-        found.push({ ...record, bytes: record.bytes || (await body!.blob()).size });
-      }
-    });
-    if (found.length > 0) {
-      await this.#journal?.append(entriesFor(found));
-    }
-    return found;
+  /** Restores the records from the bodies, except for those that were purged. */
+  async #rebuild(): Promise<readonly StoredRecord[]> {
+    const found = await this.scan([], true);
+    return (found[0] && this.#journal?.put(found, true)) ?? found;
   }
 
-  /** Removes bodies without a record. */
-  async #sweep(records: ReadonlyMap<string, StoredRecord>): Promise<void> {
-    const oldest = Date.now() - ORPHAN_AGE_MS;
+  /** Calls `work` for each body that belongs to none of `known`. */
+  async #forOthers(
+    known: readonly StoredRecord[],
+    work: (cache: Cache, request: Request) => unknown,
+  ): Promise<void> {
+    const ids = new Set(known.map(({ id }) => id));
     const cache = await this.#cache();
-    for (const request of await cache.keys()) {
-      const id = request.url.slice(request.url.lastIndexOf('/') + 1);
-      // Keeps recent bodies, which may be mid-write. An id without a time is foreign and deleted.
-      if (!records.has(id) && !(requestTimeOf({ id }) > oldest)) {
-        await cache.delete(request);
-      }
-    }
+    await inBatches(
+      await cache.keys(),
+      (request) => ids.has(idOf(request)) || work(cache, request),
+    );
   }
 
   /**
@@ -151,11 +184,21 @@ export class BrowserStore implements ResponseStore {
    * retained handle would still return the deleted responses.
    */
   #cache(): Promise<Cache> {
-    return this.#caches.open(this.#name);
+    return timed(this.#caches).open(this.#name);
   }
 
   #find(url: string): Promise<Response | undefined> {
-    return this.#caches.match(url, { cacheName: this.#name });
+    return inTime(this.#caches.match(url, { cacheName: this.#name }));
+  }
+}
+
+const idOf = ({ url }: Request): string => url.slice(url.lastIndexOf('/') + 1);
+
+function hasDatabase(): boolean {
+  try {
+    return Boolean(indexedDB);
+  } catch {
+    return false;
   }
 }
 
@@ -182,9 +225,10 @@ interface JournalMeta {
   readonly removals: readonly Removal[];
 }
 
-/** Keys of the snapshot and the metadata in their object store. */
+/** Keys of the snapshot, the metadata and the hints in their object store. */
 const SNAPSHOT = 0;
 const JOURNAL_META = 1;
+const HINTS = 2;
 
 /**
  * The records of one cache name in IndexedDB.
@@ -210,27 +254,37 @@ class Journal {
     });
   }
 
-  /** Opens the database. Rejects if there is no IndexedDB. */
-  async connect(): Promise<this> {
-    await this.#database.connect();
-    return this;
-  }
-
   /**
-   * Resolves with all records.
+   * Resolves with all records and the hints.
    * @throws {CacheError} `ERR_CACHE_FORMAT`: they have a newer version.
    */
-  async load(): Promise<Map<string, StoredRecord>> {
-    const [snapshot, entries, last] = await this.#database.transact('readonly', readAll);
+  async load(): Promise<{ records: StoredRecord[]; hints: string }> {
+    const [[snapshot, entries, last], hints = ''] = await this.#transact(
+      'readonly',
+      (transaction) => Promise.all([readAll(transaction), readValue<unknown>(transaction, HINTS)]),
+    );
     this.#seen = last;
     this.#length = entries.length;
+    return { records: merged(snapshot, entries), hints: String(hints) };
+  }
+
+  /** Resolves with all records. It has no effect on `readNew`. */
+  async records(): Promise<StoredRecord[]> {
+    const [snapshot, entries] = await this.#transact('readonly', readAll);
     return merged(snapshot, entries);
+  }
+
+  /** Replaces the hints. */
+  writeHints(hints: string): Promise<void> {
+    return this.#transact('readwrite', (transaction) => {
+      transaction.objectStore('snapshot').put(hints, HINTS);
+    });
   }
 
   /** Resolves with the entries that were written since the last call. Writes `removal` too. */
   async readNew(removal?: Removal): Promise<readonly JournalEntry[]> {
     const mode = removal ? 'readwrite' : 'readonly';
-    const [snapshot, entries, last] = await this.#database.transact(mode, async (transaction) => {
+    const [snapshot, entries, last] = await this.#transact(mode, async (transaction) => {
       const meta = await readMeta(transaction);
       if (removal) {
         writeMeta(transaction, { ...meta, removals: withRemoval(meta.removals, removal) });
@@ -243,7 +297,7 @@ class Journal {
 
   /** Writes the records to which no removal applies. Resolves with them. */
   async put(records: readonly StoredRecord[], isNew: boolean): Promise<readonly StoredRecord[]> {
-    const written = await this.#database.transact('readwrite', async (transaction) => {
+    const written = await this.#transact('readwrite', async (transaction) => {
       const { removals } = await readMeta(transaction);
       const kept = records.filter((record) => !isRemoved(removals, record, isNew));
       addAll(transaction, entriesFor(kept));
@@ -255,7 +309,7 @@ class Journal {
 
   /** Appends entries in one transaction. */
   async append(entries: readonly JournalEntry[]): Promise<void> {
-    await this.#database.transact('readwrite', (transaction) => {
+    await this.#transact('readwrite', (transaction) => {
       addAll(transaction, entries);
     });
     await this.#grow(entries.length);
@@ -264,13 +318,32 @@ class Journal {
   /** Replaces snapshot and journal by a new snapshot, without removed records. */
   compact(): Promise<void> {
     this.#length = 0;
-    return this.#database.transact('readwrite', async (transaction) => {
+    return this.#transact('readwrite', async (transaction) => {
       const meta = await readMeta(transaction);
       const [snapshot, entries, through] = await readAll(transaction);
-      const records = [...merged(snapshot, entries).values()];
+      const records = merged(snapshot, entries);
       writeMeta(transaction, { ...meta, through });
       transaction.objectStore('snapshot').put({ through, records } satisfies Snapshot, SNAPSHOT);
       transaction.objectStore('journal').clear();
+    });
+  }
+
+  /** Runs a transaction. One that is late has no effect, and the next gets a new connection. */
+  #transact<T>(
+    mode: IDBTransactionMode,
+    work: (one: IDBTransaction) => T | Promise<T>,
+  ): Promise<T> {
+    let isLate = false;
+    const done = this.#database.transact(mode, async (transaction) => {
+      const result = await work(transaction);
+      if (isLate) {
+        transaction.abort();
+      }
+      return result;
+    });
+    return inTime(done, () => {
+      isLate = true;
+      this.#database.close();
     });
   }
 
@@ -292,9 +365,11 @@ function writeMeta(transaction: IDBTransaction, meta: JournalMeta): void {
   transaction.objectStore('snapshot').put(meta, JOURNAL_META);
 }
 
+const readValue = <T>(transaction: IDBTransaction, key: number): Promise<T | undefined> =>
+  resultOf(transaction.objectStore('snapshot').get(key));
+
 async function readMeta(transaction: IDBTransaction): Promise<JournalMeta> {
-  const store = transaction.objectStore('snapshot');
-  return (await resultOf<JournalMeta | undefined>(store.get(JOURNAL_META))) ?? { removals: [] };
+  return (await readValue<JournalMeta>(transaction, JOURNAL_META)) ?? { removals: [] };
 }
 
 /**
@@ -309,20 +384,15 @@ async function readAll(
   const journal = transaction.objectStore('journal');
   const range = IDBKeyRange.lowerBound(after, true);
   const [snapshot, entries, numbers] = await Promise.all([
-    hasSnapshot
-      ? resultOf<Snapshot | undefined>(transaction.objectStore('snapshot').get(SNAPSHOT))
-      : undefined,
+    hasSnapshot ? readValue<Snapshot>(transaction, SNAPSHOT) : undefined,
     resultOf<JournalEntry[]>(journal.getAll(range)),
     resultOf<number[]>(journal.getAllKeys(range)),
   ]);
   return [snapshot, entries, numbers.at(-1) ?? snapshot?.through ?? after];
 }
 
-function merged(
-  snapshot: Snapshot | undefined,
-  entries: readonly JournalEntry[],
-): Map<string, StoredRecord> {
+function merged(snapshot: Snapshot | undefined, entries: readonly JournalEntry[]): StoredRecord[] {
   const records = new Map(snapshot?.records.map((record) => [record.id, record]));
   replay(records, entries);
-  return records;
+  return [...records.values()];
 }

@@ -1,11 +1,19 @@
 /**
  * The responses of one cache name: records in memory, and a store for bodies and records.
  *
- * Lookups use the memory. Changes run one after the other: the policy decides, records are written,
- * then bodies of victims are deleted. An error of the store never fails a request: it is reported,
- * and the entry counts as missing.
+ * Lookups use the memory. Changes run one after the other: records are written, the policy decides,
+ * then the bodies of replaced and evicted responses are deleted.
+ *
+ * All errors of a store end here, and none removes a response:
+ *
+ * - A failed read is a miss, and a failed write leaves the older response.
+ * - A failed deletion is repeated at the next pause. A purge rejects until it has succeeded.
+ * - Until the store opens, new responses go to memory, and the stored ones that can be found
+ *   without the journal are only read. When it opens, its records replace both.
  */
 
+import { isForeign } from '../../base/format.js';
+import { within } from '../../base/waiting.js';
 import { fieldOf } from '../rules/fields.js';
 import type { HttpCacheEvent } from '../rules/types.js';
 import { TOO_LONG, TooLong, type BufferedBody } from './buffered-body.js';
@@ -22,7 +30,12 @@ import {
   type StoredBody,
 } from './response-store.js';
 import type { BucketChange } from './storage.js';
+import { CALL_MS, STORAGE_WAIT_MS } from './timeouts.js';
 
+/** Name of the bucket with precached files. */
+export const PRECACHE = 'precache';
+
+const UNWRITTEN = 'its record was not written';
 const REMOVED = 'it was purged or outdated before it was stored';
 
 /** Most variants of one URL and user. A new one evicts the oldest. */
@@ -32,14 +45,21 @@ const VARIANTS_MAX = 1_000;
 export interface BucketHost {
   /** Whether the cache is closed, so that nothing may be written. */
   readonly isClosed: boolean;
+  /** What writes have made invalid, until all buckets have removed it. */
+  readonly outdated: readonly Removal[];
+  /** Calls {@link Bucket.maintain} at the next pause. */
+  scheduleMaintenance(): void;
   emit(type: HttpCacheEvent['type'], url: string, bucket: string, why: string, of?: unknown): void;
   reportError(error: unknown, url: string, bucket: string): void;
   broadcast(bucket: string, change: BucketChange): void;
   makeRoom(bytes: number): Promise<boolean>;
 }
 
-/** Records to write, each with the bucket's limit on opaque responses. */
-type Batch = Map<StoredRecord, number>;
+/** New records, each with the store of its body and the limit on opaque responses. */
+type Batch = Map<StoredRecord, readonly [store: ResponseStore, maxOpaque: number]>;
+
+/** A call of a method that a store may lack. */
+type StoreCall<T> = (store: ResponseStore) => Promise<T> | undefined;
 
 /** The reasons for which records of a batch were refused. */
 type Refusals = Map<StoredRecord, string>;
@@ -50,55 +70,77 @@ export class Bucket {
   limits: Limits;
   /** The records in memory. Only the bucket changes them. */
   records: Records<StoredRecord>;
-  /** Whether the records are loaded. */
+  /** Whether lookups need not wait for {@link ready}. */
   isReady = false;
   readonly #host: BucketHost;
   /** Recent removals, which also apply to responses that are still being stored. */
   #removals: readonly Removal[] = [];
-  #store: ResponseStore;
-  readonly #opened: Promise<readonly StoredRecord[]>;
+  readonly #durable: ResponseStore;
+  /** The store in use: memory, until the durable one has opened. */
+  #store: ResponseStore = new MemoryStore();
   #opening: Promise<void> | undefined;
+  #ready: Promise<void> | undefined;
+  /** Why and when the durable store has last failed to open. */
+  #failure: { readonly error: unknown; readonly at: number } | undefined;
+  /** The ids that the durable store has yet to delete. */
+  readonly #garbage = new Set<string>();
+  /** Whether there are uses that the stored hints lack. */
+  #isUsed = false;
+  /** The last timeout of a change, and the last one before the running change was queued. */
+  #timeout: unknown;
+  #timeoutBefore: unknown;
   #last: Promise<unknown> = Promise.resolve();
   /** The batch that new records can still join, and the result of its transaction. */
   #pending: { readonly batch: Batch; readonly refusals: Promise<Refusals> } | undefined;
-  /** New records that are being written. They are not served, since they may be purged. */
-  #unwritten: ReadonlySet<StoredRecord> = new Set();
 
   constructor(name: string, limits: Limits, store: ResponseStore, host: BucketHost) {
     this.name = name;
     this.limits = limits;
-    this.#store = store;
+    this.#durable = store;
     this.#host = host;
-    this.#opened = store.open();
-    // `ready` handles the error.
-    this.#opened.catch(() => undefined);
     this.records = new Records(limits, varyOf);
+    void this.open();
+  }
+
+  /** Whether its store has opened. */
+  get isOpen(): boolean {
+    return this.#store === this.#durable;
   }
 
   /** Changes the limits. */
   limit(limits: Limits): void {
     this.limits = limits;
-    void this.#commit(async () => {
-      const held = this.records.all();
-      this.records = new Records(limits, varyOf);
-      this.#fill(held);
-    });
+    void this.#commit(() => this.#publish(this.#fill(this.records.all(), this.records.hints())));
   }
 
-  /** Resolves when the records are loaded. If the store cannot be opened, memory replaces it. */
+  /** Tries to open the store, unless it is open or of a newer version. Never rejects. */
+  async open(): Promise<void> {
+    if (!this.isOpen && !this.#host.isClosed && !isForeign(this.#failure?.error)) {
+      await (this.#opening ??= this.#open().finally(() => (this.#opening = undefined)));
+    }
+  }
+
+  /** Like `open` and `ready`, but does not take the failure of an old attempt for its own. */
+  async reopen(): Promise<void> {
+    await (this.isReady && this.#opening);
+    await Promise.all([this.open(), this.ready()]);
+  }
+
+  /** Resolves when the store has opened, or memory has taken its place for now. */
   ready(): Promise<void> {
-    this.#opening ??= this.#open();
-    return this.#opening;
+    return (this.#ready ??= this.#salvage());
   }
 
-  /** Returns the written records of a key, the newest first; see {@link Records.find}. */
+  /** Returns the valid records of a key, the newest first; see {@link Records.find}. */
   find(key: string, variantOf?: VariantOf): readonly StoredRecord[] {
-    return this.records.find(key, variantOf).filter((record) => !this.#unwritten.has(record));
-  }
-
-  /** Returns how many written records a key has. */
-  count(key: string): number {
-    return this.records.count(key) - [...this.#unwritten].filter((one) => one.key === key).length;
+    if (this.#failure && performance.now() - this.#failure.at > CALL_MS) {
+      void this.open();
+    }
+    const found = this.records.find(key, variantOf);
+    const { outdated } = this.#host;
+    return outdated.length === 0 || this.name === PRECACHE
+      ? found
+      : found.filter((record) => !isRemoved(outdated, record));
   }
 
   /** Returns a body if it is in memory. */
@@ -109,22 +151,23 @@ export class Bucket {
   /** Resolves with a body and records a use. Removes the entry if its body is missing. */
   async read(record: StoredRecord, part?: BodyPart): Promise<StoredBody | undefined> {
     try {
-      const body = await this.#store.read(record, part);
+      const body = await (this.peek(record) ? this.#store : this.#durable).read(record, part);
       if (body !== undefined) {
         this.records.touch(record);
+        this.#noteUse();
         return body;
       }
+      await ((await this.isDeleted()) || this.remove([record]));
     } catch (error) {
-      this.#host.reportError(error, record.url, this.name);
+      this.#report(error, record.url);
     }
-    await ((await this.isDeleted()) || this.remove([record]));
     return undefined;
   }
 
   /** Resolves with whether a program has deleted the storage. If so, removes all entries. */
   async isDeleted(): Promise<boolean> {
     const isDeleted = (await this.#store.isDeleted?.().catch(() => false)) === true;
-    await (isDeleted && this.purge(removalOf({ prefix: '' })));
+    await (isDeleted && this.purge(removalOf({ prefix: '' })).catch(this.#report));
     return isDeleted;
   }
 
@@ -136,47 +179,87 @@ export class Bucket {
     body: BufferedBody | Response,
     { bytes: opaqueBytes, maxEntries } = { bytes: 0, maxEntries: Infinity },
   ): Promise<string> {
-    await this.ready();
-    if (this.#store.isDeleted !== undefined) {
-      await this.isDeleted();
+    await Promise.all([this.#opening, this.ready()]);
+    const store = this.#store;
+    if (isRemoved(this.#removals, draft, true)) {
+      cancel(body);
+      return REMOVED;
     }
-    let bytes: number;
     try {
-      bytes = await this.#writeBody(draft, body, opaqueBytes);
+      await (store.isDeleted && this.isDeleted());
+      const bytes = Math.max(await this.#writeBody(store, draft, body, opaqueBytes), opaqueBytes);
+      return await this.#enqueue({ ...draft, bytes }, store, maxEntries);
     } catch (error) {
-      await this.#dropBody(draft.id);
+      cancel(body);
+      await this.#commit(() => this.#delete([draft.id])).catch(() => undefined);
       if (error instanceof TooLong) {
         return TOO_LONG;
       }
-      this.#host.reportError(error, draft.url, this.name);
+      this.#report(error, draft.url);
       return isQuota(error) ? 'there is no space left' : 'the body ended early or was not written';
     }
-    return this.#enqueue({ ...draft, bytes: Math.max(bytes, opaqueBytes) }, maxEntries);
   }
 
   /** Replaces the head of an entry. */
-  async freshen(record: StoredRecord, head: Partial<StoredRecord>): Promise<StoredRecord> {
-    const next = { ...record, ...head };
-    await this.#commit(async () => {
+  freshen(record: StoredRecord): Promise<void> {
+    return this.#commit(async () => {
       if (!this.#host.isClosed && this.#has(record)) {
-        await this.#admit(new Map([[next, Infinity]]), false);
+        await this.#admit(new Map([[record, [this.#store, Infinity]]]), false);
       }
     });
-    return next;
   }
 
   /** Removes entries, unless they were replaced meanwhile. */
-  remove(records: readonly StoredRecord[]): Promise<number> {
-    return this.#commit(() => this.#drop(records.filter((record) => this.#has(record))));
+  remove(records: readonly StoredRecord[]): Promise<void> {
+    return this.#commit(() => this.#publish(this.#forget(records.filter((one) => this.#has(one)))));
   }
 
-  /** Removes matching entries and responses that are still being stored, in all contexts. */
-  purge(removal: Removal): Promise<number> {
-    return this.#commit(async () => {
-      await this.#catchUp(() => this.#store.writeRemoval?.(removal));
+  /**
+   * Removes matching entries and responses that are still being stored, in all contexts. Resolves
+   * with their number. If the store fails, it removes what it can and rejects.
+   *
+   * The removal by a write may be repeated, so it spares what was requested later. Others also
+   * search the store for what failures and kills have left there, in every context. Without
+   * `isStored` the storage has nothing of this bucket, so the store need not be open.
+   */
+  purge(removal: Removal, { isOfWrite = false, isStored = true } = {}): Promise<number> {
+    const matches = (record: StoredRecord): boolean =>
+      isOfWrite ? isRemoved([removal], record) : matchesRemoval(removal, record);
+    let count = 0;
+    const drop = async (): Promise<void> => {
       this.#removals = withRemoval(this.#removals, removal);
-      this.#host.broadcast(this.name, { removal });
-      return this.#drop(this.records.all().filter((record) => matchesRemoval(removal, record)));
+      const held = this.records.all().filter(matches);
+      const removed = this.#forget(held);
+      count += held.length;
+      held.forEach((record) => this.peek(record) ?? this.#garbage.add(record.id));
+      this.#host.broadcast(this.name, { removal, removed });
+      await this.#delete(removed);
+    };
+    const attempt = () => this.#catchUp((store) => store.writeRemoval?.(removal)).finally(drop);
+    return this.#commit(async () => {
+      if (!isOfWrite) {
+        // The storage may have recovered since an earlier change began to wait.
+        this.#timeoutBefore = this.#timeout;
+      }
+      // The first attempt frees space, if that is lacking.
+      await attempt().catch(attempt);
+      if (isStored && !this.isOpen && !isForeign(this.#failure?.error)) {
+        throw this.#failure?.error;
+      }
+      const left = isOfWrite ? [] : ((await this.#call((store) => store.list?.())) ?? []);
+      await this.#delete(left.filter((one) => isRemoved([removal], one)).map(({ id }) => id));
+      return count;
+    });
+  }
+
+  /** Removes what was received before `oldest`, repeats failed deletions, and stores the hints. */
+  maintain(oldest: number): Promise<void> {
+    return this.#commit(async () => {
+      const expired = this.records.all().filter(({ receivedAt }) => receivedAt < oldest);
+      await (expired.length > 0 ? this.#publish(this.#forget(expired)) : this.#delete([]));
+      const hints = this.#isUsed ? this.records.hints() : undefined;
+      this.#isUsed = false;
+      await this.#call((store) => store.maintain?.(this.records.all(), hints));
     });
   }
 
@@ -192,37 +275,35 @@ export class Bucket {
 
   /** Deletes remains of removed entries from the store, such as heads in a journal. */
   async compact(): Promise<void> {
-    await this.#commit(async () => this.#store.compact?.());
+    await this.#commit(() => this.#call((store) => store.compact?.()));
   }
 
   /** Applies a change of another context. */
   async applyChange({ removed = [], removal, put = [] }: BucketChange): Promise<void> {
+    await this.#opening;
     await this.ready();
     await this.#commit(async () => {
       await this.#apply(removed, put);
       if (removal !== undefined) {
         this.#removals = withRemoval(this.#removals, removal);
         // Responses that were stored here before this message arrived.
-        await this.#drop(this.records.all().filter((held) => isRemoved([removal], held)));
+        const held = this.records.all().filter((record) => isRemoved([removal], record));
+        await this.#publish(this.#forget(held));
       }
     });
   }
 
   /** Reads what other tabs have stored. Needed after waiting for one of them. */
   async refresh(): Promise<void> {
-    await this.#commit(() => this.#catchUp(() => this.#store.refresh?.()));
+    await this.#commit(() => this.#catchUp((store) => store.refresh?.())).catch(this.#report);
   }
 
-  async #catchUp(read: () => Promise<readonly JournalEntry[]> | undefined): Promise<void> {
-    try {
-      const journal = (await read()) ?? [];
-      const put = new Map<string, StoredRecord>();
-      replay(put, journal);
-      const removed = journal.flatMap(({ remove }) => remove ?? []);
-      await this.#apply(removed, put.values());
-    } catch (error) {
-      this.#host.reportError(error, '', this.name);
-    }
+  async #catchUp(read: StoreCall<readonly JournalEntry[]>): Promise<void> {
+    const journal = (await this.#call(read)) ?? [];
+    const put = new Map<string, StoredRecord>();
+    replay(put, journal);
+    const removed = journal.flatMap(({ remove }) => remove ?? []);
+    await this.#apply(removed, put.values());
   }
 
   /** Applies removals first, so that this context evicts no more than the other context did. */
@@ -234,25 +315,49 @@ export class Bucket {
 
   async #open(): Promise<void> {
     try {
-      this.#fill(await this.#opened);
+      const records = await this.#durable.open();
+      await this.#commit(async () => {
+        const surplus = this.#fill(records, this.#durable.hints);
+        surplus.forEach((id) => this.#garbage.add(id));
+        this.#store = this.#durable;
+        this.#failure = undefined;
+        this.isReady = true;
+        // Lookups do not wait for this.
+        void this.#commit(() => this.#publish(surplus));
+      });
     } catch (error) {
-      this.#host.reportError(error, '', this.name);
-      this.#store = new MemoryStore();
+      if (!this.#failure) {
+        this.#report(error);
+      }
+      this.#failure = { error, at: performance.now() };
+    }
+  }
+
+  /** Waits for the store. If it fails or is late, uses the records that its bodies carry. */
+  async #salvage(): Promise<void> {
+    await (this.#opening && within(STORAGE_WAIT_MS, this.#opening));
+    if (!this.isOpen && !isForeign(this.#failure?.error)) {
+      const found = await this.#durable.scan?.().catch(() => undefined);
+      void (found && !this.isOpen && this.#fill(found));
     }
     this.isReady = true;
   }
 
-  /** Adds records from the store, and deletes those that do not fit. */
-  #fill(records: readonly StoredRecord[]): void {
+  /** Replaces the records in memory. Returns the ids of those that do not fit. */
+  #fill(records: readonly StoredRecord[], hints?: string): string[] {
     const oldestFirst = [...records].sort((a, b) => newestFirst(b, a));
-    void this.#publish(oldestFirst.flatMap((record) => this.#adopt(record)));
+    this.records = new Records(this.limits, varyOf);
+    const surplus = oldestFirst.flatMap((record) => this.#adopt(record));
+    this.records.restore(hints);
+    return surplus;
   }
 
   /** Adds a record that is in the store already. Returns the ids of those to delete. */
   #adopt(record: StoredRecord): string[] {
     const before = this.records.current(record);
     const isSame = before?.id === record.id;
-    if (isRemoved(this.#removals, record) || (before && !isSame && isNewer(before, record))) {
+    const isGone = this.#garbage.has(record.id) || isRemoved(this.#removals, record);
+    if (isGone || (before && !isSame && isNewer(before, record))) {
       // If two contexts have stored a response at the same time, both keep the newer one.
       return [record.id];
     }
@@ -297,7 +402,7 @@ export class Bucket {
   }
 
   /** Stores a record together with all others that wait, in one transaction. */
-  #enqueue(record: StoredRecord, maxOpaque: number): Promise<string> {
+  #enqueue(record: StoredRecord, store: ResponseStore, maxOpaque: number): Promise<string> {
     if (this.#pending === undefined) {
       const batch: Batch = new Map();
       const refusals = this.#commit(() => {
@@ -309,18 +414,26 @@ export class Bucket {
       });
       this.#pending = { batch, refusals };
     }
-    this.#pending.batch.set(record, maxOpaque);
+    this.#pending.batch.set(record, [store, maxOpaque]);
     return this.#pending.refusals.then((refusals) => refusals.get(record) ?? '');
   }
 
-  /** Adds and writes records. `isNew`: they are new responses, not new heads of stored ones. */
+  /** Writes and adds records. `isNew`: they are new responses, not new heads of stored ones. */
   async #admit(batch: Batch, isNew: boolean): Promise<Refusals> {
     const refusals: Refusals = new Map();
     const gone: string[] = [];
-    for (const [record, maxOpaque] of batch) {
-      const isOutdated = isNew && isRemoved(this.#removals, record, true);
-      if (isOutdated || !this.#add(record, gone)) {
-        refusals.set(record, isOutdated ? REMOVED : 'the policy refused it, or it is too large');
+    for (const [record, [store]] of batch) {
+      if (store !== this.#store || (isNew && isRemoved(this.#removals, record, true))) {
+        refusals.set(record, store === this.#store ? REMOVED : UNWRITTEN);
+      }
+    }
+    const wanted = [...batch.keys()].filter((record) => !refusals.has(record));
+    const written = new Set(await this.#write(wanted, isNew, refusals));
+    for (const [record, [, maxOpaque]] of batch) {
+      if (!written.has(record) || !this.#add(record, gone)) {
+        const reason = written.has(record) ? 'the policy refused it, or it is too large' : REMOVED;
+        refusals.set(record, refusals.get(record) ?? reason);
+        this.records.delete(this.#has(record) ? [record] : []);
         gone.push(record.id);
         continue;
       }
@@ -335,15 +448,9 @@ export class Bucket {
       }
     }
     // A record may have been evicted for a later one.
-    const held = [...batch.keys()].filter((record) => this.#has(record));
-    this.#unwritten = new Set(isNew ? held : []);
-    const written = new Set(await this.#write(held, isNew, refusals));
-    this.#unwritten = new Set();
-    const lost = held.filter((record) => !written.has(record));
-    for (const record of lost) {
-      refusals.set(record, refusals.get(record) ?? REMOVED);
-    }
-    await this.#publish([...gone, ...this.#forget(lost)], [...written]);
+    const held = wanted.filter((record) => this.#has(record));
+    this.#noteUse();
+    await this.#publish(gone, held);
     return refusals;
   }
 
@@ -355,32 +462,35 @@ export class Bucket {
   ): Promise<readonly StoredRecord[]> {
     const half = records.length >> 1;
     try {
-      return records.length === 0 ? [] : await this.#store.writeRecords(records, isNew);
+      return (
+        (records[0] && (await this.#call((store) => store.writeRecords(records, isNew)))) ?? []
+      );
     } catch (error) {
       if (half !== 0) {
         const written = await this.#write(records.slice(0, half), isNew, refusals);
         return [...written, ...(await this.#write(records.slice(half), isNew, refusals))];
       }
       const record = records[0]!;
-      this.#host.reportError(error, record.url, this.name);
+      this.#report(error, record.url);
       if (!isNew) {
         // The stored head is older, but still valid.
         return records;
       }
-      refusals.set(record, 'its record was not written');
+      refusals.set(record, UNWRITTEN);
       // This also frees space for the next attempt.
-      await this.#dropBody(record.id);
+      await this.#delete([record.id]).catch(() => undefined);
       return [];
     }
   }
 
   async #writeBody(
+    store: ResponseStore,
     draft: StoredRecord,
     body: BufferedBody | Response,
     opaqueBytes: number,
   ): Promise<number> {
     try {
-      return await this.#store.writeBody(draft, body);
+      return await store.writeBody(draft, body);
     } catch (error) {
       if (!isQuota(error)) {
         throw error;
@@ -392,7 +502,7 @@ export class Bucket {
       if (!hasRoom || body instanceof Response || !body.isWhole) {
         throw error;
       }
-      return await this.#store.writeBody(draft, body);
+      return await store.writeBody(draft, body);
     }
   }
 
@@ -400,35 +510,71 @@ export class Bucket {
     return this.#commit(() => this.#publish(this.#evicted(victims())));
   }
 
-  async #drop(held: readonly StoredRecord[]): Promise<number> {
-    await this.#publish(this.#forget(held));
-    return held.length;
-  }
-
   /** Informs other contexts of removed and new records, then deletes the removed bodies. */
   async #publish(removed: readonly string[], put: readonly StoredRecord[] = []): Promise<void> {
-    if (removed.length > 0 || put.length > 0) {
+    if (this.isOpen && removed.length + put.length > 0) {
       this.#host.broadcast(this.name, { removed, put });
     }
+    await (removed.length > 0 && this.#delete(removed).catch(this.#report));
+  }
+
+  /** Deletes responses from the store in use, and those whose deletion has failed before. */
+  async #delete(ids: readonly string[]): Promise<void> {
+    if (this.isOpen) {
+      ids.forEach((id) => this.#garbage.add(id));
+    } else {
+      await this.#store.remove(ids);
+    }
     try {
-      await (removed.length > 0 && this.#store.remove(removed));
+      await (this.#garbage.size > 0 && this.#call(() => this.#durable.remove([...this.#garbage])));
+      this.#garbage.clear();
     } catch (error) {
-      this.#host.reportError(error, '', this.name);
+      this.#host.scheduleMaintenance();
+      throw error;
     }
   }
 
-  async #dropBody(id: string): Promise<void> {
-    await this.#store.remove([id]).catch(() => undefined);
+  #noteUse(): void {
+    if (this.#store.maintain) {
+      this.#isUsed = true;
+      this.#host.scheduleMaintenance();
+    }
+  }
+
+  readonly #report = (error: unknown, url = ''): void => {
+    this.#host.reportError(error, url, this.name);
+  };
+
+  /** Calls the store within a change. A timeout fails all queued changes, not one after another. */
+  async #call<T>(call: StoreCall<T>): Promise<T | undefined> {
+    if (this.#timeout !== this.#timeoutBefore) {
+      throw this.#timeout;
+    }
+    return call(this.#store)?.catch((error: unknown) => {
+      if ((error as Error).name === 'TimeoutError') {
+        this.#timeout = error;
+      }
+      throw error;
+    });
   }
 
   /** Runs `work` after all earlier changes. */
   #commit<T>(work: () => Promise<T>): Promise<T> {
     // Records that come later belong to a later transaction, for example after a purge.
     this.#pending = undefined;
-    const next = this.#last.then(work);
+    const timeout = this.#timeout;
+    const next = this.#last.then(() => {
+      this.#timeoutBefore = timeout;
+      return work();
+    });
     this.#last = next.catch(() => undefined);
     return next;
   }
+}
+
+/** Stops reading a body that is not stored. Its caller would wait for the store otherwise. */
+function cancel(body: BufferedBody | Response): void {
+  (body instanceof Response ? body.body : body)?.cancel().catch(() => undefined);
 }
 
 const varyOf = ({ headers }: StoredRecord): string | undefined => fieldOf(headers, 'vary');

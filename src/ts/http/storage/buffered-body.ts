@@ -61,6 +61,11 @@ export class BufferedBody {
         });
   }
 
+  /** Gives up the rest. */
+  async cancel(): Promise<void> {
+    await this.#reader?.cancel();
+  }
+
   /** Resolves with the next chunk; `undefined` at the end. */
   async #read(): Promise<Uint8Array | undefined> {
     const result = await this.#reader?.read();
@@ -69,7 +74,7 @@ export class BufferedBody {
     }
     this.bytes += result?.value?.byteLength ?? 0;
     if (this.bytes > this.#limit) {
-      await this.#reader?.cancel();
+      await this.cancel();
       throw new TooLong();
     }
     return result?.value;

@@ -19,6 +19,7 @@ import {
   type OnError,
   type ResponseStore,
 } from './response-store.js';
+import { timed } from './timeouts.js';
 
 interface Handle {
   close(): Promise<void>;
@@ -52,7 +53,10 @@ const JOURNAL_LINES_MAX = 4_096;
 /** Matches the results of `newId`. */
 const OWN_NAME = /^\w+-\w+-\w+$/;
 
-const fileSystem = () => nodeBuiltin('fs/promises') as FileSystem | undefined;
+function fileSystem(): FileSystem | undefined {
+  const files = nodeBuiltin('fs/promises') as FileSystem | undefined;
+  return files && timed(files);
+}
 
 /** Returns the store `name` below a directory; `undefined` in runtimes without files. */
 export function openFileStore(
@@ -67,7 +71,7 @@ export function openFileStore(
 /** Resolves with the names of the stores below a directory; none if that is missing. */
 export async function listFileStores(directory: string): Promise<readonly string[]> {
   const listing = fileSystem()?.readdir(directory);
-  return ((await listing?.catch(() => [])) ?? []).flatMap((name) => {
+  return ((await listing?.catch(ifMissing)) ?? []).flatMap((name) => {
     try {
       return decodeURIComponent(name);
     } catch {
@@ -95,11 +99,16 @@ class FileStore implements ResponseStore {
 
   async open(): Promise<readonly StoredRecord[]> {
     const text = await this.#files.readFile(this.#journalPath, 'utf8').catch(ifMissing);
-    const { entries, foreign } = parseJournal(text);
+    const { entries, foreign } = parseJournal(text ?? '');
+    this.#records.clear();
     replay(this.#records, entries);
     await this.#files.mkdir(`${this.#folder}/bodies`, { recursive: true });
     await inBatches([...this.#records.values()], async ({ id, bytes }) => {
-      const found = await this.#files.stat(this.#body(id)).catch(() => undefined);
+      // After another error the record stays, since `read` checks the length again.
+      const found = await this.#files
+        .stat(this.#body(id))
+        .catch(ifMissing)
+        .catch(() => ({ size: bytes }));
       if (found?.size !== bytes) {
         this.#records.delete(id);
       }
@@ -149,23 +158,21 @@ class FileStore implements ResponseStore {
     record: StoredRecord,
     part: BodyPart = { start: 0, end: record.bytes },
   ): Promise<Uint8Array | ReadableStream<Uint8Array> | undefined> {
-    const handle = await this.#files.open(this.#body(record.id), 'r').catch(() => undefined);
+    const handle = await this.#files.open(this.#body(record.id), 'r').catch(ifMissing);
     if (handle === undefined) {
       return undefined;
     }
     const length = part.end - part.start;
-    if ((await handle.stat()).size !== record.bytes) {
-      await handle.close();
-      return undefined;
+    let stream: ReadableStream<Uint8Array> | undefined;
+    try {
+      if ((await handle.stat()).size !== record.bytes) {
+        return undefined;
+      }
+      const first = await readChunk(handle, part.start, part.end);
+      return first.length === length ? first : (stream = streamFile(handle, part, first));
+    } finally {
+      await (stream ?? close(handle));
     }
-    if (length > CHUNK_BYTES) {
-      return streamFile(handle, part);
-    }
-    const bytes = new Uint8Array(length);
-    const { bytesRead } = await handle
-      .read(bytes, 0, length, part.start)
-      .finally(() => handle.close());
-    return bytesRead === length ? bytes : undefined;
   }
 
   async remove(ids: readonly string[]): Promise<void> {
@@ -247,15 +254,24 @@ function parseJournal(text: string): { entries: JournalEntry[]; foreign: string[
   return { entries, foreign };
 }
 
-/**
- * Returns an empty journal if the file is missing. Other errors are thrown, so that the file is not
- * replaced.
- */
-function ifMissing(error: { code?: unknown }): string {
-  if (error.code !== 'ENOENT') {
+/** Returns `undefined` for a missing file. Other errors are thrown: the file may still be there. */
+function ifMissing(error: { code?: unknown }): undefined {
+  if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') {
     throw error as Error;
   }
-  return '';
+}
+
+/** Closes a file that was only read, so an error does not matter. */
+const close = (handle: Handle): Promise<void> => handle.close().catch(() => undefined);
+
+/** Resolves with the next bytes between two positions of a file. */
+async function readChunk(handle: Handle, at: number, end: number): Promise<Uint8Array> {
+  const bytes = new Uint8Array(Math.min(CHUNK_BYTES, end - at));
+  const { bytesRead } = await handle.read(bytes, 0, bytes.length, at);
+  if (bytesRead === 0 && at < end) {
+    throw new Error('a stored body is shorter than its record says');
+  }
+  return bytes.subarray(0, bytesRead);
 }
 
 /**
@@ -263,35 +279,37 @@ function ifMissing(error: { code?: unknown }): string {
  */
 let unread: FinalizationRegistry<Handle> | undefined;
 
-/** Returns a part of a file as a stream, which closes the file at its end. */
-function streamFile(handle: Handle, { start, end }: BodyPart): ReadableStream<Uint8Array> {
+/** Returns a part of a file, which begins with `first`, as a stream that closes the file. */
+function streamFile(
+  handle: Handle,
+  { start, end }: BodyPart,
+  first: Uint8Array,
+): ReadableStream<Uint8Array> {
   let at = start;
+  const read = (): Promise<Uint8Array> => readChunk(handle, at, end);
   const stream = new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
         try {
-          const bytes = new Uint8Array(Math.min(CHUNK_BYTES, end - at));
-          const { bytesRead } = await handle.read(bytes, 0, bytes.length, at);
-          if (bytesRead === 0) {
-            throw new Error('a stored body is shorter than its record says');
-          }
-          at += bytesRead;
-          controller.enqueue(bytes.subarray(0, bytesRead));
+          // It is too late to ask the network, so a failed read gets a second attempt.
+          const bytes = at === start ? first : await read().catch(read);
+          at += bytes.length;
+          controller.enqueue(bytes);
           if (at < end) {
             return;
           }
         } catch (error) {
-          await handle.close();
+          await close(handle);
           throw error;
         }
-        await handle.close();
+        await close(handle);
         controller.close();
       },
-      cancel: () => handle.close(),
+      cancel: () => close(handle),
     },
     { highWaterMark: 0 },
   );
-  unread ??= new FinalizationRegistry((left) => void left.close());
+  unread ??= new FinalizationRegistry((left) => void close(left));
   unread.register(stream, handle);
   return stream;
 }

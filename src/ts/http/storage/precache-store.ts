@@ -14,6 +14,7 @@
  * first. If the host still does not have the built file after an hour, the stored file is accepted.
  */
 
+import { within } from '../../base/waiting.js';
 import { byteRange, headPairs } from '../rules/fields.js';
 import type { PrecacheResult } from '../rules/types.js';
 import {
@@ -27,6 +28,7 @@ import {
   type PrecacheList,
 } from './precache-list.js';
 import { hashOfKey, keyOf, metaOf, STORAGE_PREFIX, urlOf } from './record.js';
+import { cacheNames, inTime, timed } from './timeouts.js';
 
 /**
  * Prefix of the cache names; `NAME/SCOPE` follows. No escaped name is `%precache`, so no release
@@ -117,7 +119,7 @@ export class PrecacheStore {
     let stored = await this.#read(file);
     if (stored && isDoubtful(stored)) {
       const checked = Promise.allSettled([this.#checkAgain(file, stored)]);
-      await Promise.race([checked, new Promise((resolve) => setTimeout(resolve, CHECK_MS))]);
+      await within(CHECK_MS, checked);
       stored = await this.#read(file);
     }
     return stored && request?.headers.has('range') ? partOf(stored, request.headers) : stored;
@@ -132,18 +134,18 @@ export class PrecacheStore {
     const listed = new Set(this.list.all().map(keyUrl));
     const folders = new Set([scope, ...[...listed].map(folderOf)]);
     return this.#locked(async () => {
-      const cache = await caches.open(this.cacheName);
+      const cache = await timed(caches).open(this.cacheName);
       const old = (await this.keys()).filter((key) => !listed.has(key));
       if (registration.installing ?? registration.waiting) {
         return old;
       }
       await Promise.all(old.map((key) => cache.delete(key, { ignoreVary: true })));
-      for (const name of await caches.keys()) {
+      for (const name of await cacheNames()) {
         const of = nameIn(name);
         const isOther = name === `${PRECACHES}${of}/${scope}` && of !== this.#name;
         const keys = isReplaced(of) ? await emptyBucket(name, scope, folders) : [];
         old.push(...keys.filter((key) => !listed.has(key)));
-        if (isOther ? isReplaced(of) && (await caches.delete(name)) : keys.length > 0) {
+        if (isOther ? isReplaced(of) && (await timed(caches).delete(name)) : keys.length > 0) {
           await dropCopies(of, (url) => folders.has(folderOf(url)));
         }
       }
@@ -161,7 +163,7 @@ export class PrecacheStore {
 
   /** Resolves with the keys of the stored files. */
   protected async keys(): Promise<string[]> {
-    return (await (await caches.open(this.cacheName)).keys()).map(({ url }) => url);
+    return (await (await timed(caches).open(this.cacheName)).keys()).map(({ url }) => url);
   }
 
   /** Sends a request for a file. */
@@ -171,7 +173,8 @@ export class PrecacheStore {
 
   /** Stores the `response` of a file. */
   protected async save(file: ListedFile, { response }: Candidate): Promise<void> {
-    await (await caches.open(this.cacheName)).put(keyUrl(file), response);
+    // Only the browser limits the time for this, since files may be large.
+    await (await inTime(caches.open(this.cacheName))).put(keyUrl(file), response);
   }
 
   /** Resolves with `isRight` of a body. A page has its digest in a `<meta>`, which hosts keep. */
@@ -199,7 +202,7 @@ export class PrecacheStore {
 
   /** Resolves with whether a body is that of a stored revision, which a CDN may still have. */
   protected async isOld(url: string, bytes: ArrayBuffer): Promise<boolean> {
-    const cache = await caches.open(this.cacheName);
+    const cache = await timed(caches).open(this.cacheName);
     const digest = await digestOf(url, bytes);
     for (const old of await cache.matchAll(url, { ignoreSearch: true, ignoreVary: true })) {
       if (!old.headers.has(DOUBT) && (await digestOf(url, await old.arrayBuffer())) === digest) {
@@ -210,7 +213,7 @@ export class PrecacheStore {
   }
 
   #read(file: ListedFile): Promise<Response | undefined> {
-    return caches.match(keyUrl(file), { cacheName: this.cacheName, ignoreVary: true });
+    return inTime(caches.match(keyUrl(file), { cacheName: this.cacheName, ignoreVary: true }));
   }
 
   async #locked<T>(work: () => Promise<T>): Promise<T> {
@@ -312,7 +315,7 @@ export async function copyPages(
   isChanged: (url: string) => boolean,
   read: (page: ListedFile) => Promise<Response | undefined>,
 ): Promise<void> {
-  const copies = pages.length > 0 ? await caches.open(STORAGE_PREFIX + name) : undefined;
+  const copies = pages.length > 0 ? await timed(caches).open(STORAGE_PREFIX + name) : undefined;
   const held = new Set((await copies?.keys())?.map(({ url }) => url));
   for (const file of pages.filter(({ url }) => isChanged(url) || !held.has(url))) {
     const page = await read(file);
@@ -329,8 +332,8 @@ export async function dropCopies(
   name: string,
   isSelected: (url: string) => boolean,
 ): Promise<void> {
-  if (await caches.has(STORAGE_PREFIX + name).catch(() => false)) {
-    const copies = await caches.open(STORAGE_PREFIX + name);
+  if ((await cacheNames()).includes(STORAGE_PREFIX + name)) {
+    const copies = await timed(caches).open(STORAGE_PREFIX + name);
     const selected = (await copies.keys()).filter(({ url }) => isSelected(url));
     await Promise.all(selected.map((request) => copies.delete(request)));
   }
@@ -346,8 +349,8 @@ const BUCKET = /^tidecache\/[^/]+\/precache$/;
  */
 async function bucketReader(): Promise<(key: string) => Promise<Response | undefined>> {
   const bodies = new Map<string | undefined, [Cache, Request]>();
-  for (const name of (await caches.keys()).filter((one) => BUCKET.test(one))) {
-    const cache = await caches.open(name);
+  for (const name of (await cacheNames()).filter((one) => BUCKET.test(one))) {
+    const cache = await timed(caches).open(name);
     for (const request of await cache.keys()) {
       bodies.set(/(\w+)-[^/]*$/.exec(request.url)?.[1], [cache, request]);
     }
@@ -378,7 +381,7 @@ export async function emptyBucket(
   if (!BUCKET.test(name)) {
     return [];
   }
-  const cache = await caches.open(name);
+  const cache = await timed(caches).open(name);
   const requests = await cache.keys();
   const bodies = await Promise.all(requests.map((request) => cache.match(request)));
   const keys = bodies.map((body) => metaOf(body!)?.key.slice(1) ?? (body?.url || scope));
@@ -396,7 +399,7 @@ export async function emptyBucket(
     indexedDB.deleteDatabase(name);
     const selected = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));
     await Promise.all(selected.map((request) => cache.delete(request)));
-    await (selected.length === keys.length && caches.delete(name));
+    await (selected.length === keys.length && timed(caches).delete(name));
   }
   return own;
 }

@@ -19,8 +19,10 @@ export interface ByteIndex {
    * bodies may be deleted; `id` is never among them.
    */
   put(id: string, weight: number): { stored: boolean; victims: readonly string[] };
-  /** Records a use of `id`. Returns false if it is not in the index. */
-  touch(id: string): boolean;
+  /** Records `count` uses of `id`, by default one. Returns false if it is not in the index. */
+  touch(id: string, count?: number): boolean;
+  /** Returns the ids with their numbers of uses, the last used at the end. */
+  uses?(): { readonly id: string; readonly uses: number }[];
   /** Removes `id`, if it is in the index. */
   delete(id: string): void;
   /** Changes the limit in bytes. Returns the ids of evicted responses. */
@@ -101,12 +103,16 @@ export class RankedIndex implements ByteIndex {
     return { stored: true, victims: this.#remember(victims) };
   }
 
-  touch(id: string): boolean {
+  uses(): Entry[] {
+    return [...this.#held].sort((a, b) => a.usedAt - b.usedAt);
+  }
+
+  touch(id: string, count = 1): boolean {
     const entry = this.#byId.get(id);
     if (entry === undefined) {
       return false;
     }
-    entry.uses = Math.min(USES_MAX, entry.uses + 1);
+    entry.uses = Math.min(USES_MAX, entry.uses + count);
     entry.usedAt = this.#now++;
     return true;
   }

@@ -114,6 +114,27 @@ export class Records<R extends Variant> {
     this.#index.touch(slotOf(record));
   }
 
+  /**
+   * Returns the hints, with which eviction continues after a restart: `ID=USES` for each record,
+   * joined by commas, the last used at the end. They never decide what is served.
+   */
+  hints(this: Records<StoredRecord>): string {
+    const all = this.#index.uses?.() ?? [];
+    return all.map(({ id, uses }) => `${this.#bySlot.get(id)!.id}=${uses}`).join();
+  }
+
+  /** Applies hints to records that were just added. Those that the hints lack are newer. */
+  restore(this: Records<StoredRecord>, hints: string | undefined): void {
+    if (hints) {
+      const slots = new Map(Array.from(this.#bySlot, ([slot, { id }]) => [id, slot]));
+      for (const [, id, uses] of hints.matchAll(/([\w-]+)=([1-9]\d*)/g)) {
+        this.#index.touch(slots.get(id!) ?? '', Number(uses) - 1);
+        slots.delete(id!);
+      }
+      slots.forEach((slot) => this.#index.touch(slot, 0));
+    }
+  }
+
   /** Empties the slots of these records. */
   delete(records: readonly R[]): void {
     for (const slot of records.map(slotOf)) {

@@ -50,10 +50,11 @@ export function matchesRemoval(
   );
 }
 
-/** Returns the removals with `removal` appended, replacing any with the same filter. */
+/** Returns the removals with `removal` appended, replacing an earlier one with its filter. */
 export function withRemoval(removals: readonly Removal[], removal: Removal): readonly Removal[] {
   const { urls, prefix, tag, partition } = removal;
   const isSame = (one: Removal): boolean =>
+    one.at <= removal.at &&
     one.prefix === prefix &&
     one.tag === tag &&
     one.partition === partition &&

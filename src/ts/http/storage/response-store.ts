@@ -3,19 +3,13 @@
  *
  * The process may end at any `await`. So a body is written under a new name before its record, and
  * deleted before it. A record without a body is removed when it is read, a body without a record
- * when the store is opened.
+ * after the store was opened. A method rejects if the storage fails or does not answer in time.
  */
 
 import { checkFormat } from '../../base/format.js';
 import type { BufferedBody } from './buffered-body.js';
 import type { StoredRecord } from './record.js';
 import type { Removal } from './removal.js';
-
-/**
- * Delay of work that no response needs, in milliseconds after a store was opened: a worker that has
- * just started has a request to answer.
- */
-export const DEFER_MS = 100;
 
 /** Most bodies that are examined or deleted at the same time. */
 const BATCH_SIZE = 64;
@@ -36,6 +30,14 @@ export type OnError = (error: unknown) => void;
 export interface ResponseStore {
   /** Resolves with all records, after deleting the remains of a crash. */
   open(): Promise<readonly StoredRecord[]>;
+  /** The hints that `open` has found; see `Records.hints`. */
+  readonly hints?: string;
+  /** Resolves with the records that bodies carry. It needs no `open`, and changes nothing. */
+  scan?(): Promise<readonly StoredRecord[]>;
+  /** Resolves with the records of all contexts, including those that only a body has. */
+  list?(): Promise<readonly StoredRecord[]>;
+  /** Does what can wait for a pause: stores new hints, and deletes bodies without a record. */
+  maintain?(records: readonly StoredRecord[], hints: string | undefined): Promise<void>;
   /** Resolves with the changes of other contexts since `open`. */
   refresh?(): Promise<readonly JournalEntry[]>;
   /** Writes a body and resolves with its length. An incomplete body is not stored. */
@@ -89,6 +91,9 @@ export function isQuota(error: unknown): boolean {
   const { code = '', name } = error as Error & { code?: string };
   return ['QuotaExceededError', 'ENOSPC', 'EDQUOT'].includes(code) || name === 'QuotaExceededError';
 }
+
+/** Whether an error means that the browser forbids storage, so that nothing is stored. */
+export const isForbidden = (error: unknown): boolean => (error as Error).name === 'SecurityError';
 
 /** Calls `work` for all items, {@link BATCH_SIZE} at a time. No batch follows an error. */
 export async function inBatches<T>(all: readonly T[], work: (one: T) => unknown): Promise<void> {

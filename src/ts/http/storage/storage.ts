@@ -7,6 +7,7 @@ import { listFileStores, openFileStore } from './file-store.js';
 import { STORAGE_PREFIX, type StoredRecord } from './record.js';
 import type { Removal } from './removal.js';
 import { MemoryStore, type OnError, type ResponseStore } from './response-store.js';
+import { cacheNames } from './timeouts.js';
 
 /** A change of a bucket. */
 export interface BucketChange {
@@ -45,9 +46,15 @@ export async function storedNames(storage: StorageOption): Promise<readonly stri
   if (typeof storage === 'object') {
     return listFileStores(storage.directory);
   }
-  const listing = cacheStorage(storage)?.keys();
-  // Where storage is forbidden, nothing is stored.
-  return namesBelow(STORAGE_PREFIX, (await listing?.catch(() => [])) ?? []);
+  return cacheStorage(storage) ? namesBelow(STORAGE_PREFIX, await cacheNames()) : [];
+}
+
+/** Throws the error for a removal that the storage has failed. */
+export function notRemoved(cause: unknown): never {
+  const message = `the storage failed (${String(cause)}), so responses may be left; call it again`;
+  throw cause instanceof CacheError
+    ? cause
+    : new CacheError('ERR_CACHE_STORAGE', message, { cause });
 }
 
 /** Returns the names that begin with `prefix`, without it. */
