@@ -6,9 +6,14 @@ import '../lib/untracked.mjs';
 import { FATES, onDevice } from '../lib/faults.mjs';
 import { load } from '../lib/package.mjs';
 import { amount, forSeeds, longer, told } from '../lib/random.mjs';
+import { loadSource } from '../lib/source.mjs';
 import { elapse, inVirtualTime, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const http = await load('tidecache/http');
+const { serveFiles } = await loadSource('http/flow/built-worker.ts');
+
+// Routes warn of each response that is not stored.
+test.mock.method(console, 'warn', () => undefined);
 
 const ORIGIN = 'http://origin.test/';
 /** The time that the manual states. Each further wait of a request takes a tick of the timers. */
@@ -142,7 +147,7 @@ async function search(device, random, log) {
 }
 
 const deviceTest = (kind, name, work) =>
-  virtualTest(`${kind}: ${name}`, () => onDevice(kind, work));
+  virtualTest(`${kind}: ${name}`, (t) => onDevice(kind, (device) => work(device, t)));
 
 for (const [kind, count] of Object.entries({ worker: 60, files: 15 })) {
   test(`${kind}: requests are answered, stored responses stay, and purged ones do not`, () =>
@@ -252,3 +257,27 @@ deviceTest(
     assert.equal(device.browser.count('tidecache/tidecache/cache0'), 0);
   },
 );
+
+for (const fate of Object.keys(FATES)) {
+  deviceTest(
+    'worker',
+    `a generated worker serves its files in the case '${fate}'`,
+    async (device, t) => {
+      const listeners = {};
+      globalThis.addEventListener = (type, listener) => (listeners[type] = listener);
+      serveFiles([{ url: LISTED }], { except: [] });
+      delete globalThis.addEventListener;
+      const request = new Request(ORIGIN + LISTED);
+      const get = async () =>
+        (await new Promise((respondWith) => listeners.fetch({ request, respondWith }))).text();
+      const { mock } = t.mock.method(globalThis, 'fetch', async () => new Response('stored'));
+      await new Promise((waitUntil) => listeners.install({ waitUntil }));
+      device.break(/./, fate);
+      mock.mockImplementation(async () => new Response('online'));
+      assert.ok((await timeOf(async () => assert.equal(await get(), 'online'))) <= WAIT_MS);
+      device.break(/./, 'slow');
+      mock.mockImplementation(() => Promise.reject(new TypeError('offline')));
+      assert.equal(await get(), 'stored');
+    },
+  );
+}
