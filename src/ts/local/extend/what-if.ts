@@ -61,6 +61,11 @@ const MISSED_MAX = 4096;
 const CHECK_WRITES_MIN = 100;
 const FILTER_MASK = 2 ** 15 - 1;
 
+/** A {@link Simulation}, perhaps of another copy of this module. */
+interface SharedSimulation extends Observer, WhatIfWatch {
+  watchers: number;
+}
+
 /** Starts watching a cache, or joins the simulation that it has. */
 export function watch({ root, prefix }: Metrics): WhatIfWatch {
   if (root === undefined) {
@@ -75,7 +80,7 @@ export function watch({ root, prefix }: Metrics): WhatIfWatch {
   if (Math.min(root.config.maxSize, root.config.maxWeight) === Infinity) {
     throw wrongType('a cache without a limit evicts nothing; give it maxSize or maxWeight');
   }
-  const simulation = (root.callbacks.observer ??= new Simulation(root)) as Simulation;
+  const simulation = (root.callbacks.observer ??= new Simulation(root)) as SharedSimulation;
   simulation.watchers++;
   simulation.start();
   let last: WhatIfRow[] | undefined;
@@ -94,12 +99,12 @@ export function watch({ root, prefix }: Metrics): WhatIfWatch {
 
 /** Returns the rows that have a hit rate; none unless the cache is being watched. */
 export function estimatesOf({ root, prefix }: Metrics): WhatIfRow[] {
-  const simulation = root?.callbacks.observer as Simulation | undefined;
+  const simulation = root?.callbacks.observer as SharedSimulation | undefined;
   return simulation?.report().filter((row) => prefix === '' && row.hitRate !== undefined) ?? [];
 }
 
 /** The models of one cache. */
-class Simulation implements Observer {
+class Simulation implements SharedSimulation {
   watchers = 0;
   readonly #root: LazyStore<unknown>;
   /** `undefined` until the cache has one. Until then no key is in the sample. */
