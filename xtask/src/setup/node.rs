@@ -1,7 +1,9 @@
 //! Node, and the packages that xtask/npm/package-lock.json names, in two lists. The manifest in the
 //! root is for npm, which builds the package by it when somebody installs it from git.
 
-use std::fs;
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io, thread};
 
 use crate::project::Project;
 use crate::shell::{Failure, Tool};
@@ -39,7 +41,7 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
         .logged(project, "npm-ci")?;
     // If the old folder cannot be removed, the rename fails and says so.
     let _ = fs::remove_dir_all(&installed);
-    fs::rename(folder.join("node_modules"), &installed)
+    rename(&folder.join("node_modules"), &installed)
         .map_err(|error| Failure::writing(&installed, &error))?;
     // The packages node-22 and node-24 may link a `node` here. They are only for the tests that
     // name them; everything else runs on the machine's Node.
@@ -48,6 +50,18 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
     }
     stamp.write(&format!("{lock} {packages:?}"))?;
     Ok(format!("installed, Node {version}"))
+}
+
+/// Moves a new folder. Windows refuses that while a virus scanner reads a file in it, so it is
+/// tried for half a minute there.
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    for _ in 0..if cfg!(windows) { 60 } else { 0 } {
+        if fs::rename(from, to).is_ok() {
+            return Ok(());
+        }
+        thread::sleep(Duration::from_millis(500));
+    }
+    fs::rename(from, to)
 }
 
 /// Installs the project of npm in the folder `from` to the folder `to`, apart from our own tools.
