@@ -266,7 +266,7 @@ async function search(t, backend) {
   }
 }
 
-const SOME = KINDS.filter(({ name }) => ['nodes', 'ioredis on redis'].includes(name));
+const SOME = KINDS.filter(({ name }) => ['nodes', 'ioredis on redis', 'nats'].includes(name));
 
 describe('no call returns an outdated value', { concurrency: 3 }, () => {
   for (const backend of longer(SOME, KINDS)) test(backend.name, (t) => search(t, backend));

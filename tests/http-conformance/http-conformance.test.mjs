@@ -1,14 +1,15 @@
 /**
- * The outside suite against the controls and against ours. The scores are left in
+ * The outside suite against ours, and in a soak against the controls. The scores are left in
  * target/http-conformance; `node tests/http-conformance/report.mjs` makes docs/conformance.md of them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { CONTESTANTS } from './lib/contestants.mjs';
+import { longer } from '../js/lib/random.mjs';
+import { CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { score, testsOf } from './lib/suite.mjs';
 
-for (const { name, title, floors, run } of CONTESTANTS) {
+for (const { name, title, floors, run } of [...longer([], CONTROLS), ...CONTESTANTS]) {
   test(`${name}: ${title} stays above its floors`, async () => {
     const { executed, required, optimal, failures } = await run();
     const got = { executed, required: required.passed, optimal: optimal.passed };

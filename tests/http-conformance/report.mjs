@@ -6,7 +6,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 
 import { inRoot } from '../package/lib/project.mjs';
-import { CAREFUL, CONTESTANTS } from './lib/contestants.mjs';
+import { CAREFUL, CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { inTarget } from './lib/origin.mjs';
 import { CAUSES } from './reasons.mjs';
 
@@ -45,9 +45,9 @@ function losses(caches) {
   });
 }
 
-await CAREFUL.run();
+for (const { run } of [...CONTROLS, CAREFUL]) await run();
 const caches = await Promise.all(
-  [...CONTESTANTS, CAREFUL].map(async (cache) => ({
+  [...CONTROLS, ...CONTESTANTS, CAREFUL].map(async (cache) => ({
     ...cache,
     score: JSON.parse(await readFile(inTarget(`${cache.name}.json`), 'utf8')),
   })),

@@ -6,13 +6,13 @@
  * For the suite's later edition, which npm has not: a clone of its repository, with its own
  * dependencies installed, in the place of node_modules/http-cache-tests.
  */
-import { CAREFUL, CONTESTANTS } from './lib/contestants.mjs';
+import { CAREFUL, CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : ['private', 'proxy', 'worker'];
 const fraction = ({ passed, total }) => `${passed}/${total}`;
 
 for (const name of names) {
-  const contestant = [...CONTESTANTS, CAREFUL].find((one) => one.name === name);
+  const contestant = [...CONTROLS, ...CONTESTANTS, CAREFUL].find((one) => one.name === name);
   if (contestant === undefined) throw new Error(`there is no contestant ${name}`);
   const { required, optimal, executed, failures } = await contestant.run();
   const sums = `required ${fraction(required)}, optimal ${fraction(optimal)}`;

@@ -4,7 +4,7 @@
  *     node tests/package/types.mjs
  *
  * The files of types/ are checked by the oldest TypeScript we support and by the
- * newest, each with the types of a page, of a worker and of Node alone, as a module, as CommonJS and
+ * newest, with the types of a page, of a worker and of Node alone, as a module, as CommonJS and
  * for a bundler; with `skipLibCheck` off, so our declarations are checked too.
  */
 import { readFile } from 'node:fs/promises';

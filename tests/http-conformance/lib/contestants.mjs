@@ -8,8 +8,8 @@ import { AGAINST_RFC } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
 import { runWorker } from './worker.mjs';
 
-/** The contestants in the order they run. */
-export const CONTESTANTS = [
+/** What the report compares ours with. */
+export const CONTROLS = [
   {
     name: 'none',
     title: 'no cache at all',
@@ -24,6 +24,10 @@ export const CONTESTANTS = [
     floors: { executed: 262, required: 117, optimal: 49 },
     run: () => runContestant('undici'),
   },
+];
+
+/** Ours, in the order they run. */
+export const CONTESTANTS = [
   {
     name: 'private',
     title: 'Tidecache, `fetch` in Node for one user',

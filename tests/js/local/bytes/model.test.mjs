@@ -46,7 +46,7 @@ test('a cache of bytes without limits does as its twin', () =>
   runScripts(amount(1, longer(3, 12)), 2_000, () => ({})));
 
 test('a full cache of 16,400 byte entries does as its twin', () =>
-  forSeeds(amount(1, POLICIES.length), async (random, seed) => {
+  forSeeds(longer(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, byteSetup(bytes, { maxSize: 16_400, keys: 50_000 })),
       policy: POLICIES[seed % POLICIES.length],

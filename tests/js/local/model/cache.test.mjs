@@ -52,7 +52,7 @@ test('a cache with a table of its own for keys does as its twin', () =>
   })));
 
 test('a full cache of 16,400 entries does as its twin', () =>
-  forSeeds(amount(1, POLICIES.length), async (random, seed) => {
+  forSeeds(longer(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, { maxSize: 16_400, keys: 50_000 }),
       policy: POLICIES[seed % POLICIES.length],
