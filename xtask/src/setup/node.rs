@@ -55,7 +55,8 @@ pub(super) fn ensure(project: &Project, packages: Packages) -> Result<String, Fa
 /// Moves a new folder. Windows refuses that while a virus scanner reads a file in it, so it is
 /// tried for half a minute there.
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    for _ in 0..if cfg!(windows) { 60 } else { 0 } {
+    let waits = if cfg!(windows) { 60 } else { 0 };
+    for _ in 0..waits {
         if fs::rename(from, to).is_ok() {
             return Ok(());
         }
