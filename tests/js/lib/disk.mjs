@@ -39,7 +39,7 @@ export class Disk {
 
   #watch(name) {
     files[name] = async (where, ...rest) => {
-      if (!String(where).startsWith(this.#directory + path.sep)) {
+      if (!path.normalize(String(where)).startsWith(this.#directory + path.sep)) {
         return originals[name](where, ...rest);
       }
       if (name === 'open' && rest[0] === 'r') return this.#alive(originals.open(where, ...rest));
