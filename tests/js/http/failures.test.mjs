@@ -281,3 +281,15 @@ for (const fate of Object.keys(FATES)) {
     },
   );
 }
+
+for (const name of ['CacheFirst', 'StaleWhileRevalidate']) {
+  deviceTest('worker', `${name} gives up on an equal request whose write hangs`, async (device) => {
+    const path = `${name}/a`;
+    const site = await new Site(device).fill([path]);
+    device.break(/put/, 'hangs');
+    await site.get(path);
+    device.break(/put|match/, 'hangs');
+    const ms = await timeOf(() => Promise.all([site.get(path), site.get(path)]));
+    assert.ok(ms <= 2 * WAIT_MS, `it took ${ms} ms`);
+  });
+}

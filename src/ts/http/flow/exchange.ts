@@ -146,7 +146,6 @@ export class Exchange {
       }
       return withoutRedirectFlag(this.request, instead);
     } finally {
-      this.storageWaitMs = Infinity;
       if (this.#preload !== undefined) {
         // Browsers warn of a preload that is not used.
         this.background(this.#preload.catch(() => undefined));

@@ -164,7 +164,7 @@ export function refresh(exchange: Exchange, work: () => Promise<Answer | undefin
     try {
       if (!turn.hasWaited) {
         const answer = await work();
-        await (answer && storeQuietly(exchange, answer));
+        await (answer && storeQuietly(exchange, answer, turn));
       }
     } finally {
       turn.leave();

@@ -121,12 +121,13 @@ export function mayAnswer(exchange: Exchange, request: RequestHead, head: Stored
 }
 
 /** Stores a response that no client gets. */
-export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<void> {
+export async function storeQuietly(exchange: Exchange, answer: Answer, turn?: Turn): Promise<void> {
   if (exchange.request.method === 'HEAD') {
     return;
   }
   const reason = refusal(exchange, answer);
   if (reason !== '') {
+    turn?.limit();
     await refuse(exchange, answer, reason);
     await answer.body?.cancel();
     return;
@@ -136,7 +137,12 @@ export async function storeQuietly(exchange: Exchange, answer: Answer): Promise<
   const source = original ? response.body : answer.body;
   const body = source && new SplitBody(source, false);
   void (body && exchange.watch(answer, body));
-  await write(exchange, { ...answer, original }, status === 0 ? response : body && body.store);
+  await write(
+    exchange,
+    { ...answer, original },
+    status === 0 ? response : body && body.store,
+    turn,
+  );
   original?.body?.cancel().catch(() => undefined);
 }
 

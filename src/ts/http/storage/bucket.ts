@@ -280,8 +280,8 @@ export class Bucket {
 
   /** Applies a change of another context. */
   async applyChange({ removed = [], removal, put = [] }: BucketChange): Promise<void> {
-    await this.#opening;
-    await this.ready();
+    // A store that opens late replaces the records. Removals outlast that, and must not wait.
+    await Promise.all([this.ready(), put[0] && this.#opening]);
     await this.#commit(async () => {
       await this.#apply(removed, put);
       if (removal !== undefined) {
