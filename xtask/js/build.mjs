@@ -207,7 +207,7 @@ const KNOWN_AS_PURE = /\/\* @__PURE__ \*\/ ?(?=new (?:Weak)?(?:Map|Set)\b)/g;
  * Makes a bundle smaller by what esbuild leaves. That is most of a release's time, so the result is
  * kept for the next build.
  */
-async function minifyMore(code) {
+async function minifyMore(code, isWorker) {
   // A function put where it is called from grows that one beyond what V8 inlines: a get of 57 ns
   // instead of 67.
   const compress = {
@@ -220,16 +220,18 @@ async function minifyMore(code) {
     reduce_funcs: false,
     // One statement a line: Node shows the line in which an uncaught error was thrown.
     sequences: false,
+    // A generated worker has no hot loop, and no bundler minifies it again.
+    ...(isWorker && { inline: 3, reduce_funcs: true, sequences: true }),
   };
   const options = {
     compress,
     ecma: 2022,
     format: {
       comments: false,
-      max_line_len: MINIFYING.lineLimit,
+      max_line_len: !isWorker && MINIFYING.lineLimit,
       // What bundlers of users may leave out.
-      preserve_annotations: true,
-      semicolons: false,
+      preserve_annotations: !isWorker,
+      semicolons: isWorker,
       quote_style: 1,
     },
     module: true,
@@ -259,14 +261,13 @@ const WORKER_FUNCTIONS = {
 
 /** Returns each of these functions as an expression that has all the code it needs. */
 async function bundleWorkerRuntime() {
-  const { variants } = ENTRIES.find(({ entry }) => entry === 'http-lite');
+  const variants = [...ENTRIES.find(({ entry }) => entry === 'http-lite').variants, 'hooks-none'];
   const expressions = {};
   for (const [name, file] of Object.entries(WORKER_FUNCTIONS)) {
     const contents = `import { ${name} } from './${file}.js'; result = ${name};`;
     const stdin = { contents, resolveDir: inRoot('src/ts/http/flow') };
     const code = await bundleCode({ stdin, outputs: ['a worker of vite.js'], variants });
-    const bare = code.replace(/\/\* ?@__PURE__ ?\*\/ ?/g, '');
-    expressions[name] = `(function(result){'use strict';${bare}\nreturn result})()`;
+    expressions[name] = `(function(result){'use strict';${code}\nreturn result})()`;
   }
   return expressions;
 }
@@ -306,7 +307,7 @@ async function bundleCode({ entry, stdin, outputs, variants = [], hasNoWasm }) {
   if (/\bimport\.meta\b|\bimport\s*\((?!\s*"vite")/.test(code)) {
     throw new Error(`pkg/${outputs[0]} holds import.meta or import()`);
   }
-  return isRelease ? minifyMore(code.replace(KNOWN_AS_PURE, '')) : code;
+  return isRelease ? minifyMore(code.replace(KNOWN_AS_PURE, ''), stdin !== undefined) : code;
 }
 
 /** Returns an ES module as CommonJS. */

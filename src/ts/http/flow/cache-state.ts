@@ -473,20 +473,20 @@ export class CacheState implements BucketHost {
     this.isClosed = true;
     this.#channel?.close();
   }
+}
 
-  /** Returns the counters, frozen. */
-  stats(): HttpCacheStats {
-    const { counts } = this;
-    const buckets = [...this.buckets.values()];
-    const files = this.precached();
-    const asked = counts.hits + counts.misses;
-    return Object.freeze({
-      ...counts,
-      entries: files.length + sum(buckets.map(({ records }) => records.size)),
-      bytes: sum(files) + bytesOf(buckets),
-      hitRate: asked === 0 ? 0 : counts.hits / asked,
-    });
-  }
+/** Returns the counters, frozen. */
+export function statsOf(state: CacheState): HttpCacheStats {
+  const { counts } = state;
+  const buckets = [...state.buckets.values()];
+  const files = state.precached();
+  const asked = counts.hits + counts.misses;
+  return Object.freeze({
+    ...counts,
+    entries: files.length + sum(buckets.map(({ records }) => records.size)),
+    bytes: sum(files) + bytesOf(buckets),
+    hitRate: asked === 0 ? 0 : counts.hits / asked,
+  });
 }
 
 /** Safari before 17 has no estimate, and browsers refuse it where storage is forbidden. */

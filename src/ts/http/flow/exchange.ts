@@ -17,6 +17,7 @@ import { STORAGE_WAIT_MS } from '../storage/timeouts.js';
 import { LONG_WAIT_MS, unless, type SplitBody } from './bodies.js';
 import type { CacheState } from './cache-state.js';
 import type { Turn } from './collapsing.js';
+import { HAS_HOOKS } from './hooks.js';
 import { answerOf, send, type Answer, type Network } from './network.js';
 import { withoutRedirectFlag, isRead, isConstructibleStatus, reusable } from './responses.js';
 
@@ -110,8 +111,9 @@ export class Exchange {
     this.#preload = context?.preloadResponse;
     const { method, url, headers } = request;
     // The clone holds the whole body in memory, so it is made only if a plugin may read it.
-    const hasKey = method === 'POST' && this.plugins('cacheKeyWillBeUsed').length > 0;
-    const needsSpare = hasKey || (!isRead(request) && this.plugins('fetchDidFail').length > 0);
+    const hasKey = HAS_HOOKS && method === 'POST' && this.plugins('cacheKeyWillBeUsed').length > 0;
+    const needsSpare =
+      hasKey || (HAS_HOOKS && !isRead(request) && this.plugins('fetchDidFail').length > 0);
     this.#spareRequest = needsSpare ? request.clone() : undefined;
     this.head = {
       method,
@@ -140,7 +142,7 @@ export class Exchange {
       return reusable(this.request, response);
     } catch (error) {
       this.endTurn();
-      const instead = await this.#rescue(error);
+      const instead = HAS_HOOKS ? await rescue(this, error) : undefined;
       if (instead === undefined) {
         throw error;
       }
@@ -299,19 +301,8 @@ export class Exchange {
 
   /** Resolves with the key after the plugins' changes. */
   async keyFor(mode: 'read' | 'write'): Promise<string> {
-    let wanted: Request | string = this.call().request;
-    const mayBeQuery = this.request.method === 'POST' && !this.config.isSemantic;
-    for (const plugin of this.plugins('cacheKeyWillBeUsed')) {
-      const request: Request =
-        wanted instanceof Request
-          ? wanted
-          : new Request(wanted, this.isQuery ? {} : this.call().request);
-      const wasRead = mayBeQuery ? watchBody(request) : undefined;
-      wanted = await plugin.cacheKeyWillBeUsed!({ ...this.call(), request, mode });
-      const { url, method } = wanted instanceof Request ? wanted : { url: wanted, method: 'GET' };
-      const isKey = wasRead?.() === true && method === 'GET' && url !== request.url;
-      this.isQuery ||= isKey && request.method === 'POST' && !this.config.ignoreSearch;
-    }
+    const wanted =
+      HAS_HOOKS && this.config.plugins.length > 0 ? await keyByPlugins(this, mode) : this.request;
     const url = new URL(wanted instanceof Request ? wanted.url : wanted, this.request.url);
     if (this.config.ignoreSearch) {
       url.search = '';
@@ -338,16 +329,6 @@ export class Exchange {
     const seconds = Math.floor(this.config.maxAgeMs / 1000);
     const isLimited = this.config.isSemantic && seconds !== Infinity;
     return isLimited ? `${lines}cache-control:max-age=${seconds}\n` : lines;
-  }
-
-  async #rescue(error: unknown): Promise<Response | undefined> {
-    for (const plugin of this.plugins('handlerDidError')) {
-      const instead = await plugin.handlerDidError!({ ...this.call(), error });
-      if (instead) {
-        return instead;
-      }
-    }
-    return undefined;
   }
 
   async #settle(): Promise<void> {
@@ -380,6 +361,35 @@ export function variantsOf(
   const matches = ({ headers, variant }: StoredRecord): boolean =>
     variantOf(fieldOf(headers, 'vary')) === variant;
   return config.ignoreVary ? bucket.find(key) : bucket.find(key, variantOf).filter(matches);
+}
+
+/** Resolves with the first response of `handlerDidError`. */
+async function rescue(exchange: Exchange, error: unknown): Promise<Response | undefined> {
+  for (const plugin of exchange.plugins('handlerDidError')) {
+    const instead = await plugin.handlerDidError!({ ...exchange.call(), error });
+    if (instead) {
+      return instead;
+    }
+  }
+  return undefined;
+}
+
+/** Runs `cacheKeyWillBeUsed`, and sets `isQuery`. */
+async function keyByPlugins(exchange: Exchange, mode: 'read' | 'write'): Promise<Request | string> {
+  let wanted: Request | string = exchange.call().request;
+  const mayBeQuery = exchange.request.method === 'POST' && !exchange.config.isSemantic;
+  for (const plugin of exchange.plugins('cacheKeyWillBeUsed')) {
+    const request: Request =
+      wanted instanceof Request
+        ? wanted
+        : new Request(wanted, exchange.isQuery ? {} : exchange.call().request);
+    const wasRead = mayBeQuery ? watchBody(request) : undefined;
+    wanted = await plugin.cacheKeyWillBeUsed!({ ...exchange.call(), request, mode });
+    const { url, method } = wanted instanceof Request ? wanted : { url: wanted, method: 'GET' };
+    const isKey = wasRead?.() === true && method === 'GET' && url !== request.url;
+    exchange.isQuery ||= isKey && request.method === 'POST' && !exchange.config.ignoreSearch;
+  }
+  return wanted;
 }
 
 /** Returns a function that tells whether the body of a request or of a clone was read. */

@@ -33,7 +33,7 @@ import { checkOpaque, readHttpOptions, readSeconds, readUrl } from '../storage/o
 import type { ListedFile } from '../storage/precache-list.js';
 import { notRemoved } from '../storage/storage.js';
 import { callFetch, requestOf } from './any-fetch.js';
-import { CacheState } from './cache-state.js';
+import { CacheState, statsOf } from './cache-state.js';
 import { Exchange, type Incoming } from './exchange.js';
 import { isOwn, type Network } from './network.js';
 import { Pages } from './pages.js';
@@ -267,7 +267,7 @@ export class HttpCache {
 
   /** Returns the counters, frozen. */
   stats(): HttpCacheStats {
-    return this.#state.stats();
+    return statsOf(this.#state);
   }
 
   /** Resolves when no work is in progress in the background. */

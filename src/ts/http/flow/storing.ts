@@ -14,6 +14,7 @@ import { newId, type StoredRecord } from '../storage/record.js';
 import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
+import { HAS_HOOKS } from './hooks.js';
 import { ENDLESS, usualType, type Answer } from './network.js';
 import {
   mustNotCopy,
@@ -112,7 +113,7 @@ function isReusable(exchange: Exchange, head: StoredHead): boolean {
 /** Whether the response that is being stored could answer a request without asking the origin. */
 export function mayAnswer(exchange: Exchange, request: RequestHead, head: StoredHead): boolean {
   const { rules, config } = exchange;
-  if (!config.isSemantic) {
+  if (!HAS_STANDARD || !config.isSemantic) {
     // The named strategies ignore the age.
     return config.ignoreVary || exchange.variantOf(head.headers) === head.requestHeaders;
   }
@@ -225,7 +226,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (length > exchange.bucket.records.maxBytes) {
     return TOO_LONG;
   }
-  if (config.isSemantic) {
+  if (HAS_STANDARD && config.isSemantic) {
     const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
     if (mayChange(exchange)) {
       // Plugins may remove the fields of one user, so this is checked again after them.
@@ -238,7 +239,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
   }
   // Plugins may allow other statuses, but not parts and 304.
   const isWhole = status !== 206 && status !== 304;
-  const isAsked = isWhole && mayChange(exchange);
+  const isAsked = HAS_HOOKS && isWhole && mayChange(exchange);
   if (status !== 200 && !isAsked) {
     return `status ${status}; this strategy stores 200`;
   }
@@ -246,7 +247,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
     // Precached files are stored whatever their `Cache-Control` says.
     return '';
   }
-  const userReason = mayChange(exchange) ? '' : userRefusal(exchange, answer);
+  const userReason = !HAS_STANDARD || mayChange(exchange) ? '' : userRefusal(exchange, answer);
   if (userReason !== '') {
     return userReason;
   }
@@ -256,7 +257,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
   }
   const isPrivate =
     /[ ,]private\b/.test(control) || fieldOf(head.headers, 'authorization') !== undefined;
-  return state.config.shared && isPrivate ? 'private, and the cache is shared' : '';
+  return HAS_STANDARD && state.config.shared && isPrivate ? 'private, and the cache is shared' : '';
 }
 
 /** Whether plugins may change the response before it is stored. */
@@ -291,12 +292,14 @@ async function write(
   const { bucket, config } = exchange;
   const isOpaque = body instanceof Response;
   const isInApp = isOfApp(given);
-  const answer = isOpaque ? given : await throughPlugins(exchange, { ...given, body });
+  const plain = isOpaque ? given : { ...given, body };
+  const answer = HAS_HOOKS && !isOpaque ? await throughPlugins(exchange, plain) : plain;
   if (answer === undefined) {
     reportRefusal(exchange, 'a plugin refused it', isInApp);
     return;
   }
-  const userReason = mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer, isInApp) : '';
+  const userReason =
+    HAS_STANDARD && mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer, isInApp) : '';
   if (userReason !== '') {
     reportRefusal(exchange, userReason, isInApp);
     await answer.body?.cancel();
@@ -321,12 +324,12 @@ async function write(
   };
   const whole = (): StoredRecord | undefined =>
     bucket.find(key, () => record.variant).find(({ part }) => !part);
-  const old = isOpaque ? undefined : whole();
+  const old = isOpaque || !HAS_HOOKS ? undefined : whole();
   const reason = isOpaque
     ? await bucket.put(record, body, config.opaque)
     : await putStream(exchange, record, answer, turn);
   const next = old && whole();
-  if (next?.id === record.id) {
+  if (HAS_HOOKS && next?.id === record.id) {
     const changed = hasChanged(old!, next);
     const why = changed ? 'other content than before' : 'the same content again';
     exchange.state.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
@@ -365,7 +368,7 @@ async function putStream(
     turn.limit();
   }
   // Only `changed` of the event needs the hash.
-  const digest = state.config.on && { digest: digestOf(buffered) };
+  const digest = HAS_HOOKS && state.config.on && { digest: digestOf(buffered) };
   return bucket.put({ ...record, ...digest }, buffered);
 }
 
