@@ -31,7 +31,7 @@ Options in FILE:
   remove             true: the worker removes itself and its caches
 
 Example of FILE:
-  { "routes": [{ "match": "/api/*", "strategy": "NetworkFirst", "maxEntries": 50 }] }`;
+  { "routes": [{ "match": "/api/*", "strategy": "NetworkFirst", "cacheName": "api" }] }`;
 
 const FLAGS = { config: { type: 'string', short: 'c' }, help: { type: 'boolean', short: 'h' } };
 

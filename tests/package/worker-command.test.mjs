@@ -1,6 +1,6 @@
 /** `tidecache service-worker` and `writeServiceWorker`, in a project without Vite. */
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -96,6 +96,13 @@ test('a folder or an option that does not fit is an error, and nothing changes',
   }
 });
 
+test('pages behind a link to another folder are not changed', async () => {
+  const [folder, sources] = [await makeSite(), await makeSite()];
+  await symlink(sources, path.join(folder, 'docs'), 'junction');
+  await assert.rejects(writeServiceWorker(folder), invalid(/docs\/index\.html is outside/));
+  assert.deepEqual(await filesOf(sources), { 'index.html': PAGE });
+});
+
 test('the plugin and the function refuse the same wrong routes', async () => {
   const folder = await makeSite();
   const matches = [
@@ -144,6 +151,7 @@ test('error pages are listed only by name, and hashed files have no revision', a
   const names = (list) => list.map(({ url, revision }) => (revision ? url : `${url} hashed`));
   assert.deepEqual(names(await listOf(folder, options)), ['a/b.js hashed', 'index.html']);
   assert.equal((await listOf(folder, { offlinePage: '404.html' }))[0].url, '404.html');
+  assert.equal(names(await listOf(folder, { hashed: '*.js' })).at(-1), 'register-sw.js');
 });
 
 test('a script or all pages that are missing from the worker cause a warning', async (t) => {

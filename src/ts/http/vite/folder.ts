@@ -63,7 +63,8 @@ export async function writeServiceWorker(
   options: FolderOptions = {},
 ): Promise<{ files: number; bytes: number }> {
   const settings = readSettings(options, ['base', 'hashed']);
-  const build = readFolder(folder, options);
+  const script = `register-${settings.fileName}`;
+  const build = readFolder(folder, options, script);
   const { outDir, base } = build;
   const { fileName, remove, register } = settings;
   const own = remove ? undefined : readSource(outDir, settings);
@@ -82,7 +83,6 @@ export async function writeServiceWorker(
     pages.offlinePage ??= wanted[0];
   }
 
-  const script = `register-${fileName}`;
   for (const name of names) {
     setScript(path.resolve(outDir, name), script, register && base);
   }
@@ -101,8 +101,12 @@ export async function writeServiceWorker(
   return { files: entries.length, bytes };
 }
 
-/** Returns the site in a folder; throws if there is none. */
-function readFolder(folder: string | URL, { base = '/', hashed = [] }: FolderOptions): Build {
+/** Returns the site in a folder; throws if there is none. `script` is never hashed. */
+function readFolder(
+  folder: string | URL,
+  { base = '/', hashed = [] }: FolderOptions,
+  script: string,
+): Build {
   const name = isA(folder, 'URL') ? urls.fileURLToPath(folder) : readString(folder, 'the folder');
   const outDir = path.resolve(name);
   const remedy = "build the site first, and give the folder that you deploy, such as 'dist'";
@@ -116,11 +120,18 @@ function readFolder(folder: string | URL, { base = '/', hashed = [] }: FolderOpt
   if (!names.some(isPage)) {
     throw wrongType(`${outDir} has no page (*.html); ${remedy}`);
   }
+  const real = (below: string): string => fs.realpathSync(path.resolve(outDir, below)) + path.sep;
+  const linked = names.find((one) => isPage(one) && !real(path.dirname(one)).startsWith(real('')));
+  if (linked !== undefined) {
+    throw wrongType(
+      `${linked} is outside ${outDir}, and would be changed; replace the link by a copy`,
+    );
+  }
   if (!/^\/(?!\/|.*\s$)[^?#\\]*$/.test(readString(base, 'base'))) {
     throw wrongType(`base is ${describe(base)}; give a path such as '/docs/'`);
   }
   const isHashed = readPatterns(hashed, 'hashed');
-  const known = names.filter((one) => isHashed(one) && !isPage(one));
+  const known = names.filter((one) => isHashed(one) && !isPage(one) && one !== script);
   return {
     outDir,
     base: new URL(base.replace(/\/?$/, '/'), 'https://a.example').pathname,

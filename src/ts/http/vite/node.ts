@@ -7,6 +7,7 @@ interface Files {
   readdirSync(path: string): string[];
   readFileSync(path: string): Uint8Array<ArrayBuffer>;
   readFileSync(path: string, encoding: 'latin1' | 'utf8'): string;
+  realpathSync(path: string): string;
   rmSync(path: string): void;
   statSync(path: string, options: { throwIfNoEntry: false }): FileStatus | undefined;
   writeFileSync(path: string, content: string | Uint8Array, encoding?: 'latin1'): void;
@@ -24,6 +25,7 @@ export const fs = nodeBuiltin('fs') as Files;
 /** `node:path`. */
 export const path = nodeBuiltin('path') as {
   resolve(...parts: string[]): string;
+  readonly sep: string;
   dirname(path: string): string;
 };
 /** `node:url`. */
