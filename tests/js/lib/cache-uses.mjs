@@ -14,6 +14,9 @@ export function fill({ sync }, key, value = 1, options = undefined) {
 /** Returns a weight from 1 to 64 for a number; the mean is 18. */
 export const weightOf = (id) => 1 << ((Math.imul(id + 1, 0x9e3779b1) >>> 8) % 7);
 
+const FAILURE = new Error('not found');
+const fail = () => Promise.reject(FAILURE);
+
 /** Writes a session, and reads one of the last `count`. A miss is not filled. */
 function session({ cache, at, random }, count) {
   cache.sync.set(`session:${at}`, 1);
@@ -48,6 +51,18 @@ function lifetimes(size) {
     'sliding TTL': { options: { ...ttl, sliding: true }, step },
     touch: sometimes(0.3, ({ cache, key }) => cache.touch(key), ttl),
     getOrSet: { options: ttl, step: getOrSet },
+    'concurrent loads': {
+      options: ttl,
+      step: (state) => Promise.all([getOrSet(state), getOrSet(state)]),
+    },
+    'cached errors': {
+      step: ({ cache, key, at }) =>
+        cache
+          .getOrSet(at % 2 === 0 ? key : `bad:${at}`, at % 2 === 0 ? () => 1 : fail, {
+            cacheErrors: '1h',
+          })
+          .catch(() => {}),
+    },
     'stale values': { options: stale, step: getOrSet },
     'stale values that get ignores': { options: stale, step },
     'loads with fresh': {

@@ -14,14 +14,14 @@
 
 import { wrongType } from '../../base/errors.js';
 import { hashOf } from '../../base/hash.js';
-import { windowOf, type Lifetime } from '../../base/lifetime.js';
+import { windowOf } from '../../base/lifetime.js';
 import type { EvictionPolicy } from '../../base/types.js';
 import type { Metrics } from '../cache/scope.js';
 import { NO_SLOT, REARM, WEIGHT } from '../slots/board.js';
 import { closedError } from '../slots/closed-index.js';
 import type { SlotTable } from '../slots/slot-table.js';
 import type { LazyStore } from '../store/lazy-store.js';
-import type { Observer } from '../store/observer.js';
+import type { Observer, Written } from '../store/observer.js';
 import type { Store } from '../store/store.js';
 
 /** The estimate for one policy and one limit. */
@@ -182,7 +182,7 @@ class Simulation implements SharedSimulation {
     }
     const isFresh = this.#store!.table.isFresh(slot, now);
     if (!isFresh) {
-      this.#sample.awaitFill(entry.key);
+      this.#sample.awaitFill(entry.key, false);
     }
     const fills = staleMs !== undefined || entry.isFilled || this.#fillBalance > 0;
     // A stale hit without a load is that of `getEntry` with `allowStale`.
@@ -194,7 +194,7 @@ class Simulation implements SharedSimulation {
     const sample = this.#sample;
     if (sample.includes(key)) {
       // A load with `fresh` writes whatever is held.
-      const isFirst = staleMs !== -Infinity && sample.awaitFill(key);
+      const isFirst = staleMs !== -Infinity && sample.awaitFill(key, staleMs !== undefined);
       this.#fillBalance -= isFirst && sample.byKey.get(key)?.isFilled === false ? 1 : 0;
       this.#sampledMisses += 1 / sample.rate;
       this.#read(key, this.#store!.table.now(), staleMs);
@@ -204,7 +204,9 @@ class Simulation implements SharedSimulation {
   /** Replays a read. Models without a fresh entry store `fill`. */
   #read(key: string, now: number, staleMs: number | undefined, fill?: Sampled): void {
     for (const model of this.#models) {
+      const { misses } = model;
       if (!model.read(key, now, staleMs ?? 0) && fill !== undefined) {
+        model.misses += fill.joined * (model.misses - misses);
         model.set(fill, now);
       }
     }
@@ -214,15 +216,17 @@ class Simulation implements SharedSimulation {
     }
   }
 
-  set(key: string, slot: number, how: Lifetime, span: number, weight: number, now: number): void {
+  set(key: string, slot: number, how: Written, span: number, weight: number, now: number): void {
     const sample = this.#sample;
     if (sample.includes(key)) {
+      const joined = sample.missed.get(key);
       const isFill = sample.missed.delete(key);
       this.#fillBalance += isFill && sample.byKey.get(key)?.isFilled === false ? 2 : 0;
       const entry = this.#hold(key, how, span, weight);
       entry.isFilled ||= isFill;
+      entry.joined = joined ?? entry.joined;
       for (const model of this.#models) {
-        if (!(isFill || how.ifAbsent) || model.findFresh(key, now) === undefined) {
+        if (!(isFill || how.ifAbsent === true) || model.findFresh(key, now) === undefined) {
           model.set(entry, now);
         }
       }
@@ -331,7 +335,7 @@ class Simulation implements SharedSimulation {
   }
 
   /** Records a write of a sampled key. The caller has to place the result. */
-  #hold(key: string, how: Options, span: number, weight: number): Sampled {
+  #hold(key: string, how: Written, span: number, weight: number): Sampled {
     const prefix = this.#root.callbacks.namespaces?.prefixOf(key);
     const entry = this.#sample.hold(key, prefix ? [prefix, ...how.tags] : how.tags);
     entry.span = span;
@@ -342,8 +346,6 @@ class Simulation implements SharedSimulation {
     return entry;
   }
 }
-
-type Options = Pick<Lifetime, 'sliding' | 'whileRevalidate' | 'window' | 'tags'>;
 
 /** The last write of a sampled key. Durations are in milliseconds. */
 class Sampled {
@@ -359,6 +361,8 @@ class Sampled {
   groups: readonly string[] = [];
   /** Whether the program has filled a miss of this key. */
   isFilled = false;
+  /** How many more calls missed during its last load. A model's own fill takes no time. */
+  joined = 0;
   /** How many slots of the cache and of the models refer to it. */
   holders = 0;
 
@@ -377,8 +381,8 @@ class Sample {
   /** Counts {@link bySlot} by the low bits of the slot, so that other hits need no search. */
   readonly filter = new Uint16Array(FILTER_MASK + 1);
   readonly groups = new Map<string, Set<string>>();
-  /** The keys whose next write is a fill. */
-  readonly missed = new Set<string>();
+  /** The keys whose next write is a fill, and how many calls have joined their load. */
+  readonly missed = new Map<string, number>();
 
   constructor(rate: number) {
     this.rate = rate;
@@ -389,11 +393,13 @@ class Sample {
   }
 
   /** Adds a key to {@link missed}. Returns whether it is new there. */
-  awaitFill(key: string): boolean {
+  awaitFill(key: string, joins: boolean): boolean {
     if (this.missed.size === MISSED_MAX) {
       this.missed.clear();
     }
-    return this.missed.size < this.missed.add(key).size;
+    const joined = this.missed.get(key);
+    this.missed.set(key, joined === undefined ? 0 : joined + Number(joins));
+    return joined === undefined;
   }
 
   /** Returns the entry of a key, with these groups and one more holder. */

@@ -331,6 +331,8 @@ export class EntryTable<V> implements Swept {
       this.created[slot] = now;
       this.callbacks.namespaces?.note(key, slot);
       this.addExtra(slot, extraOf(PLAIN, 0, until, error), -Infinity);
+      const how = { sliding: false, whileRevalidate: 0, window: span, tags: PLAIN.tags };
+      this.callbacks.observer?.set(key, slot, how, 0, weight, now);
     } else {
       const before = this.extras.of(slot) ?? PLAIN;
       this.addExtra(slot, extraOf(before, before.slide, until, error), this.freshUntil(slot));

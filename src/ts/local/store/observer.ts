@@ -2,6 +2,11 @@
 
 import type { Lifetime } from '../../base/lifetime.js';
 
+/** The options of a write. */
+export interface Written extends Pick<Lifetime, 'sliding' | 'whileRevalidate' | 'window' | 'tags'> {
+  readonly ifAbsent?: boolean;
+}
+
 /**
  * Receives the calls of a cache, whether or not their keys are held. It is called in the middle of
  * operations, so it neither changes the store nor looks up keys in it.
@@ -16,7 +21,7 @@ export interface Observer {
   hit(slot: number, now: number, staleMs?: number): void;
   miss(key: string, staleMs?: number): void;
   /** `slot` is `NO_SLOT` if the entry was refused. `span` is the TTL after jitter. */
-  set(key: string, slot: number, how: Lifetime, span: number, weight: number, now: number): void;
+  set(key: string, slot: number, how: Written, span: number, weight: number, now: number): void;
   /** The TTL of a key restarts with `span`; 0 ends it. */
   touch(key: string, span: number): void;
   delete(key: string): void;
