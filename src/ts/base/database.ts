@@ -13,7 +13,7 @@ type Work<T> = (transaction: IDBTransaction) => T | Promise<T>;
 
 /** Functions to call at `pagehide`, while the connections are still open. */
 export const beforePageHide = new Set<() => void>();
-const connections = new Set<IDBDatabase>();
+const connected = new Set<Database>();
 /** The running transactions that `pagehide` has not aborted. */
 const transactions = new Set<IDBTransaction>();
 /** Set while the page is in the back-forward cache. Resolves when it returns. */
@@ -45,17 +45,18 @@ export class Database {
     const connection = await resultOf<IDBDatabase>(request);
     // Another tab deletes or upgrades the database, and waits for this.
     connection.onversionchange = () => {
-      disconnect(connection);
+      this.close();
     };
     this.close();
-    connections.add((this.#connection = connection));
+    this.#connection = connection;
+    connected.add(this);
   }
 
   /** Closes the connection. Running transactions finish, and the next one connects again. */
   close(): void {
-    if (this.#connection !== undefined) {
-      disconnect(this.#connection);
-    }
+    this.#connection?.close();
+    this.#connection = undefined;
+    connected.delete(this);
   }
 
   /**
@@ -150,17 +151,11 @@ function abort(transaction: IDBTransaction): void {
   }
 }
 
-function disconnect(connection: IDBDatabase): void {
-  connection.close();
-  connections.delete(connection);
-}
-
 function onPageHide(event: Event): void {
   transactions.forEach(abort);
   beforePageHide.forEach((call) => {
     call();
   });
-  connections.forEach(disconnect);
   if ((event as { persisted?: boolean }).persisted) {
     frozen ??= new Promise((resolve) => {
       const thaw = (): void => {
@@ -168,5 +163,10 @@ function onPageHide(event: Event): void {
       };
       globalThis.addEventListener('pageshow', thaw, { once: true });
     });
+  }
+  for (const database of connected) {
+    database.close();
+    // The write at the next `pagehide` has no time to connect.
+    frozen?.then(() => database.connect()).catch(() => undefined);
   }
 }

@@ -11,9 +11,10 @@
  * above earlier writes if the clock has stood still or gone back.
  */
 
-import { Database, resultOf } from '../../../base/database.js';
+import { beforePageHide, Database, resultOf } from '../../../base/database.js';
 import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
+import { within } from '../../../base/waiting.js';
 import { isRemoved, joinRemovals, recentRemovals, removedAt, type Removals } from './removals.js';
 import { isAlive, isTombstone, readSnapshot, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
@@ -37,19 +38,27 @@ const PARTS_MAX = 16;
 const BYTES_MAX = 1 << 16;
 /** About the size of a removal. */
 const REMOVAL_BYTES = 32;
+/** A transaction without an answer is repeated after this time, which then doubles. */
+const SILENCE_MS = 5_000;
+
+/** Closes the connections of caches that were dropped without `close`. */
+let dropped: FinalizationRegistry<Database> | undefined;
 
 /** Stores parts in the database `tidecache/persist/NAME`. */
 export class IndexedDbStore implements Target {
   readonly writes = 'parts';
+  /** Stays connected, because WebKit opens no connection for a page that is being left. */
   readonly #database: Database;
   readonly #versions = new PartVersions();
   /** The time in the last key that was seen. */
   #lastTime = 0;
   /** Whether a part is damaged, or still has values that were cleared. */
   #needsMerge = false;
+  /** Records the versions of the write in progress. */
+  #onStored: (() => void) | undefined;
 
   constructor(name: string) {
-    this.#database = databaseOf(name);
+    this.#database = new Database(`tidecache/persist/${name}`, [BYTES], createStore);
   }
 
   async read(
@@ -60,6 +69,8 @@ export class IndexedDbStore implements Target {
     if (!('indexedDB' in globalThis)) {
       return;
     }
+    dropped ??= new FinalizationRegistry(disconnect);
+    dropped.register(this, this.#database);
     const [, parts] = await this.#use('readonly', (store) =>
       Promise.all([this.#keysOf(store), resultOf<Part[]>(store.getAll())]),
     );
@@ -73,9 +84,28 @@ export class IndexedDbStore implements Target {
     if (!('indexedDB' in globalThis)) {
       return;
     }
+    // The last write of a page does not wait for the one before, but its versions follow those.
+    this.#onStored?.();
     const [part, highest, onStored] = this.#versions.make(batch);
+    this.#onStored = onStored;
+    try {
+      await this.#store(batch, part, highest);
+      if (this.#onStored === onStored) {
+        onStored();
+      }
+    } finally {
+      this.#onStored = this.#onStored === onStored ? undefined : this.#onStored;
+    }
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+
+  /** Adds a part, and merges if that is due. */
+  async #store(batch: Batch, part: Part, highest: number): Promise<void> {
     const { isCleared } = batch.changes;
-    const keys = await this.#add(part, highest).catch(async (error: unknown) => {
+    const keys = await this.#add(batch, part, highest).catch(async (error: unknown) => {
       if (!isCleared) {
         throw error;
       }
@@ -90,18 +120,35 @@ export class IndexedDbStore implements Target {
         batch.report(cause);
       });
     }
-    onStored();
   }
 
   /** Adds a part. Resolves with the keys of all parts. */
-  #add(part: Part, highest: number): Promise<PartKey[]> {
+  async #add(batch: Batch, part: Part, highest: number): Promise<PartKey[]> {
     this.#lastTime = Math.max(Date.now(), after(this.#lastTime));
     const key = keyOf(part, this.#lastTime, highest);
     const add = (store: IDBObjectStore): Promise<PartKey[]> => {
       store.put(part, key);
       return this.#keysOf(store);
     };
-    return this.#use('readwrite', add, true);
+    // WebKit skips the `put` of a page that has been left, but not a `delete`. So a `clear` that
+    // is still unconfirmed then also deletes the parts from before it.
+    const age = batch.now() - (batch.changes.removals.get('clear') ?? -Infinity);
+    const dropCleared = (): void => {
+      const older = IDBKeyRange.upperBound([key[0] - Math.max(0, age - 1)]);
+      const drop = (one: IDBTransaction): unknown => one.objectStore(BYTES).delete(older);
+      this.#database.transact('readwrite', drop, true).catch(() => undefined);
+    };
+    if (age !== Infinity) {
+      beforePageHide.add(dropCleared);
+    }
+    try {
+      const keys = await this.#use('readwrite', add, true);
+      // If the `put` was skipped, the page has now returned from the back-forward cache.
+      const isAdded = keys.some(([, random]) => random === key[1]);
+      return isAdded ? keys : await this.#use('readwrite', add, true);
+    } finally {
+      beforePageHide.delete(dropCleared);
+    }
   }
 
   /** Replaces all parts, or the last ones, by one. `last` is the part of this write. */
@@ -137,24 +184,36 @@ export class IndexedDbStore implements Target {
     return keys;
   }
 
-  #use<R>(
+  /**
+   * Runs `work` in a transaction. Without an answer it tries a new connection, or one lost request
+   * would stop all later writes. The first answer counts; each `work` here may take effect twice.
+   */
+  async #use<R>(
     mode: IDBTransactionMode,
     work: (store: IDBObjectStore) => Promise<R>,
     isOneStep = false,
   ): Promise<R> {
-    return this.#database.transact(mode, (one) => work(one.objectStore(BYTES)), isOneStep);
+    const attempts: Promise<[R]>[] = [];
+    let answer: [R] | undefined;
+    const run = async (one: IDBTransaction): Promise<[R]> =>
+      answer ?? [await work(one.objectStore(BYTES))];
+    for (let ms = SILENCE_MS; ; ms *= 2) {
+      attempts.push(this.#database.transact(mode, run, isOneStep));
+      answer = await within(ms, Promise.race(attempts));
+      if (answer !== undefined) {
+        return answer[0];
+      }
+      this.#database.close();
+    }
   }
 }
 
-/** The caches of a name share a connection, since one that is dropped would leave its own open. */
-const databases = new Map<string, Database>();
+function createStore(made: IDBDatabase): void {
+  made.createObjectStore(BYTES);
+}
 
-function databaseOf(name: string): Database {
-  const database =
-    databases.get(name) ??
-    new Database(`tidecache/persist/${name}`, [BYTES], (made) => made.createObjectStore(BYTES));
-  databases.set(name, database);
-  return database;
+function disconnect(database: Database): void {
+  database.close();
 }
 
 function keyOf([snapshot, removals]: Part, time: number, highest: number): PartKey {

@@ -33,7 +33,8 @@ export interface PersistentStore {
 export interface PersistOptions {
   /**
    * The delay between a change and its write, which includes all changes made meanwhile. With
-   * `file` and `indexedDb` an awaited removal is written at once. @defaultValue `'1s'`
+   * `file` and `indexedDb` an awaited removal is written at once. Without this option,
+   * `indexedDb` also writes the first change after a quiet second at once. @defaultValue `'1s'`
    */
   delay?: Duration;
   /**
@@ -107,7 +108,9 @@ function persistTo(target: Target, options: PersistOptions = {}): Attachable {
   checkNames(options, ['delay', 'loadTimeout']);
   const delay = milliseconds(options.delay ?? '1s', 'delay');
   const loadTimeout = milliseconds(options.loadTimeout ?? '10s', 'loadTimeout');
-  return once(() => new Persistence(target, delay, loadTimeout));
+  // A page may be closed at any moment, without time for a last write.
+  const firstDelay = target.writes === 'parts' && options.delay === undefined ? 0 : delay;
+  return once(() => new Persistence(target, delay, firstDelay, loadTimeout));
 }
 
 /**

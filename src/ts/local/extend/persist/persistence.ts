@@ -6,8 +6,9 @@
  * 1. Each key whose stored entry differs from that in memory is in the pending changes, or in those
  *    of the write in progress. A write that fails gives its changes back. In IndexedDB an entry
  *    that has expired is no change, because another tab may have given it a later deadline.
- * 2. A write stores the state of one moment, completely or not at all. Writes never overlap, and at
- *    most one waits; all requests for a write meanwhile share that one.
+ * 2. A write stores the state of one moment, completely or not at all. Writes do not overlap, and
+ *    at most one waits; all requests for a write meanwhile share that one. Only a page that is
+ *    being hidden cannot wait: it leaves the order of its writes to IndexedDB.
  * 3. `flush`, and a removal in a file or in IndexedDB, resolve after a write that began after them.
  *    A removal waits for at most `loadTimeout`, and never rejects. After a large write has failed,
  *    the next removals report that failure instead.
@@ -19,6 +20,7 @@
 
 import { setTimer } from '../../../base/clock.js';
 import { reason as messageOf } from '../../../base/codec.js';
+import { beforePageHide } from '../../../base/database.js';
 import { CacheError } from '../../../base/errors.js';
 import {
   textOf,
@@ -48,6 +50,8 @@ type Failure = { readonly cause: unknown } | undefined;
 export class Persistence implements Extension {
   readonly #target: Target;
   readonly #delayMs: number;
+  /** The delay if no write has begun for `#delayMs`. */
+  readonly #firstDelayMs: number;
   readonly #loadTimeoutMs: number;
   #host!: ExtensionHost;
   /** Settles when a store that was too slow has answered, or after a second timeout. */
@@ -55,9 +59,10 @@ export class Persistence implements Extension {
   /** Why the store must not be overwritten. */
   #refusal: Failure;
   #pending = new Changes();
-  /** The changes of the write in progress. */
-  #running: Changes | undefined;
-  /** The write that began last. */
+  /** The changes of the writes in progress. */
+  #running: readonly Changes[] = [];
+  #lastWriteAt = -Infinity;
+  /** Resolves when the writes that have begun are over. */
   #written: Promise<Failure> | undefined;
   /** The next write, and the same Promise with a timeout, which removals await. */
   #queued: Promise<Failure> | undefined;
@@ -84,10 +89,12 @@ export class Persistence implements Extension {
   #skipped = new Set<string>();
   #clearTimer: (() => void) | undefined;
   #stopListening: (() => void) | undefined;
+  #unwatchExit: (() => void) | undefined;
 
-  constructor(target: Target, delayMs: number, loadTimeoutMs: number) {
+  constructor(target: Target, delayMs: number, firstDelayMs: number, loadTimeoutMs: number) {
     this.#target = target;
     this.#delayMs = delayMs;
+    this.#firstDelayMs = firstDelayMs;
     this.#loadTimeoutMs = loadTimeoutMs;
   }
 
@@ -117,17 +124,16 @@ export class Persistence implements Extension {
     host.follow((path, createdAt, change) => {
       this.#follow(path, createdAt, change);
     });
-    const unwatchExit = watchExit(this);
+    this.#unwatchExit = watchExit(this);
     this.#stopListening = () => {
       removeTap();
       host.follow();
-      unwatchExit();
     };
   }
 
   async flush(): Promise<void> {
     // A write of deadlines alone that is in progress may fail without leaving a write due.
-    const hasMore = this.#pending.hasMore || this.#running?.hasDeadlines === true;
+    const hasMore = this.#pending.hasMore || this.#running.some((one) => one.hasDeadlines);
     this.#pending.isDue ||= hasMore && !this.#isClosed;
     const failure = await this.#writeAll();
     if (failure !== undefined) {
@@ -162,13 +168,15 @@ export class Persistence implements Extension {
     this.#isOver = !this.#needsLastWrite(this.#pending.hasDeadlines);
     if (!this.#isOver) {
       // Reads the entries now, because the cache removes them after this call.
-      const keys = [...(this.#running?.keys ?? []), ...this.#pending.keys];
+      const keys = [...this.#running, this.#pending].flatMap((one) => [...one.keys]);
       const paths = [...new Map(keys).values()].map(({ path }) => path);
       this.#lastEntries = this.#host.entries(this.#target.writes === 'parts' ? paths : undefined);
       await this.#writeSoon();
       this.#lastEntries = undefined;
     }
     await this.#written;
+    this.#unwatchExit?.();
+    this.#target.close?.();
   }
 
   /**
@@ -178,15 +186,16 @@ export class Persistence implements Extension {
    */
   onExit(isProcess: boolean): void {
     const hasDeadlines = this.#pending.hasDeadlines && !(isProcess && this.#hasExitDeadlines);
-    if (!this.#hasExitWriteFailed && this.#needsLastWrite(hasDeadlines)) {
+    if (!this.#isOver && !this.#hasExitWriteFailed && this.#needsLastWrite(hasDeadlines)) {
       this.#hasExitDeadlines ||= isProcess && hasDeadlines;
       this.#isLast = true;
-      void this.#writeNow().then((failure) => (this.#hasExitWriteFailed = failure !== undefined));
+      const written = this.#writeNow(!isProcess && this.#target.writes === 'parts');
+      void written.then((failure) => (this.#hasExitWriteFailed = failure !== undefined));
     }
   }
 
   #needsLastWrite(hasDeadlines: boolean): boolean {
-    const hasWork = this.#pending.isDue || this.#running !== undefined || this.#target.hasJournal;
+    const hasWork = this.#pending.isDue || this.#running.length > 0 || this.#target.hasJournal;
     return (hasWork === true || hasDeadlines) && this.#refusal === undefined;
   }
 
@@ -286,7 +295,10 @@ export class Persistence implements Extension {
   #arm(): void {
     if (this.#clearTimer === undefined && this.#refusal === undefined && !this.#isClosed) {
       const isWhole = this.#target.writes === 'snapshots' || this.#pending.isCleared;
-      const wait = Math.max(this.#delayMs, isWhole ? PAUSE_FACTOR * this.#snapshotMs : 0);
+      const isQuiet =
+        this.#failures === 0 && this.#isIdle() && Date.now() - this.#lastWriteAt >= this.#delayMs;
+      const delay = isQuiet ? this.#firstDelayMs : this.#delayMs;
+      const wait = Math.max(delay, isWhole ? PAUSE_FACTOR * this.#snapshotMs : 0);
       const write = (): void => {
         this.#hasExitWriteFailed = false;
         void this.#writeNow();
@@ -302,27 +314,32 @@ export class Persistence implements Extension {
 
   /** Resolves when the changes that are due are written. `undefined` if there are none. */
   #writeAll(): Promise<Failure> | undefined {
-    return this.#pending.isDue || this.#running !== undefined ? this.#writeSoon() : undefined;
+    return this.#pending.isDue || this.#running.length > 0 ? this.#writeSoon() : undefined;
   }
 
   /** Resolves after a write that begins after this call, in a microtask at the earliest. */
   #writeSoon(): Promise<Failure> {
     return (this.#queued ??= (async () => {
       await this.#answered;
-      await this.#written;
+      do {
+        await this.#written;
+      } while (this.#running.length > 0);
       this.#queued = this.#queuedWithLimit = undefined;
       return (this.#written = this.#write());
     })());
   }
 
   /** Like `#writeSoon`, but starts at once if idle: tests with fake timers expect that. */
-  #writeNow(): Promise<Failure> {
-    const isFree = this.#isIdle() && this.#answered === undefined;
-    return isFree ? (this.#written = this.#write()) : this.#writeSoon();
+  #writeNow(mayOverlap = false): Promise<Failure> {
+    if (this.#answered !== undefined || !(mayOverlap || this.#isIdle())) {
+      return this.#writeSoon();
+    }
+    const [before, written] = [this.#written, this.#write()];
+    return (this.#written = mayOverlap && before ? before.then(() => written) : written);
   }
 
   #isIdle(): boolean {
-    return this.#queued === undefined && this.#running === undefined;
+    return this.#queued === undefined && this.#running.length === 0;
   }
 
   async #write(): Promise<Failure> {
@@ -337,7 +354,8 @@ export class Persistence implements Extension {
       return this.#refusal ?? { cause: new Error('it was closed') };
     }
     this.#pending = new Changes();
-    this.#running = changes;
+    this.#running = [...this.#running, changes];
+    this.#lastWriteAt = Date.now();
     this.#cost = changes.removals.size;
     try {
       await this.#target.write(this.#batchOf(changes, isLast));
@@ -353,7 +371,7 @@ export class Persistence implements Extension {
       this.#arm();
       return { cause };
     } finally {
-      this.#running = undefined;
+      this.#running = this.#running.filter((one) => one !== changes);
     }
   }
 
@@ -454,6 +472,7 @@ const scope = globalThis as unknown as Scope;
 function watchExit(one: Persistence): () => void {
   const reference = new WeakRef(one);
   if (waiting.size === 0) {
+    beforePageHide.add(notifyOfPage);
     scope.addEventListener?.('pagehide', notifyOfPage);
     scope.document?.addEventListener?.('visibilitychange', notifyIfHidden);
     scope.process?.on?.('beforeExit', notifyOfProcess);

@@ -35,9 +35,11 @@ export interface Target {
   read(load: (entries: SavedEntry[]) => boolean, refuse: (cause: unknown) => void): Promise<void>;
   /**
    * Stores all changes or none; after a `clear`, a failure may leave the store empty. The next call
-   * comes after this one has settled.
+   * comes after this one has settled, except for `parts` when the page is hidden.
    */
   write(batch: Batch): Promise<void>;
+  /** Releases what it holds, after the last write. */
+  close?(): void;
 }
 
 /** A key whose stored entry, if there is one, is out of date. */
