@@ -27,6 +27,13 @@ export interface Answer extends ResponseHead {
 /** A `Content-Type` line of a body that is meant never to end. */
 export const ENDLESS = /^content-type:\s*(text\/event-stream|multipart\/x-mixed-replace)/im;
 
+/** A header line that lets the browser reuse a response without asking the server. */
+const LIFETIME = /^(cache-control:.*max-age|expires:|last-modified:)/im;
+/** How far the `Date` of a new response may lie before its request. */
+const CLOCK_SKEW_MS = 10_000;
+/** In WebKit, the last `Date` of each reusable page since the worker has started. */
+const pageDates = new Map<string, number>();
+
 /** Resolves with the answer for a response. With `isTimed` it waits for the first byte. */
 export async function answerOf(
   response: Response,
@@ -89,26 +96,36 @@ async function navigate(request: Request, network: Network, init: RequestInit): 
     return network(copyOf(request, init));
   }
   const isStrict = isGet && request.cache !== 'reload' && /^(no-|reload)/.test(init.cache ?? '');
-  const peek = (): Promise<Response> =>
-    fetch(request.url, { cache: 'only-if-cached', mode: 'same-origin', redirect: 'manual' });
-  const before = isStrict ? await peek().catch(() => undefined) : undefined;
-  before?.body?.cancel().catch(() => undefined);
+  const isCached = isStrict ? await cacheCheck(request.url) : undefined;
   const response = await network(request);
   const { headers } = response;
   const isReusable = !/no-cache|no-store|max-age=0/.test(headers.get('cache-control') ?? '');
   const hasLifetime = ['cache-control', 'expires', 'last-modified'].some((name) =>
     headers.has(name),
   );
-  if (
-    !before?.ok ||
-    !isReusable ||
-    !hasLifetime ||
-    before.headers.get('date') !== headers.get('date')
-  ) {
+  if (!response.ok || !isReusable || !hasLifetime || !isCached?.(headers)) {
     return response;
   }
   response.body?.cancel().catch(() => undefined);
   return network(copyOf(request, init));
+}
+
+/** Resolves with a test of whether the next response for `url` is from the browser's HTTP cache. */
+async function cacheCheck(url: string): Promise<(headers: Headers) => boolean> {
+  // WebKit may send an `only-if-cached` request to the server, which would spend a one-time link.
+  // No feature shows that without a request. Chromium calls itself AppleWebKit/537.
+  if (/AppleWebKit\/6/.test((globalThis.navigator as Navigator | undefined)?.userAgent ?? '')) {
+    const oldest = Date.now() - CLOCK_SKEW_MS;
+    return (headers) => {
+      const [before, date] = [pageDates.get(url), Date.parse(headers.get('date') ?? '')];
+      pageDates.set(url, date);
+      return LIFETIME.test(headText(headers)) && (date === before || date < oldest);
+    };
+  }
+  const peek = fetch(url, { cache: 'only-if-cached', mode: 'same-origin', redirect: 'manual' });
+  const before = await peek.catch(() => undefined);
+  before?.body?.cancel().catch(() => undefined);
+  return (headers) => before?.ok === true && before.headers.get('date') === headers.get('date');
 }
 
 /** Returns a request with other options and the same `Referer`, or none if that cannot be kept. */
