@@ -43,7 +43,7 @@ function patient(browser, method) {
 }
 
 /** Returns the program that `variable` names, or the first of `names` in PATH. */
-function find(variable, names) {
+export function find(variable, names) {
   const chosen = process.env[variable];
   if (chosen !== undefined) return chosen;
   const folders = (process.env.PATH ?? '').split(path.delimiter);

@@ -14,9 +14,10 @@ import { inRoot } from './project.mjs';
 const PAGE = inRoot('docs/runtimes.md');
 const LOCK = inRoot('target/package-tests.lock');
 const COLUMNS = ['suite', 'runtime', 'version', 'loaded by'];
+export const WEBKIT = "WebKitGTK (Safari's engine on Linux, not Safari)";
 /** The columns of the page's matrix, and the order of its first rows. Bundlers follow. */
 const ENTRIES = ['tidecache', 'persist, channel', 'http', 'cluster'];
-const RUNTIMES = ['Node', 'Deno', 'Bun', 'Chromium', 'Firefox', 'workerd', 'miniflare'];
+const RUNTIMES = ['Node', 'Deno', 'Bun', 'Chromium', 'Firefox', WEBKIT, 'workerd', 'miniflare'];
 
 /**
  * Returns a function that registers one row: `{ runtime, version, by }` and the test behind it,

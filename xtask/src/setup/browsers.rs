@@ -1,6 +1,8 @@
-//! Chromium and Firefox with their drivers, for the tests only.
+//! Chromium, Firefox and WebKitGTK with their drivers, for the tests only.
 //!
-//! `CHROME`, `CHROMEDRIVER`, `FIREFOX` and `GECKODRIVER` name other programs than those found here.
+//! `CHROME`, `CHROMEDRIVER`, `FIREFOX`, `GECKODRIVER`, `WEBKITDRIVER` and `XVFB` name other
+//! programs than those found here.
+//!
 //! A browser that cannot be had is no failure of set-up: the steps that need it fail by themselves,
 //! and the line printed here says what to install.
 
@@ -11,7 +13,7 @@ use super::system_programs;
 use crate::project::Project;
 use crate::shell::find;
 
-/// Brings both, and Chromium's driver. That of Firefox, which Debian lacks, is one of the tools.
+/// Brings the browsers and drivers. That of Firefox, which Debian lacks, is one of the tools.
 pub(super) fn ensure(project: &Project) -> String {
     let bring = |programs: &[Program], packages| {
         let is_there = || programs.iter().all(|program| program.locate(project).is_some());
@@ -21,12 +23,19 @@ pub(super) fn ensure(project: &Project) -> String {
         &[CHROME, CHROMEDRIVER],
         &["chromium", "chromium-driver", "chromium-headless-shell"][..],
     );
-    format!("Chromium {chromium}; Firefox {}", bring(&[FIREFOX], &["firefox-esr"]))
+    let firefox = bring(&[FIREFOX], &["firefox-esr"]);
+    let webkit = if cfg!(target_os = "linux") {
+        // It has no headless mode. Its window is tests/webkit/lib/window.py.
+        bring(&[WEBKITDRIVER, XVFB], &["webkit2gtk-driver", "xvfb", "python3"])
+    } else {
+        "is tested on Linux only".into()
+    };
+    format!("Chromium {chromium}; Firefox {firefox}; WebKit {webkit}")
 }
 
-/// Returns the variables of the four programs, as far as they are here.
+/// Returns the variables of the programs, as far as they are here.
 pub(crate) fn environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
-    [CHROME, CHROMEDRIVER, FIREFOX, GECKODRIVER]
+    [CHROME, CHROMEDRIVER, FIREFOX, GECKODRIVER, WEBKITDRIVER, XVFB]
         .into_iter()
         .filter_map(|program| Some((program.variable, program.locate(project)?)))
         .collect()
@@ -62,3 +71,5 @@ const CHROME: Program = Program {
 const CHROMEDRIVER: Program = Program { variable: "CHROMEDRIVER", names: &["chromedriver"] };
 const FIREFOX: Program = Program { variable: "FIREFOX", names: &["firefox-esr", "firefox"] };
 const GECKODRIVER: Program = Program { variable: "GECKODRIVER", names: &["geckodriver"] };
+const WEBKITDRIVER: Program = Program { variable: "WEBKITDRIVER", names: &["WebKitWebDriver"] };
+const XVFB: Program = Program { variable: "XVFB", names: &["Xvfb"] };

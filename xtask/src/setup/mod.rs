@@ -38,7 +38,7 @@ pub(crate) enum Need {
     Runner,
     /// wasm-pack, cargo-deny and Firefox's driver.
     Tools,
-    /// Chromium with its driver, and Firefox.
+    /// Chromium and WebKitGTK with their drivers, and Firefox.
     Browsers,
     /// Redis with its tools, Valkey and NATS.
     Engines,

@@ -214,6 +214,16 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
+        name: "webkit", about: "the packed package in WebKit; real navigations, also in Chromium",
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
+        from: &[PACKAGE, &["tests/webkit", "tests/browser/lib"]],
+        commands: &[if cfg!(target_os = "linux") {
+            "{node-test} --test-concurrency=2 {tests:tests/webkit}"
+        } else {
+            "{node-test} tests/webkit/navigations.test.mjs"
+        }],
+    },
+    Step {
         name: "js", about: "the JavaScript API in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, &["tests/js"]],

@@ -1,0 +1,94 @@
+/**
+ * WebKitGTK and Chromium by plain WebDriver. Playwright drives only its own build of WebKit, and
+ * switches Chromium's back-forward cache off.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+
+import { chromiumCommand, find } from '../../browser/lib/browsers.mjs';
+import { PAGE_GIVE_UP_MS } from '../../lib/page-waits.mjs';
+import { reservePorts } from '../../lib/ports.mjs';
+import { until } from '../../lib/wait.mjs';
+
+/** Each starts its driver by `start`, and returns the capabilities that name the browser. */
+const DRIVERS = {
+  async WebKit(start, port, home) {
+    const stdio = ['ignore', 'pipe', 'ignore'];
+    const screen = start(find('XVFB', ['Xvfb']), ['-displayfd', '1', '-nolisten', 'tcp'], {
+      stdio,
+    });
+    const env = {
+      PATH: process.env.PATH,
+      HOME: home,
+      DISPLAY: `:${parseInt(await once(screen.stdout, 'data'))}`,
+      // There is no desktop and no graphics card.
+      DBUS_SESSION_BUS_ADDRESS: 'disabled:',
+      NO_AT_BRIDGE: '1',
+      WEBKIT_DISABLE_COMPOSITING_MODE: '1',
+    };
+    start(find('WEBKITDRIVER', ['WebKitWebDriver']), ['--host=127.0.0.1', `--port=${port}`], {
+      env,
+    });
+    const args = [path.join(import.meta.dirname, 'window.py')];
+    return { 'webkitgtk:browserOptions': { binary: '/usr/bin/python3', args } };
+  },
+  Chromium(start, port, home) {
+    start(find('CHROMEDRIVER', ['chromedriver']), [`--port=${port}`]);
+    const args = [
+      ...chromiumCommand().args,
+      '--headless',
+      '--no-sandbox',
+      `--user-data-dir=${home}`,
+    ];
+    return { 'goog:chromeOptions': { args } };
+  },
+};
+
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+
+/** Starts `WebKit` or `Chromium` with empty storage, and resolves with its only tab. */
+export async function openTab(browser) {
+  const home = mkdtempSync(path.join(os.tmpdir(), 'tidecache-browser-'));
+  const children = [];
+  const start = (program, args, options) => {
+    children.unshift(spawn(program, args, { detached: true, stdio: 'ignore', ...options }));
+    return children[0];
+  };
+  const close = () => {
+    for (const { pid, stdout, exitCode, signalCode } of children.splice(0)) {
+      // Xvfb, which has the pipe, removes its socket first.
+      if ((exitCode ?? signalCode) === null) process.kill(-pid, stdout ? 'SIGTERM' : 'SIGKILL');
+    }
+    rmSync(home, { recursive: true, force: true, maxRetries: 5 });
+  };
+  process.once('exit', close);
+  const [port] = await reservePorts(1);
+  const ask = async (route, body) => {
+    const init = body && { method: 'POST', body: JSON.stringify(body) };
+    const { value } = await (await fetch(`http://127.0.0.1:${port}${route}`, init)).json();
+    if (value?.error) throw new Error(`${value.error}: ${value.message}`);
+    return value;
+  };
+  const timeouts = { script: PAGE_GIVE_UP_MS / 3, pageLoad: PAGE_GIVE_UP_MS / 3 };
+  const alwaysMatch = { timeouts, ...(await DRIVERS[browser](start, port, home)) };
+  await until('the driver listens', () => ask('/status').catch(() => false));
+  const { sessionId, capabilities } = await ask('/session', { capabilities: { alwaysMatch } });
+  return {
+    version: capabilities.browserVersion,
+    close,
+    goto: (url) => ask(`/session/${sessionId}/url`, { url }),
+    /** Calls `work` in the page. Arguments and result cross as JSON. */
+    async evaluate(work, ...args) {
+      const script = `(async () => (${work})(...${JSON.stringify(args)}))()
+        .then((value) => ({ value }), (error) => ({ thrown: String(error) }))
+        .then(JSON.stringify).then(arguments[0]);`;
+      const answer = await ask(`/session/${sessionId}/execute/async`, { script, args: [] });
+      const { value, thrown } = JSON.parse(answer);
+      if (thrown) throw new Error(thrown);
+      return value;
+    },
+  };
+}
