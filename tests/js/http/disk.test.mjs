@@ -91,6 +91,15 @@ test('a disk that stays full stores nothing, and fails nobody', async (t) => {
   assert.equal(cache.stats().entries > 0, true);
 });
 
+test('responses are found on a disk that is full at the start', async (t) => {
+  let isFull = false;
+  const decide = (_, name) => (isFull && name === 'writeFile' ? failure('ENOSPC') : undefined);
+  const { found, get } = await start(t, decide);
+  await get('a');
+  isFull = true;
+  assert.deepEqual(await found('a'), ['a']);
+});
+
 test('a record that is not written is an entry that is not there', async (t) => {
   let fails = false;
   const decide = (_, name) => (fails && name === 'appendFile' ? failure('ENOSPC') : undefined);

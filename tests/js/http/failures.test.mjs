@@ -213,6 +213,34 @@ for (const [kind, count] of Object.entries({ worker: 60, files: 15 })) {
     }
   });
 
+  deviceTest(
+    kind,
+    'a body that cannot be deleted keeps no other, and fails no other purge',
+    async (device) => {
+      const site = await new Site(device, { maxEntries: 1 }).fill([]);
+      const asked = new Set();
+      device.decide = (name, body) =>
+        /rm|delete/.test(name) && [...asked.add(body)][0] === body && 'fails';
+      for (let at = 0; at < 70; at++)
+        await site.get(`CacheFirst/${at}`).then(() => site.cache.settled());
+      assert.equal(await site.cache.purge({ url: `${ORIGIN}CacheFirst/69` }), 1);
+      assert.equal(asked.size, 70);
+    },
+  );
+
+  deviceTest(kind, 'slow storage answers for a network that is even slower', async (device) => {
+    const site = await new Site(device).fill(['NetworkFirst/a']);
+    await elapse(5_000);
+    device.break(/match|open/, 'slow');
+    for (const Strategy of [http.NetworkFirst, http.HttpSemantics]) {
+      const get = site.cache.fetch(
+        FATES.hangs,
+        new Strategy({ cacheName: 'cache1', networkTimeoutSeconds: 1 }),
+      );
+      assert.equal(await (await get(`${ORIGIN}NetworkFirst/a`)).text(), '2');
+    }
+  });
+
   deviceTest(kind, 'a failed write evicts nothing', async (device) => {
     const site = await new Site(device, { maxEntries: 1 }).fill(['CacheFirst/a']);
     device.break(/readwrite|appendFile/, 'fails');
@@ -276,8 +304,14 @@ for (const fate of Object.keys(FATES)) {
       mock.mockImplementation(async () => new Response('online'));
       assert.ok((await timeOf(async () => assert.equal(await get(), 'online'))) <= WAIT_MS);
       device.break(/./, 'slow');
-      mock.mockImplementation(() => Promise.reject(new TypeError('offline')));
-      assert.equal(await get(), 'stored');
+      for (const host of [
+        FATES.fails,
+        FATES.hangs,
+        async () => new Response('', { status: 404 }),
+      ]) {
+        mock.mockImplementation(host);
+        assert.equal(await get(), 'stored');
+      }
     },
   );
 }

@@ -29,7 +29,7 @@ export async function onDevice(kind, work) {
 
 /** A folder, or the storage of a service worker. */
 class Device {
-  /** Gets the name of each call, such as `caches.match`; returns a key of {@link FATES} or none. */
+  /** Gets a call's name, such as `caches.match`, and first argument; returns its fate, if any. */
   decide = () => undefined;
   /** The option `storage` for caches. */
   storage = 'auto';
@@ -88,13 +88,13 @@ class Device {
     for (const [name, value] of Object.entries(globals)) this.#replace(globalThis, name, value);
   }
 
-  async #meet(name) {
-    await FATES[this.decide(name)]?.();
+  async #meet(name, target) {
+    await FATES[this.decide(name, target)]?.();
   }
 
   #wrap(prefix, api) {
     const call = async (name, ...words) => {
-      await this.#meet(`${prefix}.${name}`);
+      await this.#meet(`${prefix}.${name}`, words[0]);
       const result = await api[name](...words);
       if (name !== 'open') return result;
       this.#undo.push(() => result.close?.());

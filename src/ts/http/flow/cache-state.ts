@@ -350,7 +350,8 @@ export class CacheState implements BucketHost {
     const purges = names
       .filter((name) => !isOfWrite || name !== PRECACHE)
       .map(async (name) => {
-        const bucket = await this.ready(name);
+        const held = this.buckets.get(name);
+        const bucket = isOfWrite && held?.hasJustFailed ? held : await this.ready(name);
         const isStored = (await listing.catch(() => names)).includes(name);
         return bucket.purge(removal, { isOfWrite, isStored });
       });

@@ -39,7 +39,7 @@ export const networkFirst = /* @__PURE__ */ forReads(async (exchange) => {
   exchange.request.signal.throwIfAborted();
   const isLate = answer === undefined;
   const reason = isLate ? 'the network took too long' : 'the network failed';
-  const stored = await fromCache(exchange, reason);
+  const stored = await unlessAnswered(exchange, asking, () => fromCache(exchange, reason));
   if (stored === undefined) {
     return store(exchange, await asking, 'request');
   }
@@ -90,6 +90,20 @@ async function fromCache(
   const record = await exchange.lookup();
   const isServed = record !== undefined && !(isFirst && variesUnseen(record));
   return isServed ? serve(exchange, record, { reason }) : undefined;
+}
+
+/** Resolves as `read` does, however slow the storage is, unless the network answers first. */
+export async function unlessAnswered(
+  exchange: Exchange,
+  asking: Promise<Answer>,
+  read: () => Promise<Response | undefined>,
+): Promise<Response | undefined> {
+  const { storageWaitMs } = exchange;
+  exchange.storageWaitMs = Infinity;
+  const reading = read();
+  const stored = await Promise.race([reading, asking.then(() => undefined).catch(() => reading)]);
+  exchange.storageWaitMs = storageWaitMs;
+  return stored;
 }
 
 /** Asks the network. Concurrent requests for the same key share one fetch. */

@@ -134,9 +134,11 @@ export class Precache {
   async purge(removed: RemovalFilter): Promise<number> {
     const [bucket] = await this.#state.all((name) => name === PRECACHE);
     const before = bucket?.records.all() ?? [];
-    const count = await this.#state.removeAll(removed);
+    const removing = this.#state.removeAll(removed);
+    // If a bucket fails, the files are still removed.
+    await Promise.allSettled([removing]);
     await this.#dropCopies(before, bucket?.records.all() ?? []);
-    return count + (this.#name ? await purgeFiles(this.#name, removed, this.#files) : 0);
+    return (this.#name ? await purgeFiles(this.#name, removed, this.#files) : 0) + (await removing);
   }
 
   async #addToBucket(files: readonly ListedFile[]): Promise<PrecacheResult> {

@@ -7,7 +7,7 @@ import { SERVER_ERRORS, type Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
 import { requestTime } from '../storage/removal.js';
 import { variantsOf, type Exchange } from './exchange.js';
-import { bypass, collapse, refresh, type Flow } from './flows.js';
+import { bypass, collapse, refresh, unlessAnswered, type Flow } from './flows.js';
 import type { Answer } from './network.js';
 import { gatewayTimeout, passOn, serve } from './serve.js';
 import { store, storeQuietly, userRefusal } from './storing.js';
@@ -146,7 +146,7 @@ async function fromOrigin(exchange: Exchange): Promise<Response> {
     return stale;
   }
   if (answer === undefined) {
-    const stale = await serveStale(exchange, found!);
+    const stale = await unlessAnswered(exchange, asking, () => serveStale(exchange, found!));
     if (stale !== undefined) {
       exchange.background(asking.then((late) => concludeLate(exchange, found, fwd, late)));
       return stale;

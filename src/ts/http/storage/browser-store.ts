@@ -12,6 +12,7 @@ import type { BufferedBody } from './buffered-body.js';
 import { META, metaOf, requestTimeOf, STORAGE_PREFIX, type StoredRecord } from './record.js';
 import { isRemoved, withRemoval, type Removal } from './removal.js';
 import {
+  deleteAll,
   entriesFor,
   inBatches,
   isForbidden,
@@ -20,6 +21,7 @@ import {
   type JournalEntry,
   type OnError,
   type ResponseStore,
+  type Undeleted,
 } from './response-store.js';
 import { inTime, timed } from './timeouts.js';
 
@@ -150,10 +152,11 @@ export class BrowserStore implements ResponseStore {
     return !(await inTime(this.#caches.has(this.#name)));
   }
 
-  async remove(ids: readonly string[]): Promise<void> {
+  async remove(ids: readonly string[]): Promise<Undeleted> {
     const cache = await this.#cache();
-    await inBatches(ids, (id) => cache.delete(BODIES + id));
+    const left = await deleteAll(ids, (id) => cache.delete(BODIES + id));
     await this.#journal?.append(ids.map((id) => ({ remove: id })));
+    return left;
   }
 
   async compact(): Promise<void> {

@@ -22,6 +22,7 @@ import { newestFirst, Records, type Limits, type VariantOf } from './records.js'
 import { isRemoved, matchesRemoval, removalOf, withRemoval, type Removal } from './removal.js';
 import {
   isQuota,
+  isTimeout,
   MemoryStore,
   replay,
   type BodyPart,
@@ -30,13 +31,16 @@ import {
   type StoredBody,
 } from './response-store.js';
 import type { BucketChange } from './storage.js';
-import { CALL_MS, STORAGE_WAIT_MS } from './timeouts.js';
+import { STORAGE_WAIT_MS } from './timeouts.js';
 
 /** Name of the bucket with precached files. */
 export const PRECACHE = 'precache';
 
 const UNWRITTEN = 'its record was not written';
 const REMOVED = 'it was purged or outdated before it was stored';
+
+/** Time between the attempts to open a store. Each may read a whole journal. */
+const REOPEN_MS = 5_000;
 
 /** Most variants of one URL and user. A new one evicts the oldest. */
 const VARIANTS_MAX = 1_000;
@@ -83,7 +87,7 @@ export class Bucket {
   /** Why and when the durable store has last failed to open. */
   #failure: { readonly error: unknown; readonly at: number } | undefined;
   /** The ids that the durable store has yet to delete. */
-  readonly #garbage = new Set<string>();
+  #garbage = new Set<string>();
   /** Whether there are uses that the stored hints lack. */
   #isUsed = false;
   /** The last timeout of a change, and the last one before the running change was queued. */
@@ -105,6 +109,11 @@ export class Bucket {
   /** Whether its store has opened. */
   get isOpen(): boolean {
     return this.#store === this.#durable;
+  }
+
+  /** Whether it is too early to open its store again, unless a caller depends on that. */
+  get hasJustFailed(): boolean {
+    return performance.now() - (this.#failure?.at ?? -Infinity) < REOPEN_MS;
   }
 
   /** Changes the limits. */
@@ -133,7 +142,7 @@ export class Bucket {
 
   /** Returns the valid records of a key, the newest first; see {@link Records.find}. */
   find(key: string, variantOf?: VariantOf): readonly StoredRecord[] {
-    if (this.#failure && performance.now() - this.#failure.at > CALL_MS) {
+    if (this.#failure && !this.hasJustFailed) {
       void this.open();
     }
     const found = this.records.find(key, variantOf);
@@ -225,13 +234,10 @@ export class Bucket {
   purge(removal: Removal, { isOfWrite = false, isStored = true } = {}): Promise<number> {
     const matches = (record: StoredRecord): boolean =>
       isOfWrite ? isRemoved([removal], record) : matchesRemoval(removal, record);
-    let count = 0;
+    let removed: string[] = [];
     const drop = async (): Promise<void> => {
       this.#removals = withRemoval(this.#removals, removal);
-      const held = this.records.all().filter(matches);
-      const removed = this.#forget(held);
-      count += held.length;
-      held.forEach((record) => this.peek(record) ?? this.#garbage.add(record.id));
+      removed = [...removed, ...this.#forget(this.records.all().filter(matches))];
       this.#host.broadcast(this.name, { removal, removed });
       await this.#delete(removed);
     };
@@ -248,7 +254,7 @@ export class Bucket {
       }
       const left = isOfWrite ? [] : ((await this.#call((store) => store.list?.())) ?? []);
       await this.#delete(left.filter((one) => isRemoved([removal], one)).map(({ id }) => id));
-      return count;
+      return removed.length;
     });
   }
 
@@ -338,7 +344,9 @@ export class Bucket {
     await (this.#opening && within(STORAGE_WAIT_MS, this.#opening));
     if (!this.isOpen && !isForeign(this.#failure?.error)) {
       const found = await this.#durable.scan?.().catch(() => undefined);
-      void (found && !this.isOpen && this.#fill(found));
+      if (found && !this.isOpen) {
+        this.#fill(found);
+      }
     }
     this.isReady = true;
   }
@@ -390,8 +398,9 @@ export class Bucket {
     return records.map(({ id }) => id);
   }
 
-  /** Removes records from memory, and returns their ids. */
+  /** Removes records from memory, marks them for deletion, and returns their ids. */
   #forget(records: readonly StoredRecord[]): string[] {
+    records.forEach((record) => this.peek(record) ?? this.#garbage.add(record.id));
     this.records.delete(records);
     return records.map(({ id }) => id);
   }
@@ -518,7 +527,7 @@ export class Bucket {
     await (removed.length > 0 && this.#delete(removed).catch(this.#report));
   }
 
-  /** Deletes responses from the store in use, and those whose deletion has failed before. */
+  /** Deletes responses from the store in use, or rejects. It also repeats failed deletions. */
   async #delete(ids: readonly string[]): Promise<void> {
     if (this.isOpen) {
       ids.forEach((id) => this.#garbage.add(id));
@@ -526,11 +535,17 @@ export class Bucket {
       await this.#store.remove(ids);
     }
     try {
-      await (this.#garbage.size > 0 && this.#call(() => this.#durable.remove([...this.#garbage])));
-      this.#garbage.clear();
-    } catch (error) {
-      this.#host.scheduleMaintenance();
-      throw error;
+      const all = [...this.#garbage];
+      const left = all[0] ? await this.#call(() => this.#durable.remove(all)) : undefined;
+      this.#garbage = new Set(left?.keys());
+      const own = ids.find((id) => this.#garbage.has(id));
+      if (own) {
+        throw left!.get(own);
+      }
+    } finally {
+      if (this.#garbage.size > 0) {
+        this.#host.scheduleMaintenance();
+      }
     }
   }
 
@@ -551,7 +566,7 @@ export class Bucket {
       throw this.#timeout;
     }
     return call(this.#store)?.catch((error: unknown) => {
-      if ((error as Error).name === 'TimeoutError') {
+      if (isTimeout(error)) {
         this.#timeout = error;
       }
       throw error;

@@ -11,13 +11,16 @@ import { rename } from '../../base/rename.js';
 import type { BufferedBody } from './buffered-body.js';
 import { isRecord, type StoredRecord } from './record.js';
 import {
+  deleteAll,
   entriesFor,
   inBatches,
+  isQuota,
   replay,
   type BodyPart,
   type JournalEntry,
   type OnError,
   type ResponseStore,
+  type Undeleted,
 } from './response-store.js';
 import { timed } from './timeouts.js';
 
@@ -113,7 +116,14 @@ class FileStore implements ResponseStore {
         this.#records.delete(id);
       }
     });
-    await this.#compact();
+    await this.#compact().catch((error: unknown) => {
+      // On a full disk the old journal stays in use, so that evictions and purges can free space.
+      if (!isQuota(error)) {
+        throw error;
+      }
+      this.#isTorn = true;
+      this.#failed(error);
+    });
     const names = await this.#files.readdir(`${this.#folder}/bodies`);
     for (const name of names.filter((name) => !this.#records.has(name))) {
       // Files such as `@eaDir` and `.DS_Store` come from systems and users.
@@ -175,10 +185,11 @@ class FileStore implements ResponseStore {
     }
   }
 
-  async remove(ids: readonly string[]): Promise<void> {
-    await inBatches(ids, (id) => this.#files.rm(this.#body(id), { force: true }));
-    const known = ids.filter((id) => this.#records.delete(id));
+  async remove(ids: readonly string[]): Promise<Undeleted> {
+    const left = await deleteAll(ids, (id) => this.#files.rm(this.#body(id), { force: true }));
+    const known = ids.filter((id) => this.#records.delete(id) || left.has(id));
     await this.#append(known.map((id) => ({ remove: id })));
+    return left;
   }
 
   compact(): Promise<void> {

@@ -23,6 +23,9 @@ export interface BodyPart {
 /** A body that can be served. */
 export type StoredBody = ReadableStream<Uint8Array> | Uint8Array | Blob | Response;
 
+/** The errors of bodies that could not be deleted, by their ids. */
+export type Undeleted = ReadonlyMap<string, unknown>;
+
 /** Called with errors after which a store continues. */
 export type OnError = (error: unknown) => void;
 
@@ -55,8 +58,8 @@ export interface ResponseStore {
   writeRemoval?(removal: Removal): Promise<readonly JournalEntry[]>;
   /** Resolves with whether a program has deleted the whole storage. */
   isDeleted?(): Promise<boolean>;
-  /** Removes bodies, then their records. */
-  remove(ids: readonly string[]): Promise<void>;
+  /** Removes bodies, then all their records. Resolves with the bodies that are left. */
+  remove(ids: readonly string[]): Promise<Undeleted>;
   /** Deletes the heads of removed responses from the journal. */
   compact?(): Promise<void>;
 }
@@ -95,11 +98,27 @@ export function isQuota(error: unknown): boolean {
 /** Whether an error means that the browser forbids storage, so that nothing is stored. */
 export const isForbidden = (error: unknown): boolean => (error as Error).name === 'SecurityError';
 
+/** Whether an error means that the storage has not answered. */
+export const isTimeout = (error: unknown): boolean => (error as Error).name === 'TimeoutError';
+
 /** Calls `work` for all items, {@link BATCH_SIZE} at a time. No batch follows an error. */
 export async function inBatches<T>(all: readonly T[], work: (one: T) => unknown): Promise<void> {
   for (let at = 0; at < all.length; at += BATCH_SIZE) {
     await Promise.all(all.slice(at, at + BATCH_SIZE).map(work));
   }
+}
+
+/** Deletes bodies. One that fails does not keep the others, but a timeout ends the work. */
+export async function deleteAll(
+  ids: readonly string[],
+  remove: (id: string) => Promise<unknown>,
+): Promise<Undeleted> {
+  const left = new Map<string, unknown>();
+  await inBatches(ids, (id) => {
+    const call = remove(id);
+    return call.catch((error: unknown) => (isTimeout(error) ? call : left.set(id, error)));
+  });
+  return left;
 }
 
 /** Stores bodies as bytes. */
@@ -144,9 +163,10 @@ export class MemoryStore implements ResponseStore {
     return this.#bodies.get(id);
   }
 
-  async remove(ids: readonly string[]): Promise<void> {
+  async remove(ids: readonly string[]): Promise<Undeleted> {
     for (const id of ids) {
       this.#bodies.delete(id);
     }
+    return new Map();
   }
 }

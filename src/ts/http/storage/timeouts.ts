@@ -43,13 +43,18 @@ export function cacheNames(): Promise<string[]> {
   return names.catch((error: unknown) => (isForbidden(error) ? [] : names));
 }
 
-/** Resolves with the stored response if it comes in time or the network fails, else by `ask`. */
+/** Resolves with the stored response. If that is late, a good response of `ask` may come first. */
 export async function storedOr(
   reading: Promise<Response | undefined>,
   ask: () => Promise<Response>,
 ): Promise<Response> {
   const stored = reading.catch(() => undefined);
   const found = await within(STORAGE_WAIT_MS, stored);
-  const answer = Promise.resolve(found ?? ask());
-  return answer.catch(async () => (await stored) ?? answer);
+  if (found) {
+    return found;
+  }
+  const answer = ask();
+  const late = stored.then((response) => response ?? answer);
+  const good = answer.then((response) => (response.status < 400 ? response : late));
+  return Promise.race([late, good.catch(() => late)]);
 }
