@@ -102,6 +102,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{test-wasm} --test sim_traces"],
     },
     Step {
+        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
         tier: Wide, counting: Libtest, needs: &[Cargo],
         from: &[RUST, &["tests/local"]],
@@ -354,12 +360,6 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {test-wasm} --test wasm"],
-    },
-    Step {
-        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
-        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
     },
     Step {
         name: "rust-examples", about: "the page in Rust, in Chromium and Firefox; clippy",
