@@ -72,6 +72,8 @@ pub(super) const STEPS: &[Step] = &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
              --test wasm_network --test sim_traces",
+            "cargo clippy --quiet {wasm} --lib --no-default-features \
+             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
         ],
     },
     Step {
@@ -79,6 +81,17 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
         commands: &["WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}"],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
+        tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} cargo build --quiet {pages} --all-targets",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
     },
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
@@ -94,6 +107,12 @@ pub(super) const STEPS: &[Step] = &[
             "node xtask/js/release.mjs --dry-run",
             "cargo package --quiet --offline --allow-dirty --package tidecache",
         ],
+    },
+    Step {
+        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
+        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
     },
     Step {
         name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
@@ -344,12 +363,6 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
-        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
-    },
-    Step {
         name: "wasm-node", about: "tests/wasm.rs in Node",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
         from: &[RUST, &["*.rs", "tests/golden"]],
@@ -368,17 +381,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "{chromium} {test-pages}",
             "{firefox} {test-pages}",
-        ],
-    },
-    Step {
-        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
-        tier: Matrix, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
-        commands: &[
-            "{linted} cargo build --quiet {pages} --all-targets",
-            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
-             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
         ],
     },
     Step {
@@ -401,14 +403,12 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "features", about: "clippy is silent about each engine alone, and about the modules",
+        name: "features", about: "each engine compiles without the other, and without the server",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
         from: &[RUST],
         commands: &[
             "cargo clippy --quiet --lib --features redis -- -D warnings",
             "cargo clippy --quiet --lib --features nats -- -D warnings",
-            "cargo clippy --quiet {wasm} --lib --no-default-features \
-             --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
         ],
     },
     Step {
