@@ -156,6 +156,13 @@ impl LocalCore {
         self.slots.replace_adaptive_victim(hash).unwrap_or(NO_SLOT)
     }
 
+    /// Tells `adaptive` of a miss of the key with this hash, and returns whether it remembers the
+    /// key. The board is not updated.
+    pub fn miss(&mut self, hash: u32) -> bool {
+        self.drain();
+        self.slots.count_miss(hash)
+    }
+
     /// Changes the deadline and weight of the entry in `slot`. Returns false if the entry became
     /// too heavy and was removed.
     pub fn replace(&mut self, slot: u32, stamp: u32, now: f64, deadline: f64, weight: f64) -> bool {

@@ -1,6 +1,8 @@
 //! What `adaptive` is for: a load that nobody knows, keys in any order, and keys of an enemy.
 #![cfg(not(target_arch = "wasm32"))]
 
+mod uses;
+
 use std::collections::HashMap;
 
 use tidecache::store::{Capacity, Slots};
@@ -9,6 +11,16 @@ use tidecache::{Instant, PolicyKind};
 use PolicyKind::{Adaptive, Lru, WTinyLfu};
 
 const SIZE: u32 = 1_000;
+
+/// `None` stands for the shared caches.
+#[test]
+fn in_no_use_is_it_three_points_behind_lru() {
+    for one in uses::USES {
+        let hits = |policy| uses::hit_ratio(one, policy, 2_000, 1);
+        let [lru, adaptive, shared] = [Some(Lru), Some(Adaptive), None].map(hits);
+        assert!(adaptive.min(shared) > lru - 3.0, "{}: {lru} {adaptive} {shared}", one.0);
+    }
+}
 
 /// LRU has nothing from a loop that is longer than the cache; what W-TinyLFU has from a zigzag
 /// depends on the seed.

@@ -34,6 +34,7 @@ const FILES: [(&str, &[(&str, Source)]); 8] = [
         &[
             ("src/index/slab.rs", Constants(&["NO_SLOT"])),
             ("src/policy/mod.rs", Constants(&["STAMP_LIMIT", "ENTRIES_MAX"])),
+            ("src/policy/misses.rs", Constants(&[])),
             ("src/local/store/entry.rs", Variants("RemovalReason", &["Expired"])),
             ("src/wasm/local.rs", Constants(&[])),
             ("src/wasm/local.rs", Board),

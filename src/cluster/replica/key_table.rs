@@ -175,11 +175,13 @@ impl KeyTable {
         found.at != NO_SLOT && self.known[found.at as usize].state() == HELD
     }
 
-    /// Counts a use of the key at `found`, if it has a value.
+    /// Counts a read of the key at `found`: a use if it has a value, otherwise a miss.
     pub(super) fn touch(&mut self, found: KeyPosition) {
         let stamp = self.next_stamp();
         if self.is_held(found) {
             self.slots.touch(self.known[found.at as usize].place, stamp);
+        } else {
+            self.slots.note_miss(found.hash as u32);
         }
     }
 

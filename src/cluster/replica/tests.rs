@@ -224,3 +224,23 @@ fn a_replica_that_continues_answers_as_before_and_takes_what_it_has_missed() {
     assert_eq!(after.newest(), before.newest());
     assert_eq!(put(&mut after, "missed", WALL - 4, Some("v")), Reply::Applied);
 }
+
+#[test]
+fn adaptive_keeps_entries_that_are_written_once_and_read_later() {
+    let policy = PolicyKind::Adaptive;
+    let mut replica =
+        Replica::new(ReplicaConfig { entries: 400, policy, ..ReplicaConfig::default() }, 0);
+    let mut hits = 0;
+    for newest in 200..10_200 {
+        let (key, version, value) =
+            (format!("{newest}").into(), version(WALL + newest), Some("v".into()));
+        let expires_at_ms = WALL + 20_000;
+        replica
+            .handle(WALL + newest, Request::Put { key, version, expires_at_ms, flags: 0, value });
+        for back in [50 + newest * 7 % 50, 100 + newest * 13 % 100] {
+            let key = format!("{}", newest - back);
+            hits += u32::from(replica.read(WALL + newest, key.as_bytes()).is_some());
+        }
+    }
+    assert!(hits > 19_000, "{hits} of 20,000");
+}

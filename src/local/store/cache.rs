@@ -489,6 +489,7 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
             self.expire(slot, hash);
         }
         self.slots.stats_mut().misses += 1;
+        self.slots.note_miss(hash);
         self.notify_listener();
     }
 

@@ -127,6 +127,14 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         self.policy.get_mut().on_hit(&mut self.slab, slot, stamp);
     }
 
+    /// Notes that a read found no entry for the key with `hash`. Only `adaptive` uses this. O(1).
+    #[inline]
+    pub(crate) fn note_miss(&mut self, hash: u32) {
+        if let Some(policy) = self.policy.adaptive() {
+            policy.on_miss(&self.slab, hash);
+        }
+    }
+
     /// Moves the deadline of the entry in `slot`. O(1).
     pub fn set_deadline(&mut self, slot: u32, deadline: T) {
         self.slab.set_deadline(slot, deadline);
@@ -415,6 +423,14 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         let slot = policy.victim(slab, NO_SLOT, 0)?;
         policy.on_claim(slab, slot, 0);
         Some(slot)
+    }
+
+    /// Like [`Slots::note_miss`], for an owner that has seen that no insert of the key came next.
+    /// Returns whether the policy remembers the key. O(1).
+    #[cfg(feature = "js-core")]
+    #[inline]
+    pub(crate) fn count_miss(&mut self, hash: u32) -> bool {
+        self.policy.adaptive().is_some_and(|policy| policy.count_miss(&self.slab, hash))
     }
 
     /// Whether the cache is full and unweighted, so that an insert evicts exactly one entry. O(1).

@@ -107,7 +107,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let recent = if self.expires.load(Relaxed) { self.tick() } else { Instant::ORIGIN };
         let mut set = self.table.lock(location, |key| self.hash(key));
         let Some(way) = set.find(fingerprint(hash), key) else {
-            set.counts.misses += 1;
+            set.miss(fingerprint(hash), &self.table.ranks);
             return Err(set);
         };
         if way < WAYS
@@ -153,7 +153,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
                     continue;
                 }
             }
-            set.counts.misses += 1;
+            set.miss(fingerprint(hash), &self.table.ranks);
             return Err(set);
         }
     }
@@ -507,7 +507,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
             return Some(Room::Replace(way));
         }
         let ranks = &self.table.ranks;
-        let mark = set.note_miss(slot.fingerprint(), ranks);
+        let mark = set.note_insert(slot.fingerprint(), ranks);
         if self.limits.reserve_entry() {
             self.table.reserve(self.limits.entries());
             return Some(Room::Free(mark));
@@ -722,7 +722,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
         let key = set.loads.key(ticket)?;
         let found = set.find(fingerprint(ticket.hash), key);
         let Some(way) = found.filter(|&way| !self.is_expired(&set, way, recent)) else {
-            set.counts.misses += 1;
+            set.miss(fingerprint(ticket.hash), &self.table.ranks);
             return None;
         };
         self.hit(&mut set, way, recent)

@@ -3,10 +3,11 @@
 //!
 //! Each entry has a *mark* of one byte. The high half is its class: how often it was used, and how
 //! long the last gap between two uses was. The low half is its age since the last use, in 16 steps
-//! of growing width. A set counts time in its misses, so a hit ages no other entry. A *ghost* is
-//! the fingerprint of an evicted key with its last mark.
+//! of growing width. A set counts time in its inserts of new keys, so a hit ages no other entry.
+//! A *ghost* is the fingerprint of an evicted key with its last mark. A miss is a use of the key's
+//! ghost, whether an insert follows or not.
 //!
-//! One miss in 16 is sampled. For each mark, [`Ranks`] counts how many entries and ghosts had it,
+//! One insert in 16 is sampled. For each mark, [`Ranks`] counts how many entries and ghosts had it,
 //! and how many of those were used next; the ratio is the probability of a use. After each *epoch*,
 //! [`Ranks::learn`] turns the probabilities into *ranks*: the best hit rate that keeping such an
 //! entry can yield.
@@ -22,7 +23,7 @@ pub(super) const SET_ENTRIES: usize = 14;
 /// The ghosts per set: a multiple of eight, which vector instructions compare at once.
 const GHOSTS: usize = 24;
 
-/// Steps of age, and the first age of each in misses of the set.
+/// Steps of age, and the first age of each in inserts of the set.
 const AGES: usize = 16;
 const FIRST_AGE: [u16; AGES + 1] = [0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128, 192, 256];
 /// Classes: 4 counts of uses (0 to 3 and more) with 4 lengths of the last gap each.
@@ -33,18 +34,21 @@ const GAPS: [u8; 3] = [4, 7, 10];
 /// A use at this step of age or later halves the count of earlier uses.
 const LONG_AGO: u8 = 11;
 
-/// The prior probability that an entry without hits is used within [`SET_ENTRIES`] misses of its
+/// The prior probability that an entry without hits is used within [`SET_ENTRIES`] inserts of its
 /// set. For entries with hits it is 1 or more.
 const FIRST_CHANCE: f32 = 0.05;
 /// The weight of the prior, as a number of observed uses.
 const PRIOR: f32 = 2.0;
 /// The factor by which counts decay in each epoch.
 const DECAY: f32 = 0.95;
-/// The misses in the first epoch, and the range of the length that epochs grow to.
+/// The inserts in the first epoch, and the range of the length that epochs grow to.
 const FIRST_EPOCH: u32 = 32;
-const EPOCH: RangeInclusive<u32> = 8_192..=1 << 20;
-/// All misses are sampled until there were this many plus one per entry; after that one in 16.
-const WARMUP_MISSES: u32 = 20_000;
+const EPOCH: RangeInclusive<u32> = 2_048..=1 << 20;
+/// All inserts are sampled until there were this many plus one per entry; after that one in 16.
+const WARMUP_INSERTS: u32 = 20_000;
+/// The penalty of the newest entry halves once this fraction of the entries is lost: such keys get
+/// no second chance.
+const PENALTY_HALVED_BY_LOST: f32 = 0.002;
 /// A victim with at least this rank is compared with that of a second set.
 pub(super) const VALUABLE_RANK: u16 = 120 << 8;
 
@@ -53,16 +57,13 @@ pub(super) const VALUABLE_RANK: u16 = 120 << 8;
 #[repr(C)]
 pub(super) struct Marks {
     by_way: [u8; WAYS],
-    /// Hits since the last miss, and the mark that the last one found.
+    /// Hits since the last insert, and the mark that the last one found.
     hits: u8,
     hit_mark: u8,
     /// The way that was filled last.
     newest: u8,
-    /// Counts misses.
+    /// Counts inserts.
     clock: u8,
-    /// The ghost that is replaced next. It fits into padding here; in [`Ghosts`] it would add a
-    /// word.
-    pub(super) next_ghost: u8,
 }
 
 /// The most recently evicted keys of a set.
@@ -71,6 +72,16 @@ pub(super) struct Marks {
 pub(super) struct Ghosts {
     fingerprints: [u16; GHOSTS],
     marks: [u8; GHOSTS],
+}
+
+/// The bit of a ghost's fingerprint that is set if its last use was a miss. An insert belongs to
+/// that use.
+const MISSED: u16 = 1;
+
+/// Returns the fingerprint of a key's ghost: never 0, which stands for no ghost.
+#[inline]
+fn ghost_of(fingerprint: u16) -> u16 {
+    (fingerprint & !MISSED).max(2)
 }
 
 /// An entry that may be evicted.
@@ -163,27 +174,47 @@ impl Marks {
 
 impl Default for Marks {
     fn default() -> Self {
-        Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0, next_ghost: 0 }
+        Self { by_way: [EMPTY; WAYS], hits: 0, hit_mark: 0, newest: 0, clock: 0 }
     }
 }
 
 impl Ghosts {
-    /// Counts a miss of the key with this `fingerprint`, and returns the mark for its new entry.
+    /// Returns the ghost of the key with this `fingerprint`.
     #[inline]
-    pub(super) fn note_miss(&mut self, fingerprint: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
-        let fingerprint = fingerprint.max(1);
+    fn find(&self, fingerprint: u16) -> Option<usize> {
+        let is_match = |&ghost: &u16| ghost & !MISSED == ghost_of(fingerprint);
+        // Compares all at once, and searches for the index only if one matches.
+        let any = self.fingerprints.iter().fold(0, |any, ghost| any | u16::from(is_match(ghost)));
+        if any == 0 { None } else { self.fingerprints.iter().position(is_match) }
+    }
+
+    /// Counts a miss as the hit that it could have been. Returns false if the key has no ghost.
+    #[inline(never)]
+    pub(super) fn note_miss(&mut self, fingerprint: u16, marks: &Marks, ranks: &Ranks) -> bool {
+        let Some(ghost) = self.find(fingerprint) else { return false };
+        if ranks.is_sampled(fingerprint, marks.clock) {
+            ranks.count_uses(self.marks[ghost], 1);
+            ranks.count_lost(i32::from(self.fingerprints[ghost] & MISSED == 0));
+        }
+        self.fingerprints[ghost] |= MISSED;
+        self.marks[ghost] = MARK_AFTER_HIT[usize::from(self.marks[ghost])];
+        true
+    }
+
+    /// Counts an insert of the key with this `fingerprint`, and returns the mark for its entry.
+    #[inline]
+    pub(super) fn note_insert(&mut self, fingerprint: u16, marks: &mut Marks, ranks: &Ranks) -> u8 {
         let is_sampled = ranks.is_sampled(fingerprint, marks.clock);
         let mut mark = 0;
-        // Compares all at once, and searches for the index only if one matches.
-        if self.fingerprints.iter().fold(0, |found, &ghost| found | u16::from(ghost == fingerprint))
-            != 0
-        {
-            let ghost =
-                self.fingerprints.iter().position(|&ghost| ghost == fingerprint).unwrap_or(0);
-            self.fingerprints[ghost] = 0;
-            mark = MARK_AFTER_HIT[usize::from(self.marks[ghost])];
-            if is_sampled {
-                ranks.count_uses(self.marks[ghost], 1);
+        if let Some(ghost) = self.find(fingerprint) {
+            mark = self.marks[ghost];
+            if core::mem::take(&mut self.fingerprints[ghost]) & MISSED == 0 {
+                if is_sampled {
+                    ranks.count_uses(mark, 1);
+                }
+                mark = MARK_AFTER_HIT[usize::from(mark)];
+            } else if is_sampled {
+                ranks.count_lost(-1);
             }
         }
         if is_sampled {
@@ -194,7 +225,7 @@ impl Ghosts {
         mark
     }
 
-    /// Ages all marks by one miss. A step of age that is 2^n misses wide ends when 2^n divides the
+    /// Ages all marks by one insert. A step of age that is 2^n inserts wide ends when 2^n divides the
     /// clock.
     #[inline]
     fn age(&mut self, marks: &mut Marks) {
@@ -219,20 +250,19 @@ impl Ghosts {
         for (&mark, &fingerprint) in self.marks.iter().zip(&self.fingerprints) {
             ranks.count_entries(mark, u32::from(fingerprint != 0));
         }
-        add(&ranks.counts.misses, ranks.sample_period.load(Relaxed).into());
+        add(&ranks.counts.inserts, ranks.sample_period.load(Relaxed).into());
     }
 
-    /// Remembers an evicted key.
+    /// Remembers the key of the set's eviction with this `number`, in place of the oldest.
     #[inline]
-    pub(super) fn remember(&mut self, fingerprint: u16, mark: u8, marks: &mut Marks) {
-        let ghost = usize::from(marks.next_ghost);
-        marks.next_ghost = if ghost + 1 == GHOSTS { 0 } else { marks.next_ghost + 1 };
-        self.fingerprints[ghost] = fingerprint.max(1);
+    pub(super) fn remember(&mut self, fingerprint: u16, mark: u8, number: u64) {
+        let ghost = number as usize % GHOSTS;
+        self.fingerprints[ghost] = ghost_of(fingerprint);
         self.marks[ghost] = mark;
     }
 }
 
-/// The ranks and counts that all sets share: 2.6 kB. Evictions read the ranks, and sampled misses
+/// The ranks and counts that all sets share: 2.6 kB. Evictions read the ranks, and sampled inserts
 /// write the counts. Threads may overwrite each other's counts, which only loses a sample.
 #[derive(Debug)]
 #[repr(C, align(128))]
@@ -240,12 +270,12 @@ pub(super) struct Ranks {
     by_mark: [AtomicU16; MARKS],
     /// Subtracted from the rank of a set's newest entry; largest while there is little data.
     newest_penalty: AtomicU16,
-    /// One miss in `sample_period` is sampled: 1 or 16.
+    /// One insert in `sample_period` is sampled: 1 or 16.
     sample_period: AtomicU8,
     is_learning: AtomicBool,
-    /// The number of misses after which this epoch ends.
+    /// The number of inserts after which this epoch ends.
     epoch_length: AtomicU32,
-    /// Misses in all epochs that have ended.
+    /// Inserts in all epochs that have ended.
     total: AtomicU32,
     counts: Counts,
 }
@@ -256,8 +286,10 @@ pub(super) struct Ranks {
 struct Counts {
     uses: [AtomicU32; MARKS],
     entries: [AtomicU32; MARKS],
-    /// Misses since the epoch began.
-    misses: AtomicU32,
+    /// Inserts since the epoch began.
+    inserts: AtomicU32,
+    /// Evicted keys that were missed and not inserted again.
+    lost: AtomicU32,
 }
 
 /// Adds to a count without an atomic update, so concurrent additions may be lost.
@@ -278,7 +310,8 @@ impl Ranks {
             counts: Counts {
                 uses: [const { AtomicU32::new(0) }; MARKS],
                 entries: [const { AtomicU32::new(0) }; MARKS],
-                misses: AtomicU32::new(0),
+                inserts: AtomicU32::new(0),
+                lost: AtomicU32::new(0),
             },
         };
         ranks.learn(0);
@@ -304,10 +337,15 @@ impl Ranks {
         );
     }
 
+    fn count_lost(&self, keys: i32) {
+        let keys = keys * i32::from(self.sample_period.load(Relaxed));
+        self.counts.lost.store(self.counts.lost.load(Relaxed).saturating_add_signed(keys), Relaxed);
+    }
+
     /// Whether it is time for [`Ranks::learn`].
     #[inline]
     pub(super) fn is_due(&self) -> bool {
-        self.counts.misses.load(Relaxed) >= self.epoch_length.load(Relaxed)
+        self.counts.inserts.load(Relaxed) >= self.epoch_length.load(Relaxed)
     }
 
     /// Ends an epoch and recomputes the ranks, unless another thread is doing so. `entries` is the
@@ -322,16 +360,17 @@ impl Ranks {
         }
         self.by_mark[usize::from(EMPTY)].store(u16::MAX, Relaxed);
         let entries = u32::try_from(entries).unwrap_or(u32::MAX);
-        let total = self.total.load(Relaxed).saturating_add(self.counts.misses.swap(0, Relaxed));
+        let total = self.total.load(Relaxed).saturating_add(self.counts.inserts.swap(0, Relaxed));
         self.total.store(total, Relaxed);
-        let known = total as f32 / (3_000.0 + 0.1 * entries as f32);
+        let lost = self.counts.lost.load(Relaxed) as f32 / entries.max(1) as f32;
+        let known = total as f32 / (3_000.0 + 0.1 * entries as f32) + lost / PENALTY_HALVED_BY_LOST;
         self.newest_penalty
-            .store(u16::from(log_rate(1.0 + 14.5 / (1.0 + known)) - log_rate(1.0)) << 8, Relaxed);
-        let is_warm = total > entries.saturating_add(WARMUP_MISSES);
+            .store(u16::from(log_rate(1.0 + 8.0 / (1.0 + known)) - log_rate(1.0)) << 8, Relaxed);
+        let is_warm = total > entries.saturating_add(WARMUP_INSERTS);
         self.sample_period.store(if is_warm { 16 } else { 1 }, Relaxed);
         let most = entries.clamp(*EPOCH.start(), *EPOCH.end());
         let epoch_length = self.epoch_length.load(Relaxed);
-        self.epoch_length.store((epoch_length + epoch_length / 2).min(most), Relaxed);
+        self.epoch_length.store((epoch_length + epoch_length / 8).min(most), Relaxed);
         self.is_learning.store(false, Relaxed);
     }
 

@@ -10,6 +10,7 @@ use core::borrow::Borrow;
 use core::num::NonZeroU64;
 
 use crate::local::store::RemovalReason;
+use crate::policy::Misses;
 use crate::time::Instant;
 
 use super::loads::Loads;
@@ -23,6 +24,7 @@ pub(super) struct Set<K, V> {
     marks: Marks,
     /// How many bits of a hash select this set's row, or [`CLOSED`].
     pub(super) depth: u8,
+    misses: Misses<u16>,
     pub(super) counts: Counts,
     /// A lower bound on the deadlines of the entries.
     pub(super) earliest: Instant,
@@ -63,6 +65,7 @@ impl<K, V> Set<K, V> {
             hash_bytes: [0; WAYS],
             marks: Marks::default(),
             depth,
+            misses: Misses::default(),
             counts: Counts::default(),
             earliest: Instant::NEVER,
             loads: Loads::NONE,
@@ -206,10 +209,24 @@ impl<K, V> Set<K, V> {
         self.slots[way].replace(slot)
     }
 
-    /// Counts a miss, and returns the mark for the key's new entry.
+    /// Records a miss.
     #[inline]
-    pub(super) fn note_miss(&mut self, fingerprint: u16, ranks: &Ranks) -> u8 {
-        self.ghosts.note_miss(fingerprint, &mut self.marks, ranks)
+    pub(super) fn miss(&mut self, fingerprint: u16, ranks: &Ranks) {
+        self.counts.misses += 1;
+        if let Some(earlier) = self.misses.on_miss(fingerprint)
+            && self.ghosts.note_miss(earlier, &self.marks, ranks)
+        {
+            self.misses.on_found();
+        }
+    }
+
+    /// Records the insert of a new key, and returns the mark for its entry.
+    #[inline]
+    pub(super) fn note_insert(&mut self, fingerprint: u16, ranks: &Ranks) -> u8 {
+        if let Some(missed) = self.misses.on_insert(fingerprint) {
+            self.ghosts.note_miss(missed, &self.marks, ranks);
+        }
+        self.ghosts.note_insert(fingerprint, &mut self.marks, ranks)
     }
 
     /// Adds an entry with a new key.
@@ -298,7 +315,7 @@ impl<K, V> Set<K, V> {
         self.counts.evictions += 1;
         let mark = if way < WAYS { self.marks.of(way) } else { 0 };
         let slot = self.take(way)?;
-        self.ghosts.remember(slot.fingerprint(), mark, &mut self.marks);
+        self.ghosts.remember(slot.fingerprint(), mark, self.counts.evictions);
         Some(slot)
     }
 
@@ -324,14 +341,14 @@ impl<K, V> Set<K, V> {
         }
         let last = self.marks.of(way);
         let old = self.store_at(way, slot, mark)?;
-        self.ghosts.remember(old.fingerprint(), last, &mut self.marks);
+        self.ghosts.remember(old.fingerprint(), last, self.counts.evictions);
         Some(old)
     }
 
     /// Moves the entries whose hashes have `bit` to `other`, an empty set. `hashes` are those of
     /// [`Set::slots`].
     pub(super) fn split(&mut self, other: &mut Self, hashes: &[u64], bit: u64, ranks: &Ranks) {
-        (other.ghosts, other.marks.next_ghost) = (self.ghosts, self.marks.next_ghost);
+        other.ghosts = self.ghosts;
         self.loads.split(&mut other.loads, bit);
         let overflow = core::mem::take(&mut self.overflow);
         let mut hashes = hashes.iter();

@@ -43,7 +43,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         let found = set.find(fingerprint(hash), key).and_then(deadline);
         let Some((mut way, deadline)) = found.filter(|(_, deadline)| *deadline + window > now)
         else {
-            set.counts.misses += u64::from(is_due.is_some());
+            if is_due.is_some() {
+                set.miss(fingerprint(hash), &self.table.ranks);
+            }
             return None;
         };
         if is_due.is_some() {

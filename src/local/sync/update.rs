@@ -41,7 +41,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         let mut set = inner.lock(hash);
         let found = set.find(fingerprint(hash), key);
         let Some(way) = found.filter(|&way| !inner.is_expired(&set, way, recent)) else {
-            set.counts.misses += 1;
+            set.miss(fingerprint(hash), &inner.table.ranks);
             return None;
         };
         let way = set.hit(way, &inner.table.ranks);

@@ -1,14 +1,14 @@
 //! *Ghosts*, the marks of evicted keys: 4 bytes each, 12 to 14 per entry of the cache.
 //!
-//! The table is four-way set-associative. A ghost has 15 bits of the key's hash, the class, and a
-//! 12-bit tick: that of the last use plus [`TICKS_PER_USE`] for each counted use. In a full set the
-//! ghost with the earliest tick is replaced. About one unknown key in 8,000 matches the ghost of
-//! another key. A ghost whose tick has wrapped around looks younger than it is.
+//! The table is four-way set-associative. A ghost has 14 bits of the key's hash, [`MISSED`], the class,
+//! and a 12-bit tick: that of the last use plus [`TICKS_PER_USE`] for each counted use. In a full
+//! set the ghost with the earliest tick is replaced. About one unknown key in 4,000 matches the
+//! ghost of another key. A ghost whose tick has wrapped around looks younger than it is.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::uses::{CLASS, TICK_SHIFT, Tick, count};
+use super::uses::{CLASS, MISSED, TICK_SHIFT, Tick, count};
 
 /// A table of ghosts.
 #[derive(Debug, Clone, Default)]
@@ -22,7 +22,7 @@ const WAYS: usize = 4;
 const TICK: u32 = (1 << CLASS_SHIFT) - 1;
 const CLASS_SHIFT: u32 = 12;
 /// The offset of the hash bits, which are never all 0.
-const HASH_SHIFT: u32 = 17;
+const HASH_SHIFT: u32 = 18;
 /// A cache with fewer entries than this gets fewer ghosts per entry.
 const SMALL: u32 = 1_400;
 const TICKS_PER_USE: u32 = 256;
@@ -60,7 +60,14 @@ impl Ghosts {
         }
         let tick = (mark >> TICK_SHIFT) + count(mark) * TICKS_PER_USE;
         set[oldest as usize % WAYS] =
-            bits << HASH_SHIFT | (mark & CLASS) << CLASS_SHIFT | tick & TICK;
+            bits << HASH_SHIFT | (mark & (CLASS | MISSED)) << CLASS_SHIFT | tick & TICK;
+    }
+
+    /// Whether the key with `hash` has a ghost. O(1).
+    #[inline(always)]
+    pub(super) fn has(&mut self, hash: u32) -> bool {
+        let (bits, Some(set)) = self.set_of(hash) else { return false };
+        set.iter().fold(false, |has, ghost| has | (ghost >> HASH_SHIFT == bits))
     }
 
     /// Removes the ghost of the key with `hash`. Returns its mark and true; any mark and false if
@@ -105,7 +112,7 @@ impl Ghosts {
 /// Returns the mark that the key of a ghost had.
 #[inline(always)]
 const fn mark_of(ghost: u32, now: Tick) -> u32 {
-    let class = ghost >> CLASS_SHIFT & CLASS;
+    let class = ghost >> CLASS_SHIFT & (CLASS | MISSED);
     let age = (now.number() + count(class) * TICKS_PER_USE).wrapping_sub(ghost) & TICK;
     now.mark(class).wrapping_sub(age << TICK_SHIFT)
 }

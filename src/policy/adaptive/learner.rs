@@ -8,7 +8,7 @@ use crate::index::{FREE, Moment, Slab};
 
 use super::ghosts::Ghosts;
 use super::ranks::{Ranks, Scale, logarithm};
-use super::uses::{CLASSES, Tick};
+use super::uses::{CLASS, CLASSES, MISSED, Tick};
 
 /// The clock, the ghosts and the ranks of a cache.
 #[derive(Debug, Clone)]
@@ -27,6 +27,8 @@ pub(super) struct Learner {
     interval: u32,
     /// The number of requests before the last step.
     requests: f32,
+    /// The number of evicted keys that were missed and not inserted again.
+    lost: u32,
     steps: u32,
     /// The scale of the last step.
     scale: Scale,
@@ -50,11 +52,13 @@ const DECAY_MIN: f32 = 0.002;
 /// A new entry's worth (expected hit rate) must exceed the eviction candidate's by this factor. An
 /// extra margin applies at first; it halves after (constant + factor × entries) requests.
 const MARGIN: f32 = 1.6;
-const MARGIN_AT_FIRST: f32 = 10.0;
+const MARGIN_AT_FIRST: f32 = 6.0;
 const MARGIN_HALVED_AFTER: (f32, f32) = (10_000.0, 0.3);
+/// It also halves once this fraction of the entries is lost: such keys get no second chance.
+const MARGIN_HALVED_BY_LOST: f32 = 0.005;
 /// The extra margin is at most entries² divided by this: in a tiny cache, a wrong eviction costs
 /// few requests.
-const MARGIN_TINY: f32 = 64.0;
+const MARGIN_TINY: f32 = 4096.0;
 
 impl Learner {
     /// Returns a learner that has seen no request. Allocates nothing.
@@ -69,6 +73,7 @@ impl Learner {
             step_after: 0,
             interval: 0,
             requests: 0.0,
+            lost: 0,
             steps: 0,
             scale: Scale::default(),
             is_ranking: false,
@@ -79,6 +84,28 @@ impl Learner {
     pub(super) fn forget(&mut self) {
         self.ranks.forget();
         (self.due, self.step_after, self.interval, self.requests) = (1, 0, 0, 0.0);
+    }
+
+    /// Counts a miss of the key with `hash`, which has a ghost, as a use of that ghost.
+    #[inline(never)]
+    pub(super) fn count_miss(&mut self, hash: u32) {
+        let (mut mark, _) = self.ghosts.take(hash, self.now);
+        self.lost = self.lost.saturating_add(u32::from(mark & MISSED == 0));
+        if self.now.age(mark) != 0 {
+            mark = self.now.mark(self.ranks.count_return((mark, true), self.now));
+        }
+        self.ghosts.put(hash, mark | MISSED, self.now);
+    }
+
+    /// Counts an insert as a use of the key's ghost, unless its miss was. Returns the key's class.
+    #[inline(always)]
+    pub(super) fn count_insert(&mut self, hash: u32) -> u32 {
+        let (mark, is_found) = self.ghosts.take(hash, self.now);
+        if mark & MISSED == 0 {
+            return self.ranks.count_return((mark, is_found), self.now);
+        }
+        self.lost = self.lost.saturating_sub(1);
+        mark & CLASS
     }
 
     /// Computes all ranks, unless the steps already update them. A step must have run before.
@@ -140,7 +167,8 @@ impl Learner {
         self.ranks.decay(class, decay);
         self.requests += self.interval as f32;
         let (requests, per_entry) = MARGIN_HALVED_AFTER;
-        let known = self.requests / (requests + per_entry * entries);
+        let known = self.requests / (requests + per_entry * entries)
+            + self.lost as f32 / (MARGIN_HALVED_BY_LOST * entries);
         let at_first = min(MARGIN_AT_FIRST, entries * entries / MARGIN_TINY);
         self.margin = logarithm(MARGIN + at_first / (1.0 + known)) - logarithm(1.0);
         let [early, late] = [min(self.requests * EARLY.0, EARLY.1), self.requests * LATE.0];
@@ -157,4 +185,27 @@ pub(super) fn min(one: f32, other: f32) -> f32 {
 
 fn max(one: f32, other: f32) -> f32 {
     if one > other { one } else { other }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::uses::count;
+    use super::*;
+
+    #[test]
+    fn each_miss_is_one_use_and_a_later_insert_adds_none() {
+        for (misses, uses) in [(0, 1), (1, 1), (3, 3)] {
+            let mut learner = Learner::new();
+            learner.ranks.allocate();
+            learner.ghosts.fit(40);
+            learner.ghosts.put(7, learner.now.mark(0), learner.now);
+            for _ in 0..misses {
+                learner.now = learner.now.next();
+                learner.count_miss(7);
+                assert_eq!(learner.lost, 1);
+            }
+            learner.now = learner.now.next();
+            assert_eq!((count(learner.count_insert(7)), learner.lost), (uses, 0));
+        }
+    }
 }

@@ -16,6 +16,9 @@
 //! **A hit** counts a reuse and writes the mark, unless the key was used in the same tick. Time is
 //! counted in calls, so the result is the same whether hits are reported one by one or in batches.
 //!
+//! **A miss** does the same to the key's ghost, so the policy also learns from keys that nobody
+//! inserts again, such as sessions. A miss and the insert that follows it are one use.
+//!
 //! **Weights.** When weight is the binding limit, heavier entries rank lower. A new entry heavier
 //! than an eighth of the limit is admitted only if it ranks well above the candidate, and its key
 //! was reused at least log₂ n times (seven is always enough), where n is the entries it displaces.
@@ -49,7 +52,7 @@ use self::ranks::logarithm;
 use self::uses::{COUNT_MAX, NEW, count};
 
 use super::region::HEAVY_DIVISOR;
-use super::{Capacity, ENTRIES_MAX, NewEntry, Policy};
+use super::{Capacity, ENTRIES_MAX, Misses, NewEntry, Policy};
 
 /// Evicts the kind of entry that has recently yielded the fewest hits for the space it takes.
 #[derive(Debug, Clone)]
@@ -73,6 +76,7 @@ pub struct Adaptive {
     evictions: u32,
     /// The class of the new entry, between `admit` and `on_claim`.
     incoming: u32,
+    misses: Misses<u32>,
 }
 
 /// Higher than every rank.
@@ -101,6 +105,7 @@ impl Adaptive {
             floor: 0,
             evictions: 0,
             incoming: 0,
+            misses: Misses::default(),
         }
     }
 
@@ -124,6 +129,26 @@ impl Adaptive {
             self.learner.ranks.count_hits(slots, alike, self.learner.now);
             used = rest;
         }
+    }
+
+    /// Notes a miss of the key with `hash`.
+    #[inline(always)]
+    pub(crate) fn on_miss<T: Moment>(&mut self, slots: &Slab<T>, hash: u32) {
+        if let Some(earlier) = self.misses.on_miss(hash) {
+            self.count_miss(slots, earlier);
+        }
+    }
+
+    /// Counts a miss as the hit that it could have been. Returns false if the key has no ghost.
+    #[inline(never)]
+    pub(crate) fn count_miss<T: Moment>(&mut self, slots: &Slab<T>, hash: u32) -> bool {
+        let is_known = self.learner.ghosts.has(hash);
+        if is_known {
+            self.misses.on_found();
+            self.learner.count_miss(hash);
+            self.count_request(slots);
+        }
+        is_known
     }
 
     /// Counts a request.
@@ -251,9 +276,11 @@ fn weight_penalty(weight: u64) -> i32 {
 impl<T: Moment> Policy<T> for Adaptive {
     #[inline(always)]
     fn admit(&mut self, slots: &Slab<T>, newcomer: NewEntry) -> bool {
+        if let Some(other) = self.misses.on_insert(newcomer.hash) {
+            self.count_miss(slots, other);
+        }
         self.count_request(slots);
-        let ghost = self.learner.ghosts.take(newcomer.hash, self.learner.now);
-        self.incoming = self.learner.ranks.count_return(ghost, self.learner.now);
+        self.incoming = self.learner.count_insert(newcomer.hash);
         newcomer.weight <= self.capacity.weight / HEAVY_DIVISOR || self.is_worth(slots, newcomer)
     }
 

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | 0, 1 | the gap |
 //! | 2 to 4 | the count |
+//! | 5 | [`MISSED`] |
 //! | 6 | [`NEW`] |
 //! | 8 to 31 | the tick of the last use |
 
@@ -20,6 +21,8 @@ pub(super) const CELLS: usize = CLASSES * BINS;
 
 /// The bits of a mark that hold the class.
 pub(super) const CLASS: u32 = 31;
+/// The bit of a ghost's mark that is set if its last use was a miss. An insert belongs to that use.
+pub(super) const MISSED: u32 = 32;
 /// The bit of a mark that is set while the entry is a newcomer. Free slots have it, too.
 pub(super) const NEW: u32 = 64;
 /// The shift of the tick in a mark.

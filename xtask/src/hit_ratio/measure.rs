@@ -114,7 +114,10 @@ fn cores() -> usize {
 }
 
 /// Maps `items` by `work` on every core.
-fn in_parallel<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
+    items: &[T],
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
     let results: Vec<OnceLock<R>> = items.iter().map(|_| OnceLock::new()).collect();
     let queue = Mutex::new(items.iter().zip(&results));
     let next = || queue.lock().expect("nothing panics with the lock").next();

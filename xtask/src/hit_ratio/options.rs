@@ -17,6 +17,8 @@ pub(crate) struct Options {
     /// A folder of traces, or one file. Either this or `generators` is given.
     pub(crate) traces: Option<PathBuf>,
     pub(crate) generators: Vec<Generator>,
+    /// Whether the uses of `tests/policy/uses.rs` run instead.
+    pub(crate) uses: bool,
     /// The column of logs that has the key; `None` for the likely one.
     pub(crate) key: Option<String>,
     /// Only the traces of these names; empty for all.
@@ -36,6 +38,10 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
     let mut options = Options { policies: POLICIES.to_vec(), seeds: 5, ..Options::default() };
     let mut rest = arguments.iter().map(String::as_str);
     while let Some(argument) = rest.next() {
+        if argument == "--uses" {
+            options.uses = true;
+            continue;
+        }
         let value = rest.next().filter(|value| !value.is_empty());
         let value = value.ok_or_else(|| format!("{argument} needs a value\n{USAGE}"));
         match argument {
@@ -61,7 +67,14 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
             _ => return Err(format!("no argument `{argument}`\n{USAGE}")),
         }
     }
-    if !options.has_source() {
+    if options.uses {
+        let is_other = |name: &&String| {
+            name.starts_with("--") && !["uses", "policies", "sizes", "seeds"].contains(&&name[2..])
+        };
+        if let Some(other) = arguments.iter().find(is_other) {
+            return Err(format!("--uses takes --policies, --sizes and --seeds; leave out {other}"));
+        }
+    } else if !options.has_source() {
         return Err(format!("nothing to replay: give --traces DIR, or --generate all\n{USAGE}"));
     }
     Ok(Some(options))
@@ -131,7 +144,8 @@ impl Size {
 }
 
 pub(crate) const USAGE: &str = "\
-usage: cargo xtask hit-ratio --traces DIR | --generate NAME[,NAME] | --generate all
+usage: cargo xtask hit-ratio --traces DIR | --generate NAME[,NAME] | --generate all | --uses
+         --uses                 uses that traces do not show, such as sessions; also sync::Cache
          --traces FILE          a request log, of a server for one
          --key COLUMN           of a log: the number or name of the column that has the key
          --only NAME[,NAME]     of DIR, these traces
@@ -169,6 +183,7 @@ mod tests {
     fn what_cannot_be_done_is_refused_with_what_to_do() {
         for (line, says) in [
             ("--policies lru", "give --traces DIR, or --generate all"),
+            ("--uses --through npm", "leave out --through"),
             ("--trace a", "no argument `--trace`"),
             ("--traces", "--traces needs a value"),
             ("--traces a --generate all", "give --traces or --generate, once"),

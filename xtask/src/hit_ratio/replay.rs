@@ -22,10 +22,16 @@ mod options;
 mod reference;
 mod table;
 mod trace;
+#[path = "../../../tests/policy/uses.rs"]
+mod uses;
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::{env, fs};
+
+use tidecache::PolicyKind;
+
+use options::{Options, Size};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -45,6 +51,9 @@ fn run(arguments: &[String]) -> Result<bool, String> {
         println!("{}", options::USAGE);
         return Ok(true);
     };
+    if options.uses {
+        return print_uses(&options).map(|()| true);
+    }
     let (traces, reference) = trace::load(&options)?;
     let by_trace = traces.iter().map(|trace| measure::rows(&options, trace, &reference));
     let by_trace = by_trace.collect::<Result<Vec<_>, _>>()?;
@@ -59,6 +68,33 @@ fn run(arguments: &[String]) -> Result<bool, String> {
         write(path, &if is_svg { curve::svg(&panels) } else { curve::csv(&panels) })?;
     }
     Ok(is_equal)
+}
+
+/// Prints a table for each size: the hits of each use under each policy, and in a shared cache.
+fn print_uses(options: &Options) -> Result<(), String> {
+    let policies: Vec<_> = options.policies.iter().copied().map(Some).chain([None]).collect();
+    let sizes = if options.sizes.is_empty() { &[Size::Entries(2000)] } else { &options.sizes[..] };
+    for &size in sizes {
+        let Size::Entries(size) = size else {
+            return Err("with --uses, give --sizes in entries, as in --sizes 200,2000".into());
+        };
+        print!("{:36}", format!("hits in % at {size} entries"));
+        for policy in &policies {
+            print!("{:>12}", policy.map_or("sync::Cache", PolicyKind::name));
+        }
+        for one in uses::USES {
+            let mean = |&policy: &Option<PolicyKind>| {
+                let run = |seed: u32| uses::hit_ratio(one, policy, size, seed.into());
+                (0..options.seeds).map(run).sum::<f64>() / f64::from(options.seeds)
+            };
+            print!("\n{:36}", one.0);
+            for ratio in measure::in_parallel(&policies, mean) {
+                print!("{ratio:12.1}");
+            }
+        }
+        println!();
+    }
+    Ok(())
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {

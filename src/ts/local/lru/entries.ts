@@ -91,6 +91,7 @@ export class Entries<K, V> {
     const status = options?.status;
     const slot = this.slots.find(key);
     if (slot === undefined) {
+      this.slots.miss(key);
       if (status) status.get = 'miss';
       return undefined;
     }

@@ -60,6 +60,14 @@ export class LruSlots extends SlotTable<unknown> {
     }
   }
 
+  override miss(key: unknown): void {
+    // The index hashes only strings. It keeps a `Map` for good once another key was stored.
+    const { index } = this;
+    if (typeof key === 'string' || (index.map !== undefined && !index.isSampling)) {
+      super.miss(key as string);
+    }
+  }
+
   /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
     this.missed = undefined;

@@ -22,6 +22,7 @@ import {
   LOG,
   LOGGED,
   LOGS_HITS,
+  MISSES_SEARCHED,
   NEXT_DEADLINE,
   NO_SLOT,
   POLICIES,
@@ -88,6 +89,10 @@ export class SlotTable<V> {
   readonly seed: number;
   /** Whether inserts may reuse the slots of victims without a call. */
   readonly reusesSlots: boolean;
+  /** The key of the last miss, while `adaptive` has not been told of it. */
+  heldMiss: string | undefined = undefined;
+  /** The misses since the last insert, or the last miss of a key that `adaptive` remembered. */
+  unknownMisses = 0;
 
   constructor(config: SlotsConfig<V>) {
     this.config = config;
@@ -141,8 +146,37 @@ export class SlotTable<V> {
     }
   }
 
+  /**
+   * Records a miss for `adaptive`, the one policy that learns from misses. Follows the rules of
+   * `src/policy/misses.rs`, so that most misses need no call and no second hash.
+   */
+  miss(key: string): void {
+    if (this.policy === ADAPTIVE) {
+      const { heldMiss, unknownMisses } = this;
+      this.heldMiss = key;
+      this.unknownMisses = (unknownMisses + 1) & 255;
+      if (unknownMisses < MISSES_SEARCHED && heldMiss !== undefined) {
+        this.#reportMiss(heldMiss);
+      }
+    }
+  }
+
+  #reportMiss(key: string): void {
+    const { index } = this;
+    if (this.core.miss(index.sharesHash ? index.hash!(key) : this.hashKey(key))) {
+      this.unknownMisses = 0;
+    }
+  }
+
   /** Stores a new entry. Returns its slot, or `NO_SLOT` if the policy refuses it. */
   insert(key: string, value: V, now: number, deadline: number, weight: number): number {
+    if (this.heldMiss !== undefined) {
+      if (this.heldMiss !== key) {
+        this.#reportMiss(this.heldMiss);
+      }
+      this.heldMiss = undefined;
+      this.unknownMisses = 0;
+    }
     const { index } = this;
     const hash = index.sharesHash ? index.hash!(key) : this.knowsHashes ? this.hashKey(key) : 0;
     const isFull = this.reusesSlots && this.size === this.config.maxSize;
@@ -272,6 +306,7 @@ export class SlotTable<V> {
     this.core.act(CLEAR, 0, 0);
     this.index.clear();
     this.pairs.length = 0;
+    this.heldMiss = undefined;
   }
 
   /** Frees the memory. Later use throws `ERR_CACHE_CLOSED`. */

@@ -497,6 +497,7 @@ export class Store<V> implements SyncCache<V> {
   noteMiss(key: string, staleMs?: number): void {
     this.counters.misses++;
     this.callbacks.observer?.miss(key, staleMs);
+    this.slots.miss(key);
     if (this.callbacks.hasListeners) {
       this.callbacks.emit('miss', { key });
     }

@@ -1,6 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
 // src/policy/mod.rs,
+// src/policy/misses.rs,
 // src/local/store/entry.rs,
 // src/wasm/local.rs.
 
@@ -14,6 +15,9 @@ export const NO_SLOT = 4294967295;
 export const STAMP_LIMIT = 1073741824;
 /** The highest entry limit: half the range of stamps, so that renumbering is rare. */
 export const ENTRIES_MAX = 536870912;
+
+/** How many of 256 misses of unknown keys in a row are searched for: the first ones. */
+export const MISSES_SEARCHED = 16;
 
 export const EXPIRED = 1;
 
@@ -45,6 +49,8 @@ export const EVICT = 9;
 export const RESIZE = 10;
 /** Only processes the hit log, as every call does. */
 export const DRAIN = 11;
+export const EXPONENT = 9218868437227405312;
+export const FULL = 4503599627370496;
 
 /** The address of the first record: 16 bytes each, the deadline (f64, ms) and the mark (u32). */
 export const RECORDS = 0;

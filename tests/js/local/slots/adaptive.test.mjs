@@ -7,6 +7,7 @@ import { amount, forSeeds } from '../../lib/random.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');
+const { bytes } = await load('tidecache/bytes');
 
 const evictionPolicy = 'adaptive';
 
@@ -171,4 +172,39 @@ test('a heavy entry is refused at first, and admitted when it is requested again
   assert.equal(cache.size, 800, 'nothing is evicted for it');
   const admitted = Array.from({ length: 10 }).some(() => cache.set('heavy', 200));
   assert.deepEqual([admitted, cache.get('heavy'), cache.size], [true, 200, 601]);
+});
+
+const sized = { maxSize: 1_000, evictionPolicy };
+/** Each opens a cache, and may make the key of a session. */
+const READERS = {
+  'sync.get': [() => new TTLCache(sized).sync],
+  get: [() => new TTLCache(sized)],
+  "a namespace's get": [() => new TTLCache(sized).namespace('sessions')],
+  'get in bytes mode': [() => new TTLCache({ ...sized, storage: bytes() }).sync],
+  "LRUCache's get": [() => new LRUCache({ max: 1_000, evictionPolicy })],
+  "LRUCache's get of numbers": [() => new LRUCache({ max: 1_000, evictionPolicy }), Number],
+};
+
+for (const [name, [open, keyOf = (id) => `session:${id}`]] of Object.entries(READERS)) {
+  test(`the misses of ${name} teach it to keep entries that are set only once`, () =>
+    forSeeds(1, async (random) => {
+      const cache = open();
+      let hits = 0;
+      for (let newest = 600; newest < 20_600; newest++) {
+        void cache.set(keyOf(newest), 'user');
+        for (let read = 0; read < 2; read++) {
+          const found = await cache.get(keyOf(newest - Math.floor(600 * random.next())));
+          hits += found === undefined ? 0 : 1;
+        }
+      }
+      assert.ok(hits > 37_000, `${hits} of 40,000`);
+    }));
+}
+
+test('an LRUCache of strings misses keys of other types', () => {
+  const cache = new LRUCache({ max: 2, evictionPolicy });
+  for (const key of [null, undefined, 7, {}, Symbol('a'), null]) {
+    assert.equal(cache.get(key), undefined);
+    assert.equal(cache.set(String(key), 1).get(String(key)), 1);
+  }
 });

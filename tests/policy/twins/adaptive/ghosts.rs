@@ -48,7 +48,7 @@ impl Ghosts {
     fn set_of(&mut self, hash: u32) -> (u32, Option<&mut [Option<Ghost>; 4]>) {
         let spread = (hash ^ (hash >> 15)).wrapping_mul(0x85eb_ca6b);
         let set = u64::from(spread) * self.sets.len() as u64 / (1 << 32);
-        (((spread ^ (hash >> 16)) % (1 << 15)).max(1), self.sets.get_mut(set as usize))
+        (((spread ^ (hash >> 16)) % (1 << 14)).max(1), self.sets.get_mut(set as usize))
     }
 }
 
