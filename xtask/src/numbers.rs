@@ -1,4 +1,4 @@
-//! Constants that the WebAssembly modules and TypeScript share.
+//! Constants and Lua scripts that Rust and TypeScript share.
 //!
 //! They are written once, in Rust. `cargo xtask numbers` reads them there and writes the files of
 //! `src/ts/wasm/numbers`; a test fails where those are out of date.
@@ -12,7 +12,7 @@ use crate::shell::Failure;
 
 /// What is read of a Rust file.
 enum Source {
-    /// The constants with these names; all of them if the list is empty.
+    /// The constants with these names; all of them if the list is empty. `A as B` renames one.
     Constants(&'static [&'static str]),
     /// The fields of `struct Board`: each a place in a `Uint32Array`, or a `Float64Array` for
     /// `f64`.
@@ -23,12 +23,14 @@ enum Source {
     Variants(&'static str, &'static [&'static str]),
     /// The names and numbers of the policies, and a table for each of these `const fn`s.
     Policies(&'static [&'static str]),
+    /// The text of each `static` of the type `Script`.
+    Scripts,
 }
 
-use Source::{Board, Constants, Names, Policies, Variants};
+use Source::{Board, Constants, Names, Policies, Scripts, Variants};
 
-/// The files in TypeScript, and what stands in each.
-const FILES: [(&str, &[(&str, Source)]); 8] = [
+/// The files in TypeScript, and what stands in each. `base` imports nothing, so it has its own.
+const FILES: &[(&str, &[(&str, Source)])] = &[
     (
         "local",
         &[
@@ -91,6 +93,88 @@ const FILES: [(&str, &[(&str, Source)]); 8] = [
             Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX"]),
         )],
     ),
+    (
+        "base/codec-numbers",
+        &[
+            (
+                "src/cluster/client/value/mod.rs",
+                Constants(&["BYTES", "TEXT", "STRUCTURED", "OWN_CODEC"]),
+            ),
+            ("src/cluster/client/value/flat.rs", Constants(&["LENGTH_MAX", "DECIMAL_MAX"])),
+        ],
+    ),
+    (
+        "envelope",
+        &[
+            (
+                "src/cluster/client/envelope/mod.rs",
+                Constants(&["ENVELOPE", "MARK", "TAGS_MAX", "TAIL_MS_MAX"]),
+            ),
+            (
+                "src/cluster/client/markers.rs",
+                Constants(&["ANY_TAG", "SPARE_MS", "RESERVED_PREFIX_BYTES_MAX"]),
+            ),
+            ("src/cluster/client/refresh.rs", Constants(&["NOTE_TTL as NOTE_MS"])),
+        ],
+    ),
+    (
+        "engines",
+        &[
+            ("src/cluster/engine/header.rs", Constants(&["HEADER_BYTES", "MARK"])),
+            ("src/cluster/engine/mod.rs", Constants(&["GUARD_MS"])),
+            (
+                "src/cluster/client/engine/lease.rs",
+                Constants(&["LEASE_MS", "POLL_MIN as POLL_MS_MIN", "POLL_MAX as POLL_MS_MAX"]),
+            ),
+        ],
+    ),
+    (
+        "redis",
+        &[
+            ("src/cluster/engine/redis/mod.rs", Constants(&["SHORT_TTL_MS"])),
+            ("src/cluster/engine/redis/link.rs", Constants(&["PROXY_RETRY as PROXY_RETRY_MS"])),
+        ],
+    ),
+    (
+        "nats",
+        &[
+            (
+                "src/cluster/engine/nats/bucket.rs",
+                Constants(&["NAME_IN_USE", "NO_MESSAGE", "NO_STREAM", "OVERHEAD_BYTES", "EMPTY"]),
+            ),
+            (
+                "src/cluster/engine/nats/message.rs",
+                Constants(&[
+                    "OWN_TTL as EXACT_TTL",
+                    "GUARD",
+                    "TTL_SECONDS_MAX as SENT_SECONDS_MAX",
+                ]),
+            ),
+            ("src/cluster/engine/nats/mod.rs", Constants(&["TTL_MS_MIN as MIN_TTL_MS"])),
+            (
+                "src/cluster/engine/nats/consumer.rs",
+                Constants(&["HEARTBEAT as HEARTBEAT_MS", "CONSUMER_TIMEOUT as INACTIVE_MS"]),
+            ),
+        ],
+    ),
+    (
+        "links",
+        &[
+            ("src/cluster/client/platform/mod.rs", Constants(&["PROTOCOL", "ANSWER_BYTES_MAX"])),
+            (
+                "src/cluster/client/platform/web/fetch.rs",
+                Constants(&["UNDER_WAY_MAX", "ERROR_BYTES_MAX"]),
+            ),
+            ("src/node/http/frames.rs", Constants(&["FRAMES_TYPE"])),
+            ("src/cluster/coordinator/config.rs", Constants(&["NODES_MAX"])),
+            ("src/cluster/client/address.rs", Constants(&["ID_BYTES_MAX"])),
+            (
+                "src/cluster/client/breaker.rs",
+                Constants(&["FAILURES_MAX", "PROBE_EVERY as PROBE_MS", "OPEN_MAX as OPEN_MS"]),
+            ),
+        ],
+    ),
+    ("scripts", &[("src/cluster/engine/redis/script.rs", Scripts)]),
 ];
 
 const LINK_NUMBERS: [&str; 10] = [
@@ -136,14 +220,17 @@ fn files(project: &Project) -> Vec<(String, String)> {
                 }
                 Variants(name, chosen) => numbers(&read(path), name, chosen),
                 Policies(properties) => policies(&read(path), properties),
+                Scripts => scripts(&read(path)),
             });
         }
-        (format!("src/ts/wasm/numbers/{name}.ts"), text)
+        let folder = if name.contains('/') { "src/ts" } else { "src/ts/wasm/numbers" };
+        (format!("{folder}/{name}.ts"), text)
     };
     FILES.iter().map(file).collect()
 }
 
-/// Returns constants of whole numbers with their comments.
+/// Returns constants with their comments: whole numbers, durations in milliseconds, and strings
+/// that are asked for by name.
 fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> String {
     let mut text = String::new();
     for (comment, line) in with_comments(rust.lines().map(str::trim)) {
@@ -155,13 +242,31 @@ fn constants(rust: &str, names: &[&str], known: &mut BTreeMap<String, i64>) -> S
             continue;
         };
         let value = value.split_once(" = ").and_then(|(_, value)| value.split(';').next());
-        let Some(value) = value.and_then(|value| evaluate(value, known)) else { continue };
-        known.insert(name.into(), value);
-        if names.is_empty() || names.contains(&name) {
-            text.push_str(&declaration(&comment, name, value));
+        let Some(value) = value else { continue };
+        let listed = names.iter().find(|listed| listed.split(' ').next() == Some(name));
+        let renamed = listed.and_then(|listed| listed.rsplit(' ').next());
+        if let Some(number) = evaluate(value, known) {
+            known.insert(name.into(), number);
+            if names.is_empty() || listed.is_some() {
+                text += &declaration(&comment, renamed.unwrap_or(name), number);
+            }
+        } else if let Some(name) = renamed.filter(|_| value.starts_with('"')) {
+            text += &declaration(&comment, name, value.replace('"', "'"));
         }
     }
+    let is_complete = names.is_empty() || text.matches("export const").count() == names.len();
+    assert!(is_complete, "one of {names:?} is missing, or has a value that cannot be read");
     text
+}
+
+/// Returns the scripts as template literals, in which their escapes mean the same as in Rust.
+fn scripts(rust: &str) -> String {
+    let script = |item: &str| {
+        let (comment, line) = with_comments(item.lines()).into_iter().next()?;
+        let (name, _) = line.strip_prefix("pub(crate) static ")?.split_once(": Script")?;
+        Some(declaration(&comment, name, format!("`\\\n{}`", item.split('"').nth(1)?)))
+    };
+    rust.split("\n\n").filter_map(script).collect()
 }
 
 /// Returns a constant with the comment that it has in Rust.
@@ -186,17 +291,26 @@ fn with_comments<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<(Vec<String>, 
     all
 }
 
-/// Returns the value of a number, of a known constant, or of two with an operator between them.
+/// Returns the value of a number, duration or known constant, or of two with an operator between
+/// them.
 fn evaluate(value: &str, known: &BTreeMap<String, i64>) -> Option<i64> {
     let one = |text: &str| match text {
         "u32::MAX" => Some(i64::from(u32::MAX)),
-        _ => known.get(text).copied().or_else(|| text.replace('_', "").parse().ok()),
+        _ if text.starts_with("0x") => i64::from_str_radix(&text[2..], 16).ok(),
+        _ if known.contains_key(text) => Some(known[text]),
+        _ => text.trim_end_matches(".0").replace('_', "").parse().ok(),
     };
+    match value.trim_end_matches(')').split_once('(') {
+        Some(("Duration::from_millis", ms)) => return one(ms),
+        Some(("Duration::from_secs", seconds)) => return Some(one(seconds)? * 1000),
+        _ => {}
+    }
     match value.split(' ').collect::<Vec<_>>()[..] {
         [value] => one(value),
         [a, "<<", b] => Some(one(a)? << one(b)?),
         [a, "+", b] => Some(one(a)? + one(b)?),
         [a, "-", b] => Some(one(a)? - one(b)?),
+        [a, "*", b] => Some(one(a)? * one(b)?),
         [a, "/", b] => Some(one(a)? / one(b)?),
         _ => None,
     }

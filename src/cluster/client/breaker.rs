@@ -64,5 +64,6 @@ impl Breaker {
 const FAILURES_MAX: u32 = 3;
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
-/// The breaker closes after this time without a failure, so a call after a pause tries the cache.
+/// The breaker closes after this time without a failure, so a call after a pause tries the cache,
+/// also where an edge worker has cancelled the probe.
 const OPEN_MAX: Duration = Duration::from_secs(10);

@@ -195,6 +195,7 @@ async fn all_tokens(mut reads: Vec<Answer<'_, u64>>) -> Result<Vec<u64>, ClientE
 
 /// Reserved keys begin with the option `reserved_prefix` and this.
 pub(super) const STEM: &str = "\u{ffff}tidecache:";
+/// Leaves room in a key for the longest tag.
 pub(super) const RESERVED_PREFIX_BYTES_MAX: usize = 256;
 const _: () = assert!(RESERVED_PREFIX_BYTES_MAX + STEM.len() + NAME_BYTES_MAX <= KEY_BYTES_MAX);
 

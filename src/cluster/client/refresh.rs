@@ -95,6 +95,7 @@ pub(super) fn digest(key: &str) -> String {
 
 const LEASE: &str = "l";
 const FAILURE_NOTE: &str = "f";
+/// How long the note of a failed refresh lives. Waiting clients read it several times a second.
 const NOTE_TTL: Duration = Duration::from_secs(2);
 
 /// The longest time to wait for another client's refresh, and to run one in the background.

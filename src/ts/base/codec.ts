@@ -14,6 +14,7 @@ import {
 import { hasLoneSurrogate } from './bytes-io.js';
 import { CacheKeyError, CacheSerializationError, describe, wrongKey } from './errors.js';
 import { isA, isError } from './platform.js';
+import { BYTES, TEXT, STRUCTURED, OWN_CODEC, LENGTH_MAX, DECIMAL_MAX } from './codec-numbers.js';
 
 /** Converts values to bytes and back. */
 export interface Codec<V> {
@@ -39,14 +40,6 @@ export interface Encoded {
   readonly flags: number;
 }
 
-const BYTES = 0;
-/** The flags of a string. */
-export const TEXT = 1;
-/** The flags of text of `devalue`. */
-export const STRUCTURED = 2;
-/** The caller's codec wrote the bytes. */
-const OWN_CODEC = 255;
-
 /** Typed arrays by their flags. */
 const ARRAYS = new Map<number, new (buffer: ArrayBuffer) => ArrayBufferView | ArrayBuffer>([
   [16, Int8Array],
@@ -63,18 +56,6 @@ const ARRAYS = new Map<number, new (buffer: ArrayBuffer) => ArrayBufferView | Ar
 ]);
 const ARRAY_BUFFER = 27;
 
-/**
- * The longest array that is written or read. An array with so many numbers fills the largest value;
- * only a sparse array could be longer, and an attacker could send it in a few bytes.
- */
-const LENGTH_MAX = 2 ** 20;
-
-/**
- * The longest decimal BigInt that is read, in characters, and about the longest that is written.
- * Converting decimals takes time proportional to the square of their length, so longer numbers are
- * written in hexadecimal.
- */
-const DECIMAL_MAX = 10_000;
 const DECIMALS_END = 1n << 33_000n;
 
 const encoder = new TextEncoder();

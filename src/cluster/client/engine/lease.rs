@@ -215,6 +215,7 @@ const LEASE_MS: u64 = 2000;
 const LEASE: Duration = Duration::from_millis(LEASE_MS);
 /// The longest time to renew a lease, and to wait for another client's load.
 const LOAD_MAX: Duration = Duration::from_secs(60);
+/// While another client loads a key, its value is polled at growing intervals.
 const POLL_MIN: Duration = Duration::from_millis(25);
 const POLL_MAX: Duration = Duration::from_millis(250);
 /// How long `close` waits for leases to be returned.

@@ -96,11 +96,12 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     rest.split_off(..N)?.try_into().ok()
 }
 
-/// The codec flags of an envelope.
+/// The codec flags of an envelope. Clients before 0.3.0 refuse them.
 pub(super) const ENVELOPE: u32 = 64;
 const MARK: u8 = 0xff;
 const FORMAT: u8 = 1;
 
+/// The most tags of an entry, that of its namespace included.
 pub(super) const TAGS_MAX: usize = 1024;
 /// A marker's name is a letter for its kind, and a tag of up to 512 bytes.
 pub(super) const NAME_BYTES_MAX: usize = 513;

@@ -21,8 +21,11 @@ const CONSTANTS: [Part; 6] = [
 ];
 /// Begins a sparse array.
 const SPARSE: i64 = -7;
-/// The longest sparse array and the longest decimal `BigInt`, as in `src/ts/base/codec.ts`.
+/// The longest array. An array with so many numbers fills the largest value; only a sparse array
+/// could be longer, and an attacker could send it in a few bytes.
 pub(super) const LENGTH_MAX: u32 = 1 << 20;
+/// The longest decimal `BigInt`, in characters. Converting decimals takes time proportional to the
+/// square of their length, so longer numbers are written in hexadecimal.
 pub(super) const DECIMAL_MAX: u32 = 10_000;
 
 /// Returns the graph of a text, and its root.

@@ -65,7 +65,7 @@ pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) 
     decode::<T>(codec, encoded).is_err() && read(codec, encoded).is_ok()
 }
 
-/// The flags of stored values, as in `src/ts/base/codec.ts`.
+/// The flags of stored values: of bytes, of a string, and of text of `devalue`.
 const BYTES: u32 = 0;
 const TEXT: u32 = 1;
 const STRUCTURED: u32 = 2;

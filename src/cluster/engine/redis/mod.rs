@@ -302,7 +302,7 @@ fn clamped_ttl(ttl_ms: u64) -> u64 {
     ttl_ms.min((1 << 53) - 1)
 }
 
-/// A write with a shorter lifetime removes the guard of its key.
+/// A write with a shorter lifetime may expire during a load, so it removes the guard of its key.
 const SHORT_TTL_MS: u64 = 10_000;
 
 /// The version of a server that forbids `INFO`, or has renamed it.

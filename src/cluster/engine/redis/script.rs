@@ -1,4 +1,4 @@
-//! Lua scripts that a server runs atomically, the same as in `tidecache/redis`.
+//! Lua scripts that a server runs atomically. `cargo xtask numbers` copies them to TypeScript.
 //!
 //! The library's own scripts need the right to run `SCRIPT LOAD`, and these do not.
 
@@ -33,22 +33,23 @@ pub(crate) fn load_all() -> redis::Pipeline {
     all
 }
 
-macro_rules! read_text {
-    () => {
-        "local left = redis.call('PTTL', KEYS[1])
-if left == -2 then return false end
-return { redis.call('GET', KEYS[1]), left }"
-    };
-}
-
 /// Returns the value and its remaining lifetime.
-pub(crate) static READ: Script = Script::new(1, read_text!());
+pub(crate) static READ: Script = Script::new(
+    1,
+    "local left = redis.call('PTTL', KEYS[1])
+if left == -2 then return false end
+return { redis.call('GET', KEYS[1]), left }",
+);
 
 /// [`READ`] for Redis 7 and Valkey, which run it while writes are paused. A run without a key only
 /// makes it known to the server.
 pub(crate) static READ_ONLY: Script = Script::new(
     1,
-    concat!("#!lua flags=no-writes\nif not KEYS[1] then return 1 end\n", read_text!()),
+    "#!lua flags=no-writes
+if not KEYS[1] then return 1 end
+local left = redis.call('PTTL', KEYS[1])
+if left == -2 then return false end
+return { redis.call('GET', KEYS[1]), left }",
 );
 
 /// Replaces a value with a given version: 1 if replaced, 0 if not, -1 if another program has
@@ -97,7 +98,7 @@ redis.call('SET', KEYS[1], ticket, 'PX', ARGV[2])
 return ticket",
 );
 
-/// Removes a guard with a given ticket, and then stores a value unless there is one: 1 if stored.
+/// Removes a guard with a given ticket, then stores a value unless there is one: 1 if stored.
 pub(crate) static FILL: Script = Script::new(
     2,
     "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end

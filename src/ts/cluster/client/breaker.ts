@@ -6,11 +6,7 @@
  */
 
 import { CacheConnectionError } from '../links/errors.js';
-
-const FAILURES_MAX = 3;
-const PROBE_MS = 250;
-/** It closes after this time without a failure, since edge workers may cancel a probe. */
-const OPEN_MS = 10_000;
+import { FAILURES_MAX, PROBE_MS, OPEN_MS } from '../../wasm/numbers/links.js';
 
 /** Tracks whether the backend of a cache has stopped answering. */
 export class Breaker {

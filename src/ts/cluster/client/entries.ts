@@ -3,18 +3,20 @@
  * the other operations share these steps.
  */
 
-import { decode, encode, STRUCTURED, TEXT, type Encoded } from '../../base/codec.js';
+import { decode, encode, type Encoded } from '../../base/codec.js';
 import { checkPair } from '../../base/inputs.js';
 import { jittered, windowOf, type Lifetime } from '../../base/lifetime.js';
 import { needsRefresh, type CheckedLoad } from '../../base/load-rules.js';
 import type { Entry, Key, Version } from '../../base/types.js';
 import { abortable } from '../../base/waiting.js';
+import { TEXT, STRUCTURED } from '../../base/codec-numbers.js';
+import { TAIL_MS_MAX } from '../../wasm/numbers/envelope.js';
 import { tooLarge } from '../links/errors.js';
 import { toHex } from '../links/wire.js';
 import type { Backend, EncodedKey, FoundEntry } from './backend.js';
 import { Breaker } from './breaker.js';
 import { SendOrder, SharedCalls } from './concurrency.js';
-import { envelopeBytes, TAIL_MS_MAX, unwrap, type Held, type Spans } from './envelope.js';
+import { envelopeBytes, unwrap, type Held, type Spans } from './envelope.js';
 import { Markers, type MarkerReads } from './markers.js';
 import { NearCopies } from './near.js';
 import type { Reading } from './options.js';

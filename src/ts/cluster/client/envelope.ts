@@ -11,21 +11,15 @@ import { CacheSerializationError, describe } from '../../base/errors.js';
 import { FORMAT, newer } from '../../base/format.js';
 import type { Freshness } from '../../base/load-rules.js';
 import type { Key } from '../../base/types.js';
+import { ENVELOPE, MARK, TAGS_MAX, TAIL_MS_MAX } from '../../wasm/numbers/envelope.js';
 import type { FoundEntry } from './backend.js';
 
-/** The codec flags of an envelope. Clients before 0.3.0 refuse them. */
-const ENVELOPE = 64;
-const MARK = 0xff;
 const [SPANS_AT, COUNT_AT, TAGS_AT] = [3, 35, 37];
 
 /** The length of a token in bytes. */
 export const TOKEN_BYTES = 8;
-/** The most tags of an entry, that of its namespace included. */
-export const TAGS_MAX = 1024;
 /** The longest tag in bytes. The name of its marker has one more. */
 export const TAG_BYTES_MAX = 512;
-/** The longest tail: a year. */
-export const TAIL_MS_MAX = 31_536_000_000;
 
 /** Tokens by the names of their markers. */
 export type Tokens = ReadonlyMap<string, bigint>;

@@ -6,6 +6,7 @@ import { endFlight, Flight, lateLoad } from '../../base/single-flight.js';
 import type { Key } from '../../base/types.js';
 import { checkAborted, within } from '../../base/waiting.js';
 import { READ_ONE } from '../../wasm/numbers/client.js';
+import { ANY_TAG, NOTE_MS } from '../../wasm/numbers/envelope.js';
 import { CacheConnectionError } from '../links/errors.js';
 import type { Loader, LoaderContext } from '../links/types.js';
 import type { EncodedEntry, FoundEntry, Lease } from './backend.js';
@@ -20,12 +21,9 @@ import {
 import { openPool } from './client-source.js';
 import type { Checked, Entries, Target } from './entries.js';
 import { NO_TOKENS, wrap, type Tokens } from './envelope.js';
-import { ANY_TAG, VOID } from './markers.js';
+import { VOID } from './markers.js';
 import type { Round } from './round.js';
 import { refreshKey, type Settings } from './settings.js';
-
-/** How long the note of a failed refresh lives. Waiting clients read it several times a second. */
-const NOTE_MS = 2000;
 
 /** What a call asks to load. */
 export interface LoadRequest<V> extends Target<V> {

@@ -9,6 +9,7 @@
 
 import { pause } from '../../base/waiting.js';
 import { READ_ONE } from '../../wasm/numbers/client.js';
+import { ANY_TAG, SPARE_MS } from '../../wasm/numbers/envelope.js';
 import { CacheConnectionError } from '../links/errors.js';
 import type { Backend, EncodedKey, FoundEntry } from './backend.js';
 import { readReading } from './call-options.js';
@@ -18,13 +19,9 @@ import { COPY_MS_MAX, type NearCopies } from './near.js';
 import type { Reading } from './options.js';
 import { encodedKey, type Settings } from './settings.js';
 
-/** The marker that each `invalidateTags` deletes first; it vouches for tags that a loader adds. */
-export const ANY_TAG = '*';
 /** The token of a tag that could not be confirmed. An entry with it is never valid. */
 export const VOID = 0n;
 
-/** A marker lives twice as long as its entry, plus this. */
-const SPARE_MS = 60_000;
 /** How many writes of a marker may lose before it is taken as it is, and the pause between. */
 const [TRIES, RETRY_MS] = [3, 10];
 

@@ -12,6 +12,7 @@ import { windowOf } from '../../base/lifetime.js';
 import type { Entry } from '../../base/types.js';
 import { abortable, checkAborted } from '../../base/waiting.js';
 import { READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
+import { ANY_TAG } from '../../wasm/numbers/envelope.js';
 import { closedError } from '../links/errors.js';
 import { toHex } from '../links/wire.js';
 import type { Backend, EncodedEntry } from './backend.js';
@@ -20,7 +21,6 @@ import { Entries, targetOf, type Checked, type Target } from './entries.js';
 import { NO_TOKENS, wrap } from './envelope.js';
 import { LoaderRuns } from './loader-runs.js';
 import { Loads } from './loads.js';
-import { ANY_TAG } from './markers.js';
 import type { Call, Reading, Writing } from './options.js';
 import type { Settings } from './settings.js';
 

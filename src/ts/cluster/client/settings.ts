@@ -15,10 +15,11 @@ import {
 import type { Config } from '../../base/options.js';
 import type { CacheOptions, Key } from '../../base/types.js';
 import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
+import { TAGS_MAX, RESERVED_PREFIX_BYTES_MAX } from '../../wasm/numbers/envelope.js';
 import type { SharedOptions } from '../links/types.js';
 import type { Backend, EncodedKey } from './backend.js';
 import { openPool } from './client-source.js';
-import { TAG_BYTES_MAX, TAGS_MAX } from './envelope.js';
+import { TAG_BYTES_MAX } from './envelope.js';
 import type { CacheConfig } from './options.js';
 
 /** All checked options of a cache, with the defaults of a namespace. */
@@ -36,9 +37,6 @@ export interface Settings<V>
   /** In edge workers: whether no call may wait for work that another request began. */
   readonly isolatesRequests: boolean;
 }
-
-/** Leaves room in a key for the longest tag. */
-const RESERVED_PREFIX_BYTES_MAX = 256;
 
 const CAPACITY = 'the servers limit their memory and evict; set that there';
 const REMOVALS = 'a client does not see what the servers remove';

@@ -12,6 +12,7 @@ import { checkNames } from '../../base/options.js';
 import type { Key } from '../../base/types.js';
 import { pause } from '../../base/waiting.js';
 import { READ_ALL, READ_ONE } from '../../wasm/numbers/client.js';
+import { HEADER_BYTES, LEASE_MS, POLL_MS_MIN, POLL_MS_MAX } from '../../wasm/numbers/engines.js';
 import {
   BACKEND,
   LOAD_MS_MAX,
@@ -33,7 +34,6 @@ import type { DistributedStats, NodeHealth } from '../links/types.js';
 import { toHex, type Token } from '../links/wire.js';
 import { EngineCalls } from './calls.js';
 import {
-  HEADER_BYTES,
   type CallSignal,
   type ChangeListener,
   type EngineStore,
@@ -57,11 +57,6 @@ interface WatchedRead {
   isOutdated: boolean;
 }
 
-/** How long a client that has died keeps a lease, as on nodes. */
-const LEASE_MS = 2000;
-/** While another client loads a key, its value is polled at growing intervals. */
-const POLL_MS_MIN = 25;
-const POLL_MS_MAX = 250;
 /** The pause before a failed watch is started again. */
 const RETRY_MS = 1000;
 

@@ -10,6 +10,7 @@
 
 import { CacheSerializationError } from '../../base/errors.js';
 import { FORMAT, newer } from '../../base/format.js';
+import { HEADER_BYTES, MARK } from '../../wasm/numbers/engines.js';
 import type { FoundEntry } from '../client/backend.js';
 import type { NodeHealth } from '../links/types.js';
 
@@ -51,9 +52,6 @@ export interface StoreGuard {
   release(signal: CallSignal): Promise<unknown>;
 }
 
-/** The TTL of a guard, in case its loader dies. The result of a longer load is not stored. */
-export const GUARD_MS = 3_600_000;
-
 /**
  * The commands of an engine. Every method rejects when it cannot be carried out: a failure never
  * reads as a miss. Once `signal` has aborted, it sends nothing more, and need not settle.
@@ -91,11 +89,6 @@ export interface EngineStore {
   /** Closes the connections that the engine opened itself; the program's client stays open. */
   close(): Promise<void>;
 }
-
-/** How long the header is. */
-export const HEADER_BYTES = 20;
-
-const MARK = 0xff;
 
 /** Small values share blocks of this size: allocating an array costs more than a `SET`. */
 const BLOCK_BYTES = 16_384;

@@ -4,6 +4,7 @@ import { describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
 import { readInteger } from '../../base/inputs.js';
 import { checkNames, readString } from '../../base/options.js';
 import { isA, type WebSocketConstructor } from '../../base/platform.js';
+import { NODES_MAX, ID_BYTES_MAX } from '../../wasm/numbers/links.js';
 import type { NodeAddress, NodeOptions, PortLike, Transport } from './types.js';
 
 /** The address of a node, and the transport that reaches it. */
@@ -21,11 +22,7 @@ export interface ClusterMember {
   readonly endpoint: Endpoint;
 }
 
-/** Each client connects to every node, and each `clear` asks all of them. */
-export const NODES_MAX = 32;
 const WEIGHT_MAX = 65_535;
-/** Clients send the ids of all nodes to each node. */
-const ID_BYTES_MAX = 255;
 
 /**
  * Returns the nodes in their order.

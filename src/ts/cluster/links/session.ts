@@ -29,6 +29,7 @@ import {
   NO_PERM,
   ORDERED,
 } from '../../wasm/numbers/client.js';
+import { ANSWER_BYTES_MAX, UNDER_WAY_MAX, ERROR_BYTES_MAX } from '../../wasm/numbers/links.js';
 import type { Endpoint } from './addresses.js';
 import { statusText, tlsFailure } from './errors.js';
 import { startTimeout } from './timeout.js';
@@ -47,9 +48,6 @@ import {
   type ListenablePort,
   type Token,
 } from './wire.js';
-
-/** The longest response: a frame may ask for many values of a megabyte each. */
-const ANSWER_BYTES_MAX = 2 ** 26;
 
 /** Sends frames over a session that is up. */
 interface FrameWriter {
@@ -297,12 +295,6 @@ function endSocket(session: Session, event: CloseReason): void {
 
 /** The outcome of a frame. */
 type FrameReply = readonly [status: number, bytes?: Uint8Array];
-
-/** How many frames are under way at a time: a browser opens six connections to a server. */
-const UNDER_WAY_MAX = 4;
-
-/** How much is read of an error response; a node sends one line. */
-const ERROR_BYTES_MAX = 4096;
 
 /** The outcomes by status, for responses without replies. */
 const STATUSES: Readonly<Record<number, number>> = {

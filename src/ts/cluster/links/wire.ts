@@ -2,14 +2,11 @@
 
 import { base64url } from '../../base/bytes-io.js';
 import type { WebSocketConstructor } from '../../base/platform.js';
+import { PROTOCOL, FRAMES_TYPE } from '../../wasm/numbers/links.js';
 import type { PortLike } from './types.js';
 
-/** The WebSocket subprotocol. */
-export const PROTOCOL = 'tidecache.resp3.v1';
 /** The beginning of a second subprotocol, which holds the token. The server never selects it. */
 export const BEARER_PROTOCOL = 'bearer.';
-/** The content type of commands and replies. */
-export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 export { FRAME_BYTES_MAX } from '../../wasm/numbers/wire.js';
 /** The timeout for connecting, and for the function that returns the token. */
 export const HANDSHAKE_MS = 5_000;

@@ -12,14 +12,13 @@
  */
 
 import { ANONYMOUS, AUTHENTICATED, REJECTED } from '../../wasm/numbers/node.js';
+import { PROTOCOL, FRAMES_TYPE } from '../../wasm/numbers/links.js';
 import { hasMethods } from '../links/addresses.js';
 import {
   BEARER_PROTOCOL,
   FRAME_BYTES_MAX,
-  FRAMES_TYPE,
   fromBase64url,
   NOTHING,
-  PROTOCOL,
   readBody,
 } from '../links/wire.js';
 import type { Exchange, NodeHost } from './host.js';

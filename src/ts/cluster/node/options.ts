@@ -6,7 +6,8 @@ import { milliseconds, readInteger } from '../../base/inputs.js';
 import { checkNames, readString } from '../../base/options.js';
 import type { Duration, EvictionPolicy } from '../../base/types.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
-import { NODES_MAX, readEpoch, readId } from '../links/addresses.js';
+import { NODES_MAX } from '../../wasm/numbers/links.js';
+import { readEpoch, readId } from '../links/addresses.js';
 
 /** Options of a node. An unknown name is a `TypeError`. */
 export interface CacheNodeOptions {

@@ -77,6 +77,8 @@ export const TTL = 9;
 export const TIMEOUT = 10;
 /** Too many requests are waiting. */
 export const TOO_MANY = 11;
+/** Nanoseconds in a millisecond. */
+export const NANOS_PER_MS = 1000000;
 
 export const CAUSES = [
   'timeout',

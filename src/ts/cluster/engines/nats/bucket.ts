@@ -4,7 +4,8 @@
  */
 
 import { timeOf, type NatsSubjects } from './format.js';
-import { NO_STREAM, refusal, unsuitable, type ApiReply, type NatsLink } from './link.js';
+import { refusal, unsuitable, type ApiReply, type NatsLink } from './link.js';
+import { NAME_IN_USE, NO_STREAM } from '../../../wasm/numbers/nats.js';
 
 /** The settings of a new bucket; an existing one must have those that are given. */
 export interface BucketOptions {
@@ -62,9 +63,6 @@ const VERSION: readonly number[] = [2, 12, 3];
 
 /** The fill level after an eviction. It leaves room for the next writes. */
 const KEPT_SHARE = 15 / 16;
-
-/** The error if two clients have created it at once with different settings. */
-const NAME_IN_USE = 10058;
 
 /** Refuses a server that is too old. */
 function checkVersion(version: string): void {

@@ -4,6 +4,7 @@ import { wsconnect } from '@nats-io/nats-core';
 
 import { describe, kindOf, outOfRange, wrongType } from '../../../base/errors.js';
 import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
+import { MIN_TTL_MS } from '../../../wasm/numbers/nats.js';
 import type { Engine } from '../../client/backend.js';
 import { hasMethods } from '../../links/addresses.js';
 import { connectionError } from '../../links/errors.js';
@@ -11,7 +12,7 @@ import type { ClientSocket } from '../../links/wire.js';
 import { makeEngine, type EngineLimits } from '../backend.js';
 import type { BucketOptions } from './bucket.js';
 import type { NatsConnection } from './client.js';
-import { MIN_TTL_MS, NatsSubjects } from './format.js';
+import { NatsSubjects } from './format.js';
 import { NatsSession, NatsStore, type SessionSource } from './store.js';
 
 /** Options of the bucket, also for creating it if it does not exist. */

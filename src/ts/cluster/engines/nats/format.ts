@@ -10,6 +10,7 @@
  */
 
 import { base64url } from '../../../base/bytes-io.js';
+import { EMPTY, EXACT_TTL, GUARD, SENT_SECONDS_MAX } from '../../../wasm/numbers/nats.js';
 import { fromBase64, fromBase64url } from '../../links/wire.js';
 
 /** The subjects of one bucket. */
@@ -59,8 +60,6 @@ export class NatsSubjects {
   }
 }
 
-/** The token of the empty key, because a token cannot be empty. */
-const EMPTY = '=';
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 function tokenOf(key: string): string {
@@ -90,15 +89,6 @@ export interface MessageAnswer {
   readonly hdrs?: string;
   readonly data?: string;
 }
-
-/** The shortest TTL that the server takes. */
-export const MIN_TTL_MS = 1000;
-/** Longer lifetimes are sent as `never`: the server counts nanoseconds in 64 bits. */
-const SENT_SECONDS_MAX = 1e9;
-
-const EXACT_TTL = 'Tidecache-TTL';
-
-const GUARD = 'Tidecache-Load';
 
 const EXACT_TTL_FIELD = /^Tidecache-TTL: *([^\r\n]*)/im;
 

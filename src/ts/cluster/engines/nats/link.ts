@@ -37,9 +37,7 @@ class LostError extends Error {}
 
 /** The status while the stream has no leader. */
 const UNAVAILABLE = 503;
-/** Error codes of JetStream that are no failures here. */
-export const NO_MESSAGE = 10037;
-export const NO_STREAM = 10059;
+/** Error codes of JetStream for a conditional write that has lost. */
 export const WRONG_SEQUENCE: readonly number[] = [10071, 10164];
 /** JetStream is not enabled: for the account, or at all. */
 const NOT_ENABLED: readonly number[] = [10039, 10076];

@@ -15,7 +15,6 @@ import type { NodeHealth } from '../../links/types.js';
 import { NOTHING, toHex } from '../../links/wire.js';
 import { Opening, SILENT_MS } from '../opening.js';
 import {
-  GUARD_MS,
   unwrapValue,
   ValueWrapper,
   type ChangeListener,
@@ -29,7 +28,6 @@ import type { NatsConnection } from './client.js';
 import { DirectReads, needsDirectReads } from './direct.js';
 import {
   guardHeaders,
-  MIN_TTL_MS,
   readMessage,
   removalHeaders,
   ttlHeaders,
@@ -38,16 +36,10 @@ import {
   type MessageAnswer,
   type NatsSubjects,
 } from './format.js';
-import {
-  NatsInbox,
-  NatsLink,
-  NO_MESSAGE,
-  NO_STREAM,
-  refusal,
-  WRONG_SEQUENCE,
-  type ApiReply,
-} from './link.js';
+import { NatsInbox, NatsLink, refusal, WRONG_SEQUENCE, type ApiReply } from './link.js';
 import { NatsWatch } from './watch.js';
+import { GUARD_MS } from '../../../wasm/numbers/engines.js';
+import { NO_MESSAGE, NO_STREAM, OVERHEAD_BYTES, MIN_TTL_MS } from '../../../wasm/numbers/nats.js';
 
 /** The TTL of a marker. It exceeds the lag of any connected watcher. */
 const MARKER_TTL = '60s';
@@ -285,8 +277,6 @@ async function putIfAbsent(
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
 const OPEN_MS = 10_000;
-/** An upper bound on the size of a message's headers and the server's metadata. */
-const OVERHEAD_BYTES = 256;
 
 /** One connection to a bucket that was checked. It tracks the server's clock. */
 export class NatsSession {

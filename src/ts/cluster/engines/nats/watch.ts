@@ -9,15 +9,13 @@
 import { createInbox } from '@nats-io/nats-core';
 
 import { pause } from '../../../base/waiting.js';
+import { HEARTBEAT_MS, INACTIVE_MS } from '../../../wasm/numbers/nats.js';
 import { engineClosed } from '../opening.js';
 import type { ChangeListener } from '../store.js';
 import type { NatsMessage } from './client.js';
 import { refusal, type NatsLink } from './link.js';
 
-const HEARTBEAT_MS = 5000;
 const NANOSECONDS = 1e6;
-/** How long the server keeps a consumer without a subscriber. */
-const INACTIVE_MS = 30_000;
 
 /** The status of heartbeats and of flow control. */
 const STATUS = 100;

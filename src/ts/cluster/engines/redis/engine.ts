@@ -8,6 +8,8 @@
 import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import { abortable } from '../../../base/waiting.js';
+import { GUARD_MS } from '../../../wasm/numbers/engines.js';
+import { SHORT_TTL_MS } from '../../../wasm/numbers/redis.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
 import type { NodeHealth } from '../../links/types.js';
 import { makeEngine, type EngineLimits } from '../backend.js';
@@ -16,7 +18,6 @@ import { asCacheError, meanOf, Opening } from '../opening.js';
 import type { Argument } from '../resp.js';
 import {
   foreignValue,
-  GUARD_MS,
   ttlText,
   unwrapValue,
   ValueWrapper,
@@ -119,8 +120,6 @@ function linkOf(client: object): RedisLink {
 
 /** How long connecting may take. */
 const OPEN_MS = 5000;
-/** A write with a shorter TTL may expire during a load, so it deletes the load's guard key. */
-const SHORT_TTL_MS = 10_000;
 const FOREIGN = 'was written by another program or a newer version of this package: delete the key';
 
 /** The commands of one prefix. */

@@ -1,5 +1,6 @@
 /** Lua scripts, which a server runs atomically and caches by their hashes. */
 
+import * as lua from '../../../wasm/numbers/scripts.js';
 import { toHex } from '../../links/wire.js';
 import type { Argument } from '../resp.js';
 import { messageOf, type RedisLink, type RedisMaster } from './link.js';
@@ -52,70 +53,25 @@ export class RedisScript {
   }
 }
 
-const READ_TEXT = `local left = redis.call('PTTL', KEYS[1])
-if left == -2 then return false end
-return { redis.call('GET', KEYS[1]), left }`;
-
-/** Returns the value and its remaining TTL, both of the same moment. */
-export const READ = new RedisScript(READ_TEXT);
-
-/** {@link READ} for Redis 7 and Valkey, which run it while writes are paused. */
-export const READ_ONLY = new RedisScript(
-  '#!lua flags=no-writes',
-  'if not KEYS[1] then return 1 end',
-  READ_TEXT,
-);
-
-/** Stores if the entry has the given version: 1, else 0; -1 if another program wrote it. */
-export const REPLACE = new RedisScript(
-  "local head = redis.call('GETRANGE', KEYS[1], 0, 19)",
-  "if head == '' then return 0 end",
-  "if #head < 20 or string.sub(head, 1, 2) ~= '\\255\\1' then return -1 end",
-  'if string.sub(head, 5, 20) ~= ARGV[1] then return 0 end',
-  "if ARGV[3] == '' then",
-  "  redis.call('SET', KEYS[1], ARGV[2])",
-  'else',
-  "  redis.call('SET', KEYS[1], ARGV[2], 'PX', ARGV[3])",
-  'end',
-  'return 1',
-);
-
-/** Removes the TTL of a key: 1, or 0 if the key does not exist. */
-export const PERSIST = new RedisScript(
-  "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end",
-  "redis.call('PERSIST', KEYS[1])",
-  'return 1',
-);
-
-/** Sets a guard unless one is there, and returns its ticket. */
-export const GUARD = new RedisScript(
-  "local ticket = redis.call('GET', KEYS[1]) or ARGV[1]",
-  "redis.call('SET', KEYS[1], ticket, 'PX', ARGV[2])",
-  'return ticket',
-);
-
-/** Removes a guard with this ticket, and then stores unless the key exists: 1, else 0. */
-export const FILL = new RedisScript(
-  "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
-  "redis.call('DEL', KEYS[1])",
-  "if ARGV[3] == '' then return redis.call('SET', KEYS[2], ARGV[2], 'NX') and 1 or 0 end",
-  "return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
-);
+/** See {@link lua.READ}. */
+export const READ = new RedisScript(lua.READ);
+/** See {@link lua.READ_ONLY}. */
+export const READ_ONLY = new RedisScript(lua.READ_ONLY);
+/** See {@link lua.REPLACE}. */
+export const REPLACE = new RedisScript(lua.REPLACE);
+/** See {@link lua.KEEP}. */
+export const PERSIST = new RedisScript(lua.KEEP);
+/** See {@link lua.GUARD}. */
+export const GUARD = new RedisScript(lua.GUARD);
+/** See {@link lua.FILL}. */
+export const FILL = new RedisScript(lua.FILL);
+/** See {@link lua.RENEW}. */
+export const RENEW = new RedisScript(lua.RENEW);
+/** See {@link lua.RELEASE}. */
+export const RELEASE = new RedisScript(lua.RELEASE);
 
 /** Returns 1 if a guard has this ticket and the second key, if given, does not exist; else 0. */
 export const IS_GUARDED = new RedisScript(
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
   "return (not KEYS[2] or redis.call('PTTL', KEYS[2]) == -2) and 1 or 0",
-);
-
-/** Restarts the TTL of a lease if this client still holds it. */
-export const RENEW = new RedisScript(
-  "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end",
-  "return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
-);
-
-/** Removes a lease or guard if this client still holds it. */
-export const RELEASE = new RedisScript(
-  "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end",
-  'return 0',
 );

@@ -9,6 +9,7 @@
 import { CacheError } from '../../../base/errors.js';
 import { within } from '../../../base/waiting.js';
 import { warnOnce } from '../../../base/warning.js';
+import { PROXY_RETRY_MS } from '../../../wasm/numbers/redis.js';
 import { connectionError } from '../../links/errors.js';
 import { textOf, unlessRefused, type RedisLink, type RedisMaster } from './link.js';
 import { READ_ONLY } from './scripts.js';
@@ -19,8 +20,6 @@ const VERSION_MIN = 6;
 const OTHER_MASTERS_MS = 250;
 /** The timeout of a connection of the engine's own. */
 const PROBE_MS = 4000;
-/** How long a proxy that cannot serve the cache is left alone. */
-const PROXY_RETRY_MS = 60_000;
 
 const INFO = ['INFO', 'server'];
 const PROXY =

@@ -1,0 +1,24 @@
+// Written by `cargo xtask numbers`.
+// Change src/cluster/client/envelope/mod.rs,
+// src/cluster/client/markers.rs,
+// src/cluster/client/refresh.rs.
+
+/** The codec flags of an envelope. Clients before 0.3.0 refuse them. */
+export const ENVELOPE = 64;
+export const MARK = 255;
+/** The most tags of an entry, that of its namespace included. */
+export const TAGS_MAX = 1024;
+export const TAIL_MS_MAX = 31536000000;
+
+/** Leaves room in a key for the longest tag. */
+export const RESERVED_PREFIX_BYTES_MAX = 256;
+/**
+ * The marker that each invalidation deletes first. It protects loads in JavaScript, which may add
+ * tags while they run.
+ */
+export const ANY_TAG = '*';
+/** A marker lives twice as long as its entry, plus this. */
+export const SPARE_MS = 60000;
+
+/** How long the note of a failed refresh lives. Waiting clients read it several times a second. */
+export const NOTE_MS = 2000;
