@@ -487,6 +487,7 @@ class Model {
         return now < fresh;
       }
     }
+    this.slots.miss(key);
     this.misses += 1 / this.#rate;
     return false;
   }
