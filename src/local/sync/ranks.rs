@@ -225,8 +225,8 @@ impl Ghosts {
         mark
     }
 
-    /// Ages all marks by one insert. A step of age that is 2^n inserts wide ends when 2^n divides the
-    /// clock.
+    /// Ages all marks by one insert. A step of age that is 2^n inserts wide ends when 2^n divides
+    /// the clock.
     #[inline]
     fn age(&mut self, marks: &mut Marks) {
         marks.clock = marks.clock.wrapping_add(1);

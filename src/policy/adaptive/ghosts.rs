@@ -1,9 +1,9 @@
 //! *Ghosts*, the marks of evicted keys: 4 bytes each, 12 to 14 per entry of the cache.
 //!
-//! The table is four-way set-associative. A ghost has 14 bits of the key's hash, [`MISSED`], the class,
-//! and a 12-bit tick: that of the last use plus [`TICKS_PER_USE`] for each counted use. In a full
-//! set the ghost with the earliest tick is replaced. About one unknown key in 4,000 matches the
-//! ghost of another key. A ghost whose tick has wrapped around looks younger than it is.
+//! The table is four-way set-associative. A ghost has 14 bits of the key's hash, [`MISSED`], the
+//! class, and a 12-bit tick: that of the last use plus [`TICKS_PER_USE`] for each counted use. In a
+//! full set the ghost with the earliest tick is replaced. About one unknown key in 4,000 matches
+//! the ghost of another key. A ghost whose tick has wrapped around looks younger than it is.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -67,7 +67,7 @@ impl Ghosts {
     #[inline(always)]
     pub(super) fn has(&mut self, hash: u32) -> bool {
         let (bits, Some(set)) = self.set_of(hash) else { return false };
-        set.iter().fold(false, |has, ghost| has | (ghost >> HASH_SHIFT == bits))
+        set.iter().any(|ghost| ghost >> HASH_SHIFT == bits)
     }
 
     /// Removes the ghost of the key with `hash`. Returns its mark and true; any mark and false if

@@ -58,7 +58,7 @@ const MARGIN_HALVED_AFTER: (f32, f32) = (10_000.0, 0.3);
 const MARGIN_HALVED_BY_LOST: f32 = 0.005;
 /// The extra margin is at most entries² divided by this: in a tiny cache, a wrong eviction costs
 /// few requests.
-const MARGIN_TINY: f32 = 4096.0;
+const MARGIN_TINY: f32 = 64.0;
 
 impl Learner {
     /// Returns a learner that has seen no request. Allocates nothing.

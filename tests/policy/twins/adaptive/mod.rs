@@ -160,7 +160,7 @@ impl AdaptiveTwin {
         self.worth.decay(class, fade);
         clock.requests += clock.interval as f32;
         let known = clock.requests / (10_000.0 + 0.3 * entries);
-        let at_first = (self.entries as f32 * self.entries as f32 / 4096.0).min(6.0);
+        let at_first = (self.entries as f32 * self.entries as f32 / 64.0).min(6.0);
         self.margin = logarithm(1.6 + at_first / (1.0 + known));
         let requests = clock.requests as usize;
         clock.interval = (requests / 64).clamp(1, 96).max((requests / 1_024).min(1_024));
