@@ -25,7 +25,7 @@ const FOR_ALL = /(^|,)\s*(public\s*(,|$)|s-maxage=)/i;
 
 /** The options that the rules depend on. */
 export interface AppRuleOptions {
-  /** Fields of RFC 9213, which take the place of `Cache-Control` and `Expires`. */
+  /** Headers of RFC 9213, which take the place of `Cache-Control` and `Expires`. */
   readonly targets: readonly string[];
   /** Whether the program has set a lifetime for responses with `Last-Modified`. */
   readonly hasHeuristic: boolean;

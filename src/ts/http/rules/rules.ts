@@ -29,7 +29,7 @@ export interface RuleOptions {
   readonly permissive?: boolean;
   /** The heuristic lifetime, as a part of the time since the last modification. Default 0.1. */
   readonly heuristicFraction?: number | undefined;
-  /** Fields of RFC 9213 for this cache, the most specific first. */
+  /** Headers of RFC 9213 for this cache, the most specific first. */
   readonly targets?: readonly string[];
   /** Lifetime of responses without one, where heuristics are allowed. Default 0. */
   readonly defaultTtlMs?: number | undefined;

@@ -106,7 +106,7 @@ export interface StrategyOptions {
   plugins?: readonly Plugin[];
   /** Most entries in this cache. @defaultValue that of `createCache` */
   maxEntries?: number;
-  /** Most bytes in this cache, bodies and heads. @defaultValue that of `createCache` */
+  /** Most bytes in this cache, bodies and headers. @defaultValue that of `createCache` */
   maxBytes?: ByteSize;
   /**
    * Older entries are never served; they are fetched again if the strategy uses the network.
@@ -124,7 +124,7 @@ export interface StrategyOptions {
   matchOptions?: { ignoreSearch?: boolean; ignoreVary?: boolean };
   /** Allows opaque responses: cross-origin ones without CORS. */
   opaque?: OpaqueOptions;
-  /** Tags of stored responses, in addition to those of their `Cache-Tag` field. */
+  /** Tags of stored responses, in addition to those of their `Cache-Tag` header. */
   tags?: readonly string[];
 }
 
@@ -273,7 +273,7 @@ export interface HttpCacheStats {
   readonly errors: number;
   /** Stored entries. */
   readonly entries: number;
-  /** Stored bytes: bodies and heads. */
+  /** Stored bytes: bodies and headers. */
   readonly bytes: number;
   /** Bytes of bodies that were served from the cache. */
   readonly bytesServed: number;

@@ -56,7 +56,7 @@ export interface UndiciResult extends UndiciValue {
 
 /** Options of {@link UndiciStore}. */
 export interface UndiciStoreOptions {
-  /** Most bytes, bodies and heads. @defaultValue `'50MB'` */
+  /** Most bytes, bodies and headers. @defaultValue `'50MB'` */
   maxBytes?: ByteSize;
   /** Most responses. @defaultValue no limit */
   maxEntries?: number;
@@ -129,7 +129,7 @@ export class UndiciStore<Result = never, Stream = never> {
     return 'UndiciStore';
   }
 
-  /** Stored bytes, bodies and heads. */
+  /** Stored bytes, bodies and headers. */
   get size(): number {
     return this.#entries.bytes;
   }
