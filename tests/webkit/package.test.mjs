@@ -95,8 +95,6 @@ httpRow('a service worker, offline', async (t) => {
     return found;
   };
   await tab.goto(site.url);
-  await tab.evaluate(() => globalThis.started);
-  await tab.goto(site.url);
   const [body] = await tab.evaluate(get);
   site.isDown = true;
   await tab.goto(site.url);

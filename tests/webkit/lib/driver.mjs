@@ -79,7 +79,12 @@ export async function openTab(browser) {
   return {
     version: capabilities.browserVersion,
     close,
-    goto: (url) => ask(`/session/${sessionId}/url`, { url }),
+    async goto(url) {
+      await ask(`/session/${sessionId}/url`, { url });
+      // WebKit's driver may answer before the page's modules have run.
+      const isLoaded = () => document.readyState === 'complete';
+      await until('the page has loaded', () => this.evaluate(isLoaded));
+    },
     /** Calls `work` in the page. Arguments and result cross as JSON. */
     async evaluate(work, ...args) {
       const script = `(async () => (${work})(...${JSON.stringify(args)}))()
