@@ -4,9 +4,9 @@
  * Adds the method `[Symbol.asyncDispose]` of a class under the key that bundlers use in such an
  * engine. Constructors call this, because a static block would keep an unused class in a bundle.
  */
-export function supportUsing({ prototype }: { readonly prototype: AsyncDisposable }): void {
+export function supportUsing(instance: AsyncDisposable): void {
   const key = (Symbol.asyncDispose as symbol | undefined) ?? Symbol.for('Symbol.asyncDispose');
-  (prototype as object as Record<symbol, unknown>)[key] ??= dispose;
+  (Object.getPrototypeOf(instance) as Record<symbol, unknown>)[key] ??= dispose;
 }
 
 /** Without the symbol, the method has got the name `undefined`. */

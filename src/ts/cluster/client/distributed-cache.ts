@@ -119,7 +119,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that the engine does not support.
    */
   constructor(options: DistributedOptions<V> | EngineOptions<V>) {
-    supportUsing(new.target);
+    supportUsing(this);
     // `namespace` passes the parts of the new object in place of options.
     const parts = options instanceof Parts ? (options as Parts<V>) : partsOf(options);
     this.#options = parts.options;

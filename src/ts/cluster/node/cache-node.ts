@@ -87,7 +87,7 @@ export class CacheNode implements AsyncDisposable {
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
    */
   constructor(options: CacheNodeOptions = {}) {
-    supportUsing(new.target);
+    supportUsing(this);
     this.#host = new NodeHost(readNodeOptions(options));
   }
 

@@ -93,7 +93,7 @@ export class HttpCache {
   readonly #precaching: Promise<unknown>[] = [];
 
   constructor(options: HttpCacheOptions = {}) {
-    supportUsing(new.target);
+    supportUsing(this);
     this.#state = new CacheState(readHttpOptions(options));
     this.#precache = new Precache(this.#state, this.#answer.bind(this), this.#network);
     this.#register(this.#default);

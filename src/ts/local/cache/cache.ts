@@ -177,7 +177,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is out of range.
    */
   constructor(options: CacheOptions<V> = {}) {
-    supportUsing(new.target);
+    supportUsing(this);
     // `namespace` passes the scope of the new object in place of options.
     const scope =
       options instanceof Scope

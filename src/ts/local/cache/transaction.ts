@@ -55,7 +55,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   #ended: 'committed' | 'rolled back' | undefined;
 
   constructor(scope: Scope<V>, options: TransactionOptions = {}) {
-    supportUsing(new.target);
+    supportUsing(this);
     this.#scope = scope;
     const { retries, timeout } = readOptions(options);
     if (retries !== 0) {

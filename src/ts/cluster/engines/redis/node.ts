@@ -131,7 +131,7 @@ class RedisTransport implements Transport {
   #wasLost = false;
 
   constructor(client: Emitter, link: RedisLink, prefix: string, settings: readonly string[]) {
-    supportUsing(new.target);
+    supportUsing(this);
     this.#link = link;
     this.#prefix = prefix;
     this.#settings = settings;
