@@ -2,14 +2,16 @@
 // Change src/cluster/engine/redis/script.rs.
 
 /** Returns the value and its remaining lifetime. */
-export const READ = `local left = redis.call('PTTL', KEYS[1])
+export const READ = `\
+local left = redis.call('PTTL', KEYS[1])
 if left == -2 then return false end
 return { redis.call('GET', KEYS[1]), left }`;
 /**
  * `READ` for Redis 7 and Valkey, which run it while writes are paused. A run without a key only
  * makes it known to the server.
  */
-export const READ_ONLY = `#!lua flags=no-writes
+export const READ_ONLY = `\
+#!lua flags=no-writes
 if not KEYS[1] then return 1 end
 local left = redis.call('PTTL', KEYS[1])
 if left == -2 then return false end
@@ -18,7 +20,8 @@ return { redis.call('GET', KEYS[1]), left }`;
  * Replaces a value with a given version: 1 if replaced, 0 if not, -1 if another program has
  * written it.
  */
-export const REPLACE = `local head = redis.call('GETRANGE', KEYS[1], 0, 19)
+export const REPLACE = `\
+local head = redis.call('GETRANGE', KEYS[1], 0, 19)
 if head == '' then return 0 end
 if #head < 20 or string.sub(head, 1, 2) ~= '\\255\\1' then return -1 end
 if string.sub(head, 5, 20) ~= ARGV[1] then return 0 end
@@ -29,21 +32,26 @@ else
 end
 return 1`;
 /** Removes the lifetime of a key: 1, or 0 if it is missing. */
-export const KEEP = `if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
+export const KEEP = `\
+if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
 redis.call('PERSIST', KEYS[1])
 return 1`;
 /** Removes a lease or a guard with a given token. */
-export const RELEASE = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
+export const RELEASE = `\
+if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0`;
 /** Gives a lease with a given token a new lifetime. */
-export const RENEW = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
+export const RENEW = `\
+if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 return redis.call('PEXPIRE', KEYS[1], ARGV[2])`;
 /** Sets a guard, or prolongs the one that is there; returns its ticket. */
-export const GUARD = `local ticket = redis.call('GET', KEYS[1]) or ARGV[1]
+export const GUARD = `\
+local ticket = redis.call('GET', KEYS[1]) or ARGV[1]
 redis.call('SET', KEYS[1], ticket, 'PX', ARGV[2])
 return ticket`;
-/** Removes a guard with a given ticket, and then stores a value unless there is one: 1 if stored. */
-export const FILL = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
+/** Removes a guard with a given ticket, then stores a value unless there is one: 1 if stored. */
+export const FILL = `\
+if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 redis.call('DEL', KEYS[1])
 if ARGV[3] == '' then return redis.call('SET', KEYS[2], ARGV[2], 'NX') and 1 or 0 end
 return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0`;
