@@ -10,6 +10,7 @@ const { createCache } = await load('tidecache/http');
 const { responseCache } = await load('tidecache/hono');
 const { Hono } = await load('hono');
 const { every } = await load('hono/combine');
+const { routePath } = await load('hono/route');
 
 /** An app behind the cache, the calls that reach it, and a clock. */
 function setUp(before) {
@@ -189,7 +190,8 @@ test('middleware before the cache runs once, in the context of the handler', asy
   const { app } = setUp(async (context, next) => {
     if (context.req.method === 'POST') await context.req.text();
     await next();
-    seen.push([context.get('note'), context.req.routePath, context.error?.message]);
+    const route = context.req.routePath ?? routePath(context, -1);
+    seen.push([context.get('note'), route, context.error?.message]);
   });
   app.all('/note', async (context) => {
     context.set('note', await context.req.text());

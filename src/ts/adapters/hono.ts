@@ -303,6 +303,7 @@ function prepare({ context, run, before, routes }: Handled): Finish {
   // Before the body: `@hono/node-server` adds a default type when either is first accessed.
   const made = headOf(res);
   const wasRefused = isRefused(run, made);
+  // Hono 5 does not name it, so there all routes count as one.
   const route = context.req.routePath;
   let copying = wasRefused && routes.get(route) === false ? undefined : startCopy(context, run);
   return (response) => {

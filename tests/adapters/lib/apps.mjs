@@ -15,8 +15,12 @@ const own = path.join(project, 'node_modules/tidecache');
 await rm(own, { recursive: true, force: true });
 await unpack(own);
 
+/** Hono 5 needs Node 22, so the tests run with Hono 4 in Node 20, and once more in Node 24. */
+const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
+
 /** Imports a package, or a file of one, as an app of the project does. */
-export async function load(name) {
+export async function load(wanted) {
+  const name = wanted.replace(/^hono(?=$|\/)/, HONO);
   const file = `load-${name.replaceAll(/\W+/g, '-')}.mjs`;
   await write(project, { [file]: `export * from '${name}';\n` });
   return import(pathToFileURL(path.join(project, file)).href);
