@@ -7,7 +7,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { casesOf, figureOf, printHead, printTable } from './report.mjs';
-import { chosen } from './rounds.mjs';
+import { chosen, NODE_24 } from './rounds.mjs';
 import { compare } from './statistics.mjs';
 
 const inRoot = (file) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
@@ -52,7 +52,7 @@ export async function runApps(options) {
   const { folder, before } = options;
   const builds = { 'no cache': undefined, ...(before && { before }), cache: folder };
   const contestants = Object.keys(builds);
-  const nodes = new Set([process.execPath, inRoot('node_modules/node-24/bin/node')]);
+  const nodes = new Set([process.execPath, NODE_24]);
   const cells = [];
   for (const node of [...nodes].filter(existsSync)) {
     const [line] = /\d+/.exec(execFileSync(node, ['--version']));
@@ -72,7 +72,7 @@ export async function runApps(options) {
     ...contestants.map((who) => figureOf(rounds, who, 'cpuNs', 1e3)),
     compare(rounds, 'no cache', 'cache', 'cpuNs')?.median.toFixed(2) ?? '',
   ]);
-  const names = ['hono', '@hono/node-server', 'fastify'];
+  const names = ['hono', 'hono5', '@hono/node-server', 'fastify'];
   return {
     tables: [printTable(['µs of CPU', ...heads, 'ratio'], rows)],
     cases: casesOf(

@@ -16,8 +16,8 @@ process, all its threads. 'NATS client' sends the requests of a key-value get an
 const CLIENTS = [
   { name: 'ioredis' },
   { name: 'redisEngine, ioredis' },
-  { name: 'node-redis', isExtra: true },
-  { name: 'redisEngine, node-redis', isExtra: true },
+  { name: 'node-redis' },
+  { name: 'redisEngine, node-redis' },
   { name: 'NATS client' },
   { name: 'natsEngine, connection' },
   { name: 'natsEngine, servers', isExtra: true },
@@ -57,7 +57,7 @@ export async function runClientCost(options) {
     return {
       tables: [printTable(['µs of CPU', ...CALLS], rows)],
       cases: casesOf(calls, byCall),
-      versions: versionsOf(['ioredis', '@nats-io/nats-core']),
+      versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
     };
   } finally {
     await Promise.all(servers.map((server) => server.stop()));

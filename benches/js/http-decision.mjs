@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 
 import CachePolicy from 'http-cache-semantics';
-import { Agent, fetch as undiciFetch, interceptors } from 'undici';
+import { Agent, fetch as undiciFetch, interceptors } from 'undici8';
 
 import { loadInsides, loadPackage } from './http-source.mjs';
 import { median } from './statistics.mjs';

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { byteHitRatios } from './http-bytes.mjs';
 import { versionsOf } from './machine.mjs';
 import { figure, printHead, printTable } from './report.mjs';
-import { runNode } from './rounds.mjs';
+import { runNewNode } from './rounds.mjs';
 
 const ABOUT = `Microseconds of CPU time (http-decision.mjs), and the requested bytes that a cache of 3 % of all bytes
 had (http-bytes.mjs).`;
@@ -12,7 +12,7 @@ had (http-bytes.mjs).`;
 /** Measures the response cache and returns the report. */
 export async function runHttp({ rounds, environment }) {
   const script = fileURLToPath(new URL('http-decision.mjs', import.meta.url));
-  const us = await runNode(script, { rounds }, environment);
+  const us = await runNewNode(script, { rounds }, environment);
   const bytes = await byteHitRatios({ seed: 1, policies: ['frecency'] }, 0.03);
   printHead('http', ABOUT);
   const row = (what, own, name, other) => [what, figure(own), `${name}: ${figure(other)}`];
@@ -23,6 +23,6 @@ export async function runHttp({ rounds, environment }) {
   ];
   return {
     tables: [printTable(['', 'Tidecache', 'Other'], rows)],
-    versions: versionsOf(['undici', 'http-cache-semantics', 'lru-cache']),
+    versions: versionsOf(['undici8', 'http-cache-semantics', 'lru-cache']),
   };
 }

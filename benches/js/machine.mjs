@@ -1,6 +1,6 @@
 /** What a figure has to carry along: the machine, the versions, the date and the command. */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,14 +11,17 @@ const readJson = (file) => JSON.parse(readFileSync(path.join(root, file), 'utf8'
 /** Returns the versions of installed packages, by name. */
 export const versionsOf = (names) =>
   Object.fromEntries(
-    names.map((name) => [name, readJson(`node_modules/${name}/package.json`).version]),
+    names
+      .map((alias) => readJson(`node_modules/${alias}/package.json`))
+      .map(({ name, version }) => [name, version]),
   );
 
 /** Returns the description that goes to the head of a report and into the JSON file. */
 export function describeMachine(packageFolder, args) {
   const [cpu] = os.cpus();
   const build = createHash('sha256');
-  for (const file of ['index.js', 'core.wasm', 'cluster.js']) {
+  const code = readdirSync(packageFolder).filter((name) => /\.(js|wasm)$/.test(name));
+  for (const file of code.sort()) {
     build.update(readFileSync(path.join(packageFolder, file)));
   }
   return {

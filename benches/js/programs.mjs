@@ -154,16 +154,14 @@ function report(rows, roundsOf, ours) {
       ? []
       : [line(`the lowest of these ${of.length}`, (who) => Math.min(...ratiosOf(of, who)))]),
   ]);
+  console.log();
+  const tables = [printTable([`times as fast as ${RIVAL}`, ...ours], lines)];
   if (roundsOf.has('start')) {
     const more = (who) => medianOf('start', (round) => round[who].bytes - round[RIVAL].bytes) / 1e6;
-    lines.push(line('its memory: MB more', more));
+    console.log();
+    tables.push(
+      printTable([`MB more than ${RIVAL}`, ...ours], [line('after the first use', more)]),
+    );
   }
-  console.log();
-  const table = printTable([`times as fast as ${RIVAL}`, ...ours], lines);
-  const [mean, start] = [lines[0], lines.at(-2)].map((row) => row?.[1 + ours.indexOf('lru')]);
-  const headline =
-    `With keys parsed from requests, \`cache.sync\` is ${mean} times as fast as lru-cache with a ` +
-    `TTL; import and first use take ${(1 / start).toFixed(1)} times as long.`;
-  const isWhole = rows.length === Object.keys(ROWS).length;
-  return { tables: [table], cases, versions: versionsOf([RIVAL]), ...(isWhole && { headline }) };
+  return { tables, cases, versions: versionsOf([RIVAL]) };
 }

@@ -34,10 +34,8 @@ export const PROMISE = {
   'keyv-by-reference': {
     package: 'keyv',
     async make() {
-      const { Keyv } = await import('keyv');
-      const cache = new Keyv({ ttl: TTL_MS, serialize: undefined, deserialize: undefined });
-      cache.serialize = undefined;
-      cache.deserialize = undefined;
+      const { Keyv } = await import('keyv6');
+      const cache = new Keyv({ ttl: TTL_MS, serialization: false });
       return { cache, getMany: (keys) => cache.getMany(keys) };
     },
   },
@@ -45,7 +43,7 @@ export const PROMISE = {
   keyv: {
     package: 'keyv',
     async make() {
-      const { Keyv } = await import('keyv');
+      const { Keyv } = await import('keyv6');
       const cache = new Keyv({ ttl: TTL_MS });
       return { cache, getMany: (keys) => cache.getMany(keys) };
     },

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { versionsOf } from './machine.mjs';
 import { PROMISE } from './promise-contestants.mjs';
 import { casesOf, figureOf, printHead, printTable } from './report.mjs';
-import { chosen, runRounds } from './rounds.mjs';
+import { chosen, runNewNode, runRounds } from './rounds.mjs';
 
 const CELLS = [
   { title: '`get`, one key', op: 'get', size: 1, isExtra: true },
@@ -33,7 +33,8 @@ export async function runPromise(options) {
   const cells = chosen(all, options);
   const script = fileURLToPath(new URL('promise-cell.mjs', import.meta.url));
   const count = options.rounds;
-  const results = await runRounds({ ...options, part: 'promise', script, cells, count });
+  const measure = (parameters, environment) => runNewNode(script, parameters, environment);
+  const results = await runRounds({ ...options, part: 'promise', measure, cells, count });
   printHead('promise', ABOUT);
   const rows = cells.map(({ title }, at) => [
     title,
@@ -42,6 +43,6 @@ export async function runPromise(options) {
   return {
     tables: [printTable(['ns per key', ...contestants], rows)],
     cases: casesOf(cells, results),
-    versions: versionsOf(['keyv', 'cache-manager', 'cacheable']),
+    versions: versionsOf(['keyv6', 'cache-manager', 'cacheable']),
   };
 }

@@ -5,9 +5,16 @@
  * disturbance of a minute touches one ratio of a cell and not all of them.
  */
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
+
+/** The Node 24 that the set-up installs on Linux. */
+export const NODE_24 = fileURLToPath(
+  new URL('../../node_modules/node-24/bin/node', import.meta.url),
+);
 
 /**
  * Returns the cells that a run has: those that `--cells` names, or else those of the documents, and
@@ -60,8 +67,14 @@ async function runCell({ contestants, parameters }, isReversed, measure, environ
 }
 
 /** Runs one cell by a script in a process of its own; returns what it prints. */
-export async function runNode(script, parameters, environment, flags = []) {
-  const { stdout } = await run(process.execPath, [...flags, script, JSON.stringify(parameters)], {
+export const runNode = (...cell) => runIn(process.execPath, ...cell);
+
+/** The same in Node 24, if it is installed: for peers that no longer support Node 20. */
+export const runNewNode = (...cell) =>
+  runIn(existsSync(NODE_24) ? NODE_24 : process.execPath, ...cell);
+
+async function runIn(node, script, parameters, environment, flags = []) {
+  const { stdout } = await run(node, [...flags, script, JSON.stringify(parameters)], {
     env: { ...process.env, ...environment },
   });
   return JSON.parse(stdout);

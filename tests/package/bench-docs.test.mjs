@@ -7,7 +7,7 @@ import { test } from 'node:test';
 
 import { documentedParts, writeDocs } from '../../benches/js/docs.mjs';
 import { loadInsides } from '../../benches/js/http-source.mjs';
-import { write } from './lib/project.mjs';
+import { inRoot, write } from './lib/project.mjs';
 
 const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
 const pageOf = (machine, a, b) =>
@@ -57,6 +57,15 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   const table = tableOf('`--only b`, 2026-01-02, build f0, Z80, 2 cores, Node 20, other 1.0.');
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
+});
+
+test('all tables of the benchmarks are from one build', async () => {
+  const page = await readFile(inRoot('docs/benchmarks.md'), 'utf8');
+  const builds = [...page.matchAll(/\d,\sbuild\s([0-9a-f]{12})\b/g)].map(([, build]) => build);
+  assert.deepEqual(
+    builds,
+    (await documentedParts()).map(() => builds[0]),
+  );
 });
 
 test('the benchmarks of the response cache find the internals that they measure', async () => {
