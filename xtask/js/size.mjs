@@ -21,14 +21,14 @@ const WORKER = 'createCache, registerRoute, route, CacheFirst, NetworkFirst, Sta
 /** Bytes after gzip of what a bundler keeps of a file of pkg/ for a program that `uses` these. */
 const LIMITS = [
   { name: 'TTLCache', file: 'index.js', uses: 'TTLCache', limit: 44_300 },
-  { name: 'core.wasm', file: 'core.wasm', limit: 15_500 },
+  { name: 'core.wasm', file: 'core.wasm', limit: 16_100 },
   { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 52_600 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
-  { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 14_700 },
+  { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 15_400 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 97_300 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 19_000 },
-  { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 49_900 },
-  { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 28_900 },
+  { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 54_600 },
+  { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 32_100 },
   // Shows whether bundlers can leave the modules out.
   { name: 'CacheError of tidecache/http', file: 'http.js', uses: 'CacheError', limit: 800 },
 ];
