@@ -10,7 +10,7 @@ const { program, version } = NODES.at(-1);
 for (const name of ['hono', 'hono-middleware', 'sharing']) {
   test(`${name}.test.mjs passes in Node ${version}`, async () => {
     const words = ['--test-reporter=tap', `tests/adapters/${name}.test.mjs`];
-    const printed = await run(program, words, { env: { NODE_TEST_CONTEXT: undefined } });
+    const printed = await run(program, words);
     assert.match(printed, /^# pass [1-9]\d*\n# fail 0$/m);
   });
 }

@@ -180,3 +180,18 @@ test('a write of many records that fails costs none of them another try', async 
   await cache.close();
   assert.equal((await found('a', ...names)).length, 41);
 });
+
+test('a HEAD finds the response that has just been read and is still being written', async (t) => {
+  const { cache } = await start(t, () => undefined);
+  const methods = [];
+  const fetched = cache.fetch(async ({ method }) => {
+    methods.push(method);
+    return new Response('page', { headers: { 'cache-control': 'max-age=600' } });
+  });
+  // The limit of the wait must not pass on a slow disk.
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  await (await fetched(ORIGIN)).text();
+  await fetched(ORIGIN, { method: 'HEAD' });
+  await cache.settled();
+  assert.deepEqual(methods, ['GET']);
+});

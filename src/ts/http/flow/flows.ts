@@ -140,12 +140,16 @@ export async function collapse(
 /** Resolves with a turn; `undefined` if other requests could not use the response. */
 async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
   const { state, bucket, key, flight, request } = exchange;
-  if (state.unstorable.has(key) || exchange.head.method !== 'GET') {
+  if (state.unstorable.has(key)) {
     return undefined;
   }
   const pending = state.flights.pending(flight);
   const next = pending?.ended.then(() => new Turn());
   const isWriting = pending?.isWriting === true;
+  if (exchange.head.method !== 'GET') {
+    // A HEAD that follows a whole response waits only for the store.
+    return isWriting ? within(WRITE_WAIT_MS, next!) : undefined;
+  }
   if (request.headers.has('range')) {
     const soon = next && (await within(PART_WAIT_MS, next));
     return soon ?? (pending?.isWriting === true ? within(WRITE_WAIT_MS, next!) : undefined);

@@ -188,7 +188,7 @@ export class Bucket {
     body: BufferedBody | Response,
     { bytes: opaqueBytes, maxEntries } = { bytes: 0, maxEntries: Infinity },
   ): Promise<string> {
-    await Promise.all([this.#opening, this.ready()]);
+    await (this.isOpen || Promise.all([this.#opening, this.ready()]));
     const store = this.#store;
     if (isRemoved(this.#removals, draft, true)) {
       cancel(body);
