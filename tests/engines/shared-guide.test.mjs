@@ -11,7 +11,9 @@ import { PATIENCE } from './lib/gateway.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const guide = readFileSync(`${root}/docs/guides/server.md`, 'utf8');
-const [USERS, NEWS] = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code]) => code);
+const examples = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code]) => code);
+// `whatIf` is for local caches only.
+const [USERS, NEWS] = examples.filter((code) => !code.includes('whatIf'));
 
 /** Returns the declarations of an example, with a distributed cache. The test makes its calls. */
 function declarationsOf(example, backend) {

@@ -562,8 +562,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /**
-   * Closes the links. Pending and later calls reject with `ERR_CACHE_CLOSED`.
-   * The near cache is emptied, not closed. A namespace is closed only with its cache.
+   * Closes the links. Pending and later calls reject with `ERR_CACHE_CLOSED`, and running refreshes
+   * store nothing. The near cache is emptied, not closed. A namespace closes only with its cache.
    */
   async close(): Promise<void> {
     if (this.#scope.prefix === '') {

@@ -4,12 +4,12 @@
  * Invalidating a tag deletes its marker. So an evicted or lost marker causes a miss, no list of
  * keys grows, and a full engine can still invalidate.
  *
- * A marker's name is `t` and a tag, `n` and the path of a namespace, or {@link ANY_TAG}.
+ * A marker's name is `t` and a tag, `n` and the path of a namespace, or `ANY_TAG`.
  */
 
 import { pause } from '../../base/waiting.js';
 import { READ_ONE } from '../../wasm/numbers/client.js';
-import { ANY_TAG, SPARE_MS } from '../../wasm/numbers/envelope.js';
+import { SPARE_MS } from '../../wasm/numbers/envelope.js';
 import { CacheConnectionError } from '../links/errors.js';
 import type { Backend, EncodedKey, FoundEntry } from './backend.js';
 import { readReading } from './call-options.js';
