@@ -18,7 +18,7 @@ const { redisEngine } = await loadToday('redis');
 
 for (const release of RELEASES) {
   test(`entries that ${release} has stored in Redis are read whole`, async (t) => {
-    const folder = `dir ${stored(release, 'redis')}`;
+    const folder = `dir "${stored(release, 'redis')}"`;
     const servers = await RedisServers.start(PROGRAMS.redis, [folder, 'dbfilename dump.rdb']);
     t.after(() => servers.stop());
     const client = createClient({ url: `redis://127.0.0.1:${servers.port}` });
