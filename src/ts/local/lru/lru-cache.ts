@@ -257,7 +257,7 @@ export class LRUCache<K, V, FC = unknown> {
    */
   find(is: (value: V, key: K, self: this) => boolean, options?: Getting<K, V>): V | undefined {
     const pick = (key: K, value: V): [K] | undefined => (is(value, key, this) ? [key] : undefined);
-    const [found] = this.#iterate(true, pick, true);
+    const [found] = this.#iterate(true, pick, true, options?.allowStale);
     return found && this.#entries.get(found[0], options);
   }
 
@@ -376,9 +376,10 @@ export class LRUCache<K, V, FC = unknown> {
     isNewestFirst: boolean,
     pick: (key: K, value: V) => T | undefined,
     withFetches = false,
+    allowStale?: boolean,
   ): Generator<T, void> {
     const entries = this.#entries;
-    const { allowStale } = this;
+    allowStale ??= this.allowStale;
     const walk = entries.slots.walk(isNewestFirst);
     for (let slot = walk(); slot !== undefined; slot = walk()) {
       const value = withFetches || !entries.pendingAt(slot) ? entries.valueAt(slot) : undefined;
