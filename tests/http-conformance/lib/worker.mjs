@@ -21,6 +21,7 @@ const PAGE = `<!doctype html><meta charset="utf-8" /><link rel="icon" href="data
  */
 const WORKER = `import { createCache, HttpSemantics } from './tidecache/http.js';
 let now = Date.now();
+performance.now = () => now;
 const timers = new Set();
 const { setTimeout: setReal, clearTimeout: clearReal } = self;
 self.setTimeout = (work, ms) => {
