@@ -81,7 +81,13 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
             ("src/cluster/coordinator/link.rs", Constants(&LINK_NUMBERS)),
         ],
     ),
-    ("node", &[("src/wasm/node.rs", Constants(&[]))]),
+    (
+        "node",
+        &[
+            ("src/wasm/node.rs", Constants(&[])),
+            ("src/cluster/session/outbox.rs", Constants(&["UNSENT_BYTES_MAX"])),
+        ],
+    ),
     (
         "policies",
         &[("src/policy/mod.rs", Policies(&["knows_hashes", "logs_hits", "lists_victims"]))],
@@ -90,7 +96,7 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
         "wire",
         &[(
             "src/cluster/wire/limits.rs",
-            Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX"]),
+            Constants(&["KEY_BYTES_MAX", "VALUE_BYTES_MAX", "FRAME_BYTES_MAX", "DEPTH_MAX"]),
         )],
     ),
     (
@@ -172,6 +178,29 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
                 "src/cluster/client/breaker.rs",
                 Constants(&["FAILURES_MAX", "PROBE_EVERY as PROBE_MS", "OPEN_MAX as OPEN_MS"]),
             ),
+        ],
+    ),
+    (
+        "timing",
+        &[
+            (
+                "src/cluster/client/nodes/tasks.rs",
+                Constants(&[
+                    "PAUSE_MIN as PAUSE_MS_MIN",
+                    "PAUSE_MAX as PAUSE_MS_MAX",
+                    "PAUSE_MAX_KNOWN as PAUSE_MS_MAX_KNOWN",
+                    "DIAL_EVERY as DIAL_MS",
+                    "CHECK_FETCH as CHECK_FETCH_MS",
+                    "HANDSHAKE as HANDSHAKE_MS",
+                ]),
+            ),
+            ("src/cluster/client/nodes/calls.rs", Constants(&["RENEW_EVERY as RENEW_MS"])),
+            ("src/cluster/client/engine/lease.rs", Constants(&["LOAD_MAX as LOAD_MS_MAX"])),
+            (
+                "src/cluster/coordinator/mod.rs",
+                Constants(&["LATE_MAX as BLOCKED_MS", "EXTENSIONS_MAX"]),
+            ),
+            ("src/node/net/tcp.rs", Constants(&["STUCK as STUCK_MS"])),
         ],
     ),
     ("scripts", &[("src/cluster/engine/redis/script.rs", Scripts)]),

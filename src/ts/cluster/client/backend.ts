@@ -8,6 +8,7 @@ import { unref } from '../../base/clock.js';
 import type { Codec, Encoded } from '../../base/codec.js';
 import { needFunction } from '../../base/options.js';
 import type { Duration, Key } from '../../base/types.js';
+import { RENEW_MS } from '../../wasm/numbers/timing.js';
 import type {
   DistributedEvents,
   DistributedStats,
@@ -106,12 +107,6 @@ export interface Backend {
   /** Rejects pending calls with `ERR_CACHE_CLOSED` and closes the connections. */
   close(): Promise<void>;
 }
-
-/** How often a lease is renewed; it lasts two seconds. */
-const RENEW_MS = 500;
-
-/** The longest time for which a client renews a lease, or waits for another client's load. */
-export const LOAD_MS_MAX = 60_000;
 
 /**
  * Calls `renew` regularly until the returned function is called, but only for `ms` milliseconds: a

@@ -13,6 +13,14 @@ import { unref } from '../../base/clock.js';
 import { nodeGlobals } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
 import { FAILED } from '../../wasm/numbers/client.js';
+import {
+  CHECK_FETCH_MS,
+  DIAL_MS,
+  HANDSHAKE_MS,
+  PAUSE_MS_MAX,
+  PAUSE_MS_MAX_KNOWN,
+  PAUSE_MS_MIN,
+} from '../../wasm/numbers/timing.js';
 import type { Endpoint } from '../links/addresses.js';
 import { NODES_DIFFER, ttlTooLong, type Failure } from '../links/errors.js';
 import {
@@ -23,17 +31,7 @@ import {
   Session,
   type SessionListener,
 } from '../links/session.js';
-import { HANDSHAKE_MS } from '../links/wire.js';
 
-const PAUSE_MS_MIN = 50;
-const PAUSE_MS_MAX = 5_000;
-const PAUSE_MS_MAX_KNOWN = 1_000;
-
-/** The shortest time between two attempts, however many operations need the node. */
-const DIAL_MS = 100;
-
-/** The timeout of an HTTP check, so that it frees its browser connections for the next check. */
-const CHECK_FETCH_MS = 1_900;
 const PING_MS = 200;
 
 /** A node gets no more requests while its connection has more unsent bytes than this. */

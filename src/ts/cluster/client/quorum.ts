@@ -4,12 +4,12 @@ import { VALUE_BYTES_MAX } from '../../wasm/numbers/wire.js';
 import { initSync } from '../../../../target/wasm/client/client.js';
 import type { Key } from '../../base/types.js';
 import { CHECK, CLEAR, DELETE, FILL, LOAD, PUT, RENEW, TOUCH } from '../../wasm/numbers/client.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
 import { closedError, errorOf } from '../links/errors.js';
 import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
 import { utf8 } from '../links/wire.js';
 import {
-  LOAD_MS_MAX,
   NodeEvents,
   renewFor,
   type Backend,

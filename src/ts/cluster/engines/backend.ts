@@ -13,9 +13,9 @@ import type { Key } from '../../base/types.js';
 import { pause } from '../../base/waiting.js';
 import { READ_ALL, READ_ONE } from '../../wasm/numbers/client.js';
 import { HEADER_BYTES, LEASE_MS, POLL_MS_MIN, POLL_MS_MAX } from '../../wasm/numbers/engines.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import {
   BACKEND,
-  LOAD_MS_MAX,
   NodeEvents,
   renewFor,
   type Backend,

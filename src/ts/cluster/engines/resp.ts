@@ -6,6 +6,7 @@
  *     <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
  */
 
+import { DEPTH_MAX } from '../../wasm/numbers/wire.js';
 import { joinBytes, utf8 } from '../links/wire.js';
 
 /** An argument of a command, or its name. */
@@ -41,8 +42,7 @@ export class Push {
   }
 }
 
-/** The limits on the nesting depth of a message and on its number of elements. */
-const DEPTH_MAX = 8;
+/** The limit on the number of elements in a message. */
 const ELEMENTS_MAX = 8192;
 
 const encoder = new TextEncoder();

@@ -1,11 +1,7 @@
 /** Timeouts that do not count the time in which the event loop was blocked. */
 
 import { DELAY_MAX_MS } from '../../base/waiting.js';
-
-/** A timer that is later than this shows that the event loop was blocked. */
-const BLOCKED_MS = 10;
-/** The limit on extensions, so that a timeout ends even if the loop is always blocked. */
-const EXTENSIONS_MAX = 3;
+import { BLOCKED_MS, EXTENSIONS_MAX } from '../../wasm/numbers/timing.js';
 
 /**
  * Calls `onLate` after `ms` milliseconds; returns a function that cancels the call.

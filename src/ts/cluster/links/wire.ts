@@ -8,8 +8,7 @@ import type { PortLike } from './types.js';
 /** The beginning of a second subprotocol, which holds the token. The server never selects it. */
 export const BEARER_PROTOCOL = 'bearer.';
 export { FRAME_BYTES_MAX } from '../../wasm/numbers/wire.js';
-/** The timeout for connecting, and for the function that returns the token. */
-export const HANDSHAKE_MS = 5_000;
+export { HANDSHAKE_MS } from '../../wasm/numbers/timing.js';
 
 /** No bytes. */
 export const NOTHING: Uint8Array = /* @__PURE__ */ new Uint8Array(0);

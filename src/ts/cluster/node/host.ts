@@ -10,7 +10,8 @@
 import { initSync, NodeCore, type NodeCounters } from '../../../../target/wasm/node/node.js';
 import { unref } from '../../base/clock.js';
 import { CacheError } from '../../base/errors.js';
-import { AUTHENTICATED, ENDED, MORE } from '../../wasm/numbers/node.js';
+import { AUTHENTICATED, ENDED, MORE, UNSENT_BYTES_MAX } from '../../wasm/numbers/node.js';
+import { STUCK_MS } from '../../wasm/numbers/timing.js';
 import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
 import { closedError } from '../links/errors.js';
 import { FRAME_BYTES_MAX, HANDSHAKE_MS, joinBytes, NOTHING, toHex } from '../links/wire.js';
@@ -282,14 +283,11 @@ export interface FrameSocket {
   ping?(): void;
 }
 
-/** While more bytes are unsent, nothing is answered or pushed. */
-const UNSENT_BYTES_MAX = 1 << 20;
 /** How much a client may send while it does not read. */
 const INBOX_BYTES_MAX = 4 << 20;
 /** The memory overhead of each message, in bytes. */
 const MESSAGE_BYTES = 64;
-/** How long a full send buffer may stay full without progress, and how often it is polled. */
-const STUCK_MS = 10_000;
+/** How often a full send buffer is polled. */
 const POLL_MS = 10;
 /** A connection that is silent for so long is closed, and so is a response that is not read. */
 const IDLE_MS = 60_000;

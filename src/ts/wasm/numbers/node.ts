@@ -1,5 +1,6 @@
 // Written by `cargo xtask numbers`.
-// Change src/wasm/node.rs.
+// Change src/wasm/node.rs,
+// src/cluster/session/outbox.rs.
 
 /** Trust: the client has no token. */
 export const ANONYMOUS = 0;
@@ -13,3 +14,6 @@ export const OPEN = 0;
 export const MORE = 1;
 /** Status: send what was returned, and close the connection. */
 export const ENDED = 2;
+
+/** No pushes are added while at least this many bytes wait. */
+export const UNSENT_BYTES_MAX = 1048576;

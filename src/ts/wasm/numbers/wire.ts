@@ -10,3 +10,5 @@ export const VALUE_BYTES_MAX = 1048576;
  * of a transport that has frames.
  */
 export const FRAME_BYTES_MAX = 1052672;
+/** The maximum depth of nested aggregates. */
+export const DEPTH_MAX = 8;

@@ -1,0 +1,30 @@
+// Written by `cargo xtask numbers`.
+// Change src/cluster/client/nodes/tasks.rs,
+// src/cluster/client/nodes/calls.rs,
+// src/cluster/client/engine/lease.rs,
+// src/cluster/coordinator/mod.rs,
+// src/node/net/tcp.rs.
+
+export const PAUSE_MS_MIN = 50;
+export const PAUSE_MS_MAX = 5000;
+export const PAUSE_MS_MAX_KNOWN = 1000;
+/** The shortest time between two attempts, however many calls need the node. */
+export const DIAL_MS = 100;
+/** The timeout of an HTTP check. It frees the browser's connections before the next check. */
+export const CHECK_FETCH_MS = 1900;
+/** The timeout for connecting, including the call of the token function. */
+export const HANDSHAKE_MS = 5000;
+
+/** The renewal interval of a lease, which lasts two seconds. */
+export const RENEW_MS = 500;
+
+/** The longest time to renew a lease, and to wait for another client's load. */
+export const LOAD_MS_MAX = 60000;
+
+/** A timer delay up to this does not count as a stall. */
+export const BLOCKED_MS = 10;
+/** The maximum number of extensions, so that an operation ends even if the client keeps stalling. */
+export const EXTENSIONS_MAX = 3;
+
+/** The time after which a client that does not read is disconnected. */
+export const STUCK_MS = 10000;
