@@ -340,13 +340,13 @@ function paragraphsOf(node) {
     if (tag === 'throws') return `Throws ${sentence.replace(/^\{(\w+)\}/, 'a `$1`,')}`;
     return `${tag === 'defaultValue' ? 'Default' : tag}: ${sentence}`;
   });
-  return [text, ...notes]
-    .filter(Boolean)
-    .map((paragraph) =>
-      paragraph
-        .replace(/\{@link\s+(\S+?)\s*\}/g, '`$1`')
-        .replace(/^```[jt]s$/gm, '$& no-run an excerpt of a program'),
-    );
+  return [text, ...notes].filter(Boolean).map((paragraph) =>
+    paragraph
+      .replace(/\{@link\s+(\S+?)\s*\}/g, '`$1`')
+      .replace(/\bdocs\/([\w-]+\.md)/g, '[the manual](../$1)')
+      .replace(/(^|\.\s+)\[the manual/g, '$1[The manual')
+      .replace(/^```[jt]s$/gm, '$& no-run an excerpt of a program'),
+  );
 }
 
 function table(head, rows) {

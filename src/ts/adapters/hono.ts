@@ -35,7 +35,7 @@ export interface HonoContext {
   /** Throws on platforms without one. */
   readonly executionCtx: unknown;
   res: Response;
-  /** Returns a response with the fields that were set so far. */
+  /** Returns a response with the headers that were set so far. */
   body?(data: null): Response;
 }
 
@@ -119,7 +119,7 @@ const taken = new WeakSet<HonoContext>();
  * `app` is the outermost app, even if a mounted one uses the middleware. Its `fetch` is wrapped, so
  * give that to a server after this call. `Cache-Control` of a response determines whether it is
  * stored. Set `shared: true` if the cache serves more than one user. Middleware that was added
- * before this one runs for each request, and its fields, such as cookies and CORS headers, are not
+ * before this one runs for each request, and its headers, such as cookies and CORS, are not
  * stored. Middleware that was added later does not run for stored responses. The cache gets
  * `executionCtx`, if the platform has one, for its work after the response.
  */

@@ -42,7 +42,8 @@ export interface CacheOptions<V> {
    */
   enabled?: boolean;
   /**
-   * Receives the errors of callbacks, `persist` and `channel` if the event `error` has no listener.
+   * Receives the errors of background loads, callbacks, `persist` and `channel` if the event
+   * `error` has no listener.
    * @defaultValue `console`
    */
   logger?: { error(error: unknown): void };

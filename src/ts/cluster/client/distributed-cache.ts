@@ -490,7 +490,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /**
    * Stores a value if the current entry has this version from {@link getEntry}; resolves with
    * whether it was stored. Engines only: plain nodes cannot compare and set.
-   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`.
+   * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the cache runs on nodes.
    */
   async compareAndSet(
     key: Key,

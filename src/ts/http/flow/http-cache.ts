@@ -110,7 +110,7 @@ export class HttpCache {
   /**
    * Returns a function that answers requests in service workers, pages and Node. Precached files
    * come first, then the routes, then the fallback.
-   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
    */
   handler(options: HandlerOptions = {}): Handler {
     const { answer } = this.#router(options, this.#default);
@@ -126,7 +126,7 @@ export class HttpCache {
    *
    * It answers precached files, routes, and navigations for `appShell` and `offlinePage`. Without a
    * `fallback` the browser handles all other requests, so only routed writes invalidate.
-   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+   * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this is not a service worker.
    */
   listen(options: HandlerOptions = {}): void {

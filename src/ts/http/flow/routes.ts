@@ -36,7 +36,7 @@ const names = new WeakMap<AnyRoute['matches'], NamedRoute>();
  * route('/assets/*', new CacheFirst());
  * route('/users/:id', ({ params }) => new Response(params.id));
  * ```
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an argument is invalid.
  */
 export function route(
   match: RouteMatch,

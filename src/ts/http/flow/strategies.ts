@@ -65,7 +65,7 @@ export abstract class Strategy {
 }
 
 /**
- * Serves the stored response, whatever its age, else asks the network. For files that never change.
+ * Serves the stored response, even if stale, else asks the network. For files that never change.
  */
 export class CacheFirst extends Strategy {
   constructor(options: StrategyOptions = {}) {
@@ -76,7 +76,7 @@ export class CacheFirst extends Strategy {
   static override readonly name = /* @__PURE__ */ className(this, 'CacheFirst');
 }
 
-/** Serves the stored response, whatever its age, else answers 504. */
+/** Serves the stored response, even if stale, else answers 504. */
 export class CacheOnly extends Strategy {
   constructor(options: StrategyOptions = {}) {
     super('CacheOnly', options);
@@ -120,7 +120,7 @@ export class NetworkOnly extends Strategy {
 }
 
 /**
- * Serves the stored response at once, whatever its age, and fetches a new one for the next time.
+ * Serves the stored response at once, even if stale, and fetches a new one for the next time.
  */
 export class StaleWhileRevalidate extends Strategy {
   constructor(options: StrategyOptions = {}) {

@@ -16,14 +16,14 @@ import {
 } from './rules.js';
 
 /**
- * Header fields by their names in lower case. A field that was given as an array, as Node does with
+ * Headers by their names in lower case. A header that was given as an array, as Node does with
  * `set-cookie`, is an array in results too.
  */
 export type PolicyHeaders = Record<string, string | undefined>;
 
 /** A request, as in Node's `http`. */
 export interface PolicyRequest<Value = string> {
-  /** Fields by their names in lower case. */
+  /** Headers by their names in lower case. */
   readonly headers: Record<string, Value | undefined>;
   /** Default `GET`. */
   readonly method?: string | undefined;
@@ -33,7 +33,7 @@ export interface PolicyRequest<Value = string> {
 
 /** A response, as in Node's `http`. */
 export interface PolicyResponse<Value = string> {
-  /** Fields by their names in lower case. */
+  /** Headers by their names in lower case. */
   readonly headers: Record<string, Value | undefined>;
   /** Default 200. */
   readonly status?: number | undefined;
@@ -55,7 +55,7 @@ export interface PolicyOptions {
 
 /** A request to the origin. */
 export interface Revalidation {
-  /** The fields of the request, with conditional ones. */
+  /** The headers of the request, with conditional ones. */
   readonly headers: PolicyHeaders;
   /** Whether the client has to wait for the response. */
   readonly synchronous: boolean;
@@ -85,7 +85,7 @@ export interface PolicyObject {
   readonly icc: boolean;
   /** The status. */
   readonly st: number;
-  /** The response's header fields. */
+  /** The response's headers. */
   readonly resh: PolicyHeaders;
   /** Its `Cache-Control` directives. */
   readonly rescc: Record<string, string | true>;
@@ -97,7 +97,7 @@ export interface PolicyObject {
   readonly h: string | undefined;
   /** Whether it had no `Authorization`. */
   readonly a: boolean;
-  /** Its header fields, if the response has a `Vary`. */
+  /** Its headers, if the response has a `Vary`. */
   readonly reqh: PolicyHeaders | null;
   /** Its `Cache-Control` directives. */
   readonly reqcc: Record<string, string | true>;
@@ -192,7 +192,7 @@ export class CachePolicy {
     };
   }
 
-  /** Returns the header fields with which the stored response is served. */
+  /** Returns the headers with which the stored response is served. */
   responseHeaders(): PolicyHeaders {
     const stored = this.#stored();
     const headers = this.#rules.headersToStore(stored);
@@ -247,7 +247,7 @@ export class CachePolicy {
     return this.#object;
   }
 
-  /** Returns the header fields of a request that revalidates the response. */
+  /** Returns the headers of a request that revalidates the response. */
   revalidationHeaders(request: PolicyRequest<NodeValue>): PolicyHeaders {
     assertHeaders(request, 'Request');
     const block = this.#rules.headersToStore({ status: 200, headers: blockOf(request.headers) });
@@ -406,7 +406,7 @@ function secondsOf(value: string | true | undefined): number {
   return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), 2 ** 31) : 0;
 }
 
-/** The value of a field. An array has one element for each line. */
+/** The value of a header. An array has one element for each line. */
 type NodeValue = string | number | readonly string[];
 
 /** Header fields by their names in lower case. */

@@ -236,14 +236,15 @@ export interface HttpCacheOptions {
    */
   partition?: (request: Request) => string | undefined | Promise<string | undefined>;
   /**
-   * The name in the `Cache-Status` field of responses; false: no field. @defaultValue `'tidecache'`
+   * The name in the `Cache-Status` header of responses; false: no header.
+   * @defaultValue `'tidecache'`
    */
   cacheStatus?: string | false;
   /** Called for each event. Its errors are ignored. */
   on?: (event: HttpCacheEvent) => void;
   /** Where responses are stored. @defaultValue `'auto'` */
   storage?: StorageOption;
-  /** Fields of RFC 9213, such as `CDN-Cache-Control`. The first one that a response has applies. */
+  /** Headers of RFC 9213, such as `CDN-Cache-Control`. The first that a response has applies. */
   targets?: readonly string[];
   /** The function that asks the network. @defaultValue the platform's `fetch` */
   fetch?: FetchFunction;

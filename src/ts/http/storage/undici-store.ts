@@ -20,7 +20,7 @@ export interface UndiciKey {
   method: string;
   /** Path and query. */
   path: string;
-  /** Header fields by name. */
+  /** Headers by name. */
   headers?: Record<string, string | string[]>;
 }
 
@@ -30,9 +30,9 @@ export interface UndiciValue {
   statusCode: number;
   /** The reason phrase. */
   statusMessage: string;
-  /** The stored header fields. */
+  /** The stored headers. */
   headers: Record<string, string | string[]>;
-  /** The request fields that `Vary` names; `null` for a missing one. */
+  /** The request headers that `Vary` names; `null` for a missing one. */
   vary?: Record<string, string | string[] | null>;
   /** Its entity tag. */
   etag?: string;
