@@ -26,6 +26,13 @@ macro_rules! fuzz_target {
 }
 use fuzz_target;
 
+/// The targets are checked here with `std`, which their own package has to ask for.
+#[test]
+fn their_package_has_std() {
+    let mut lines = include_str!("../fuzz/Cargo.toml").lines();
+    assert!(lines.any(|line| line.starts_with("tidecache =") && line.contains("\"std\"")));
+}
+
 #[test]
 fn every_target_is_checked() {
     for entry in std::fs::read_dir("fuzz/targets").expect("a folder") {
