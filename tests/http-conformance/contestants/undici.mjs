@@ -1,5 +1,5 @@
 /** undici's own cache interceptor, as a private cache: the anchor that shows the harness right. */
-import { Agent, cacheStores, fetch, interceptors } from 'undici';
+import { Agent, cacheStores, fetch, interceptors } from 'undici8';
 
 export const edition = 'private';
 

@@ -4,6 +4,7 @@
  * A floor is what a run must have, a little below what runs have (docs/conformance.md). `executed`
  * is what keeps a suite that silently does not run from passing.
  */
+import { NODE_24 } from '../../../benches/js/rounds.mjs';
 import { AGAINST_RFC } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
 import { runWorker } from './worker.mjs';
@@ -19,10 +20,10 @@ export const CONTROLS = [
   },
   {
     name: 'undici',
-    title: 'undici 7.30.2, `interceptors.cache`',
+    title: 'undici 8.14.1, `interceptors.cache` in Node 24',
     edition: 'private',
     floors: { executed: 262, required: 117, optimal: 49 },
-    run: () => runContestant('undici'),
+    run: () => runContestant('undici', NODE_24),
   },
 ];
 
