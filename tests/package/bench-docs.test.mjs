@@ -59,13 +59,12 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
 
-test('all tables of the benchmarks are from one build', async () => {
+test('all sections of the benchmarks are from one build', async () => {
   const page = await readFile(inRoot('docs/benchmarks.md'), 'utf8');
-  const builds = [...page.matchAll(/\d,\sbuild\s([0-9a-f]{12})\b/g)].map(([, build]) => build);
-  assert.deepEqual(
-    builds,
-    (await documentedParts()).map(() => builds[0]),
-  );
+  const [, ...sections] = page.split(/^##+ /m);
+  const buildsIn = (text) => text.match(/(?<=\d,\sbuild\s)[0-9a-f]{12}\b/g);
+  const [first] = buildsIn(page);
+  for (const text of sections) assert.deepEqual(buildsIn(text), [first], text.split('\n')[0]);
 });
 
 test('the benchmarks of the response cache find the internals that they measure', async () => {
