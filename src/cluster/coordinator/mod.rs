@@ -715,7 +715,7 @@ impl Coordinator {
 /// A timer delay up to this does not count as a stall.
 const LATE_MAX: Duration = Duration::from_millis(10);
 
-/// The maximum number of extensions, so that an operation ends even if the client keeps stalling.
+/// The limit on extensions, so that an operation ends even if the client keeps stalling.
 const EXTENSIONS_MAX: u8 = 3;
 
 /// Timers of operations; some may be stale.

@@ -23,7 +23,7 @@ export const LOAD_MS_MAX = 60000;
 
 /** A timer delay up to this does not count as a stall. */
 export const BLOCKED_MS = 10;
-/** The maximum number of extensions, so that an operation ends even if the client keeps stalling. */
+/** The limit on extensions, so that an operation ends even if the client keeps stalling. */
 export const EXTENSIONS_MAX = 3;
 
 /** The time after which a client that does not read is disconnected. */
