@@ -4,6 +4,8 @@
  * A floor is what a run must have, a little below what runs have (docs/conformance.md). `executed`
  * is what keeps a suite that silently does not run from passing.
  */
+import { existsSync } from 'node:fs';
+
 import { NODE_24 } from '../../../benches/js/rounds.mjs';
 import { AGAINST_RFC } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
@@ -23,7 +25,8 @@ export const CONTROLS = [
     title: 'undici 8.14.1, `interceptors.cache` in Node 24',
     edition: 'private',
     floors: { executed: 262, required: 117, optimal: 49 },
-    run: () => runContestant('undici', NODE_24),
+    // It does not support Node 20, and the set-up brings Node 24 only on Linux for x64.
+    run: () => runContestant('undici', existsSync(NODE_24) ? NODE_24 : process.execPath),
   },
 ];
 
