@@ -4,6 +4,7 @@
 //! do takes milliseconds: `stamp.rs` remembers what was made from what, under `target/xtask/`.
 
 mod build;
+mod cpu;
 mod demo;
 mod hit_ratio;
 mod modules;

@@ -47,6 +47,7 @@ pub(crate) struct Tool {
 pub(crate) struct Printed {
     pub(crate) text: String,
     pub(crate) success: bool,
+    pub(crate) cpu_seconds: Option<f64>,
 }
 
 impl Tool {
@@ -114,7 +115,7 @@ impl Tool {
     /// When it fails, is not there or hangs; the message ends with the log's last lines.
     pub(crate) fn logged(self, project: &Project, name: &str) -> Result<String, Failure> {
         let (shown, log) = (self.shown.clone(), project.log(name));
-        let Printed { text, success } = self.printing_to(&log)?;
+        let Printed { text, success, .. } = self.printing_to(&log)?;
         if success {
             return Ok(text);
         }
@@ -138,7 +139,8 @@ impl Tool {
             text += "\nIt hung, idle or in an endless loop, and was ended with these:\n";
             text += &killed.join("\n");
         }
-        Ok(Printed { text, success: ended.is_ok_and(|status| status.success()) })
+        let cpu_seconds = ended.as_ref().ok().and_then(|ended| ended.cpu_seconds);
+        Ok(Printed { text, success: ended.is_ok_and(|ended| ended.status.success()), cpu_seconds })
     }
 
     /// Runs it with our own terminal until it ends and returns its exit code, 1 if it has none.

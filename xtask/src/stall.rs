@@ -7,9 +7,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{self, Child, Command, ExitStatus};
+use std::process::{self, Child, Command};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use crate::cpu::{self, Ended};
 
 /// How long a program may neither print nor compute.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(4);
@@ -23,12 +25,12 @@ pub(crate) fn wait(
     child: &mut Child,
     log: &Path,
     patience: Duration,
-) -> Result<ExitStatus, Vec<String>> {
+) -> Result<Ended, Vec<String>> {
     let mut next_look = Instant::now() + patience / 4;
     let mut last: Option<(Activity, Instant)> = None;
     loop {
-        if let Ok(Some(status)) = child.try_wait() {
-            return Ok(status);
+        if let Some(ended) = cpu::try_wait(child) {
+            return Ok(ended);
         }
         thread::sleep(Duration::from_millis(10));
         if Instant::now() < next_look {
@@ -137,7 +139,7 @@ mod tests {
         let mut output = BufReader::new(child.stdout.take().expect("it is piped"));
         output.read_line(&mut String::new()).expect("it starts");
         let killed = wait(&mut child, Path::new("no log"), Duration::from_millis(100));
-        assert_eq!(killed.map_err(|commands| commands.len()), Err(1));
+        assert_eq!(killed.err().map(|commands| commands.len()), Some(1));
         // The pipe stays open for as long as `sleep` lives.
         assert_eq!(output.read_to_end(&mut Vec::new()).ok(), Some(0));
     }

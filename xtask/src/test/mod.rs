@@ -27,10 +27,11 @@ use self::request::{Request, relative};
 use self::step::{Step, Tier, Wait};
 use self::steps::{PROGRAMS, STEPS};
 use crate::build::{self, Flavour};
+use crate::cpu;
 use crate::progress::{running, say};
 use crate::project::Project;
 use crate::setup::{self, Packages};
-use crate::shell::{Failure, require_unix};
+use crate::shell::{Failure, Printed, require_unix};
 use crate::stamp::Stamp;
 
 /// Runs the steps that `arguments` choose, with what they need, and fails unless all pass.
@@ -64,7 +65,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     if run.request.is_whole && run.request.is_all {
         say(&format!("not run here, but by `cargo xtask soak matrix`: {}", matrix()));
     }
-    say(&format!("all of it took {:.1} minutes", started.elapsed().as_secs_f64() / 60.0));
+    let minutes = started.elapsed().as_secs_f64() / 60.0;
+    let cpu = cpu::own_seconds().map(|seconds| format!(", and {:.1} of CPU time", seconds / 60.0));
+    say(&format!("all of it took {minutes:.1} minutes{}", cpu.unwrap_or_default()));
     say(&format!("{} passed, {} failed", total.passed, total.failed));
     if run.request.is_whole && !run.request.is_all {
         let wide = names(STEPS.iter().filter(|step| step.tier == Tier::Wide));
@@ -135,13 +138,21 @@ impl Run<'_> {
     fn commands(&self, step: &Step, lines: &[impl AsRef<str>]) -> Tally {
         let started = Instant::now();
         let (mut tally, mut failures) = (Tally::default(), Vec::new());
+        let mut cpu_seconds = Some(0.0);
         for (at, line) in lines.iter().enumerate() {
             let number = if at == 0 { String::new() } else { format!("-{}", at + 1) };
             let log = format!("test-{}{number}", step.name);
             let ended = running(step.name, || self.command(step, line.as_ref(), &log));
-            let (counted, said) = ended.unwrap_or_else(|failure| {
-                (Tally::of_one(false), vec![format!("FAILED {}: {failure}", step.name)])
-            });
+            let cpu = ended.as_ref().ok().and_then(|(_, printed)| printed.cpu_seconds);
+            cpu_seconds = cpu_seconds.zip(cpu).map(|(sum, more)| sum + more);
+            let (counted, said) = match ended {
+                Ok((invocation, printed)) => {
+                    self.judge(step, line.as_ref(), &log, &invocation, &printed)
+                }
+                Err(failure) => {
+                    (Tally::of_one(false), vec![format!("FAILED {}: {failure}", step.name)])
+                }
+            };
             tally.add(counted);
             failures.extend(said);
         }
@@ -150,15 +161,21 @@ impl Run<'_> {
             tally = Tally::of_one(tally.failed == 0);
         }
         let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
-        say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s)", step.name));
+        let cpu = cpu_seconds.map(|cpu| format!(", {cpu:.1} s of CPU time")).unwrap_or_default();
+        say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s{cpu})", step.name));
         // The whole failure is printed at the end, which may be minutes away.
         failures.iter().filter(|line| line.starts_with("  to repeat")).for_each(|line| say(line));
         self.record(tally, failures);
         tally
     }
 
-    /// Runs one command; returns its tests, and the lines that describe its failures.
-    fn command(&self, step: &Step, line: &str, log: &str) -> Result<(Tally, Vec<String>), Failure> {
+    /// Runs one command.
+    fn command(
+        &self,
+        step: &Step,
+        line: &str,
+        log: &str,
+    ) -> Result<(Invocation, Printed), Failure> {
         let (project, is_all) = (self.project, self.request.is_all);
         let has_all_seeds = step.tier.is_thorough() || (step.tier == Tier::Npm && is_all);
         let compiler = || setup::wasm_compiler(project, true);
@@ -167,14 +184,27 @@ impl Run<'_> {
         let invocation =
             Invocation::parse(project, compiler, &seeded, self.request.needs_release())?;
         let printed = invocation.tool(project).printing_to(&project.log(log))?;
+        Ok((invocation, printed))
+    }
+
+    /// Returns the tests of a command that has run, and the lines that describe its failures.
+    fn judge(
+        &self,
+        step: &Step,
+        line: &str,
+        log: &str,
+        invocation: &Invocation,
+        printed: &Printed,
+    ) -> (Tally, Vec<String>) {
+        let (project, is_all) = (self.project, self.request.is_all);
         let tally = count::tally(step.counting, &printed.text, printed.success);
         if tally.failed == 0 {
-            return Ok((tally, Vec::new()));
+            return (tally, Vec::new());
         }
         let said = extract::failures(step.counting, &printed.text);
         if said.first().is_some_and(|line| line.starts_with("FAILED")) {
             // A nested xtask has described the failure already.
-            return Ok((tally, said));
+            return (tally, said);
         }
         let files = extract::files(&said).into_iter().map(|file| relative(project, file));
         let files: Vec<String> =
@@ -190,7 +220,7 @@ impl Run<'_> {
         lines.extend(said.iter().map(|line| format!("    {line}")));
         lines.push(format!("  its whole output: target/xtask/logs/{log}.log"));
         lines.push(format!("  to repeat: cargo xtask test{all} {which}"));
-        Ok((tally, lines))
+        (tally, lines)
     }
 
     fn fail(&self, why: &str) {
