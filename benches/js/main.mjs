@@ -19,7 +19,7 @@
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              with the other options: writes the tables of the parts that ran
  *         --before PATH       `loading`, `sync`, `browser` and `apps` also measure this build: a
- *                             folder or a tarball, such as tests/released/0.2.0/tidecache.tgz; by
+ *                             folder or a tarball, such as those in packaging/releases; by
  *                             default `TIDECACHE_BENCH_BEFORE` of the environment
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,

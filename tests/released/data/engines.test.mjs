@@ -9,7 +9,8 @@ import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { compare, compareEngine } from './lib/caches.mjs';
-import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { compareEnvelopes } from './lib/envelopes.mjs';
+import { loadToday, RELEASES, SINCE_FOURTH, SINCE_SECOND, stored } from './lib/releases.mjs';
 import { jsonValues } from './lib/values.mjs';
 
 const { DistributedCache, jsonCodec } = await loadToday('cluster');
@@ -27,6 +28,7 @@ for (const release of RELEASES) {
     const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
+    if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
     const text = new TextEncoder().encode('by the gateway');
     assert.deepEqual(await cache.get('by-gateway'), text);
     if (!SINCE_SECOND.includes(release)) return;
@@ -47,6 +49,7 @@ for (const release of RELEASES) {
     const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
+    if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
   });
 }
 

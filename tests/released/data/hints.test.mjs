@@ -1,35 +1,19 @@
 /** The hints for eviction are disposable: releases ignore them, and old ones mislead nobody. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
+import { liveInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES } from './lib/releases.mjs';
+import { RELEASES, SINCE_FOURTH, stored } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
 
-/** Runs in a page: one life of a cache. Resolves with the bodies and errors that it has seen. */
-async function live([version, steps]) {
-  const http = await import(`/${version}/http.js`);
-  const seen = [];
-  const on = ({ type, reason }) => type === 'error' && seen.push(reason);
-  const cache = http.createCache({ name: 'app', maxEntries: 5, on });
-  for (const [action, names, headers] of steps) {
-    const network = async () => new Response(version, { headers });
-    for (const url of Array.from(names, (name) => location.href + name)) {
-      if (action === 'purge') await cache.purge({ url });
-      else seen.push(await (await cache.fetch(network, new http[action]())(url)).text());
-      await cache.settled();
-    }
-  }
-  await cache.close();
-  return seen;
-}
-
 for (const release of RELEASES) {
   test(`what ${release} purges and replaces stays so under older hints`, async () => {
     const page = await pages.open();
-    const run = (version, ...steps) => page.evaluate(live, [version, steps]);
+    const run = (version, ...steps) => page.evaluate(liveInPage, [version, steps]);
     await run('today', ['CacheFirst', 'aaaaaabcd']);
     // With another `Vary`, the older body stays in the storage.
     const changes = [
@@ -48,9 +32,21 @@ for (const release of RELEASES) {
   });
 }
 
+for (const release of SINCE_FOURTH) {
+  test(`responses open beside the hints of ${release}, whose uses count`, async () => {
+    const data = JSON.parse(readFileSync(stored(release, 'browser-hints.json'), 'utf8'));
+    const page = await pages.open();
+    await page.evaluate(async (data) => (await import('/tools.js')).writeAll(data), data);
+    const run = (...steps) => page.evaluate(liveInPage, ['today', steps]);
+    assert.deepEqual(await run(['CacheOnly', 'bcd']), ['today', 'today', 'today']);
+    await run(['CacheFirst', 'efgh']);
+    assert.deepEqual(await run(['CacheOnly', 'a']), ['today']);
+  });
+}
+
 test('hints that cannot be read are ignored', async () => {
   const page = await pages.open();
-  await page.evaluate(live, ['today', [['CacheFirst', 'aa']]]);
+  await page.evaluate(liveInPage, ['today', [['CacheFirst', 'aa']]]);
   const before = await page.evaluate(async () => {
     const done = (request) =>
       new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
@@ -59,5 +55,5 @@ test('hints that cannot be read are ignored', async () => {
     return (await Promise.all([store.get(2), store.put([{}, 'x=1', -7], 2)].map(done)))[0];
   });
   assert.match(before, /^\w+-\w+-\w+=2$/);
-  assert.deepEqual(await page.evaluate(live, ['today', [['CacheOnly', 'a']]]), ['today']);
+  assert.deepEqual(await page.evaluate(liveInPage, ['today', [['CacheOnly', 'a']]]), ['today']);
 });

@@ -8,7 +8,7 @@ import { journalOf } from '../../js/lib/persist-files.mjs';
 import { compareAdapters } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
 import { CHANGED, readChanges } from './lib/changes.mjs';
-import { loadToday, RELEASES, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
+import { loadToday, RELEASES, SINCE_FOURTH, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
@@ -85,6 +85,14 @@ for (const release of SINCE_THIRD) {
   test(`adapters find what those of ${release} have stored`, async () => {
     const persist = file(stored(release, 'adapters.bin'));
     const cache = new TTLCache({ maxSize: 100, persist });
+    await compareAdapters(cache, loadToday);
+    await cache.close();
+  });
+}
+
+for (const release of SINCE_FOURTH) {
+  test(`revalidations hold that only Next's log of ${release} knows`, async () => {
+    const cache = new TTLCache({ maxSize: 100, persist: file(stored(release, 'next-log.bin')) });
     await compareAdapters(cache, loadToday);
     await cache.close();
   });

@@ -5,7 +5,8 @@ import test from 'node:test';
 
 import { said } from '../node/lib/says.mjs';
 import { compare } from './lib/caches.mjs';
-import { loadToday, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { compareEnvelopes } from './lib/envelopes.mjs';
+import { loadToday, SINCE_FOURTH, SINCE_SECOND, stored } from './lib/releases.mjs';
 import { asSavedAt, LIFE_MS, startWithState, withClient } from './lib/state.mjs';
 import { jsonValues, values } from './lib/values.mjs';
 
@@ -25,6 +26,7 @@ for (const release of SINCE_SECOND) {
         // It was written shortly before it was saved.
         const earlyMs = savedMs + LIFE_MS - (await cache.getEntry('text')).expiresAt;
         assert.ok(earlyMs >= 0 && earlyMs < HOUR_MS, `it ends ${earlyMs} ms before its time`);
+        if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
       });
       await withClient(node, { codec: jsonCodec }, (cache) => compare(cache, jsonValues()));
       const asked = ['GET by-redis', 'GET by-http', 'GET json:digits', 'INCR counter'];

@@ -16,10 +16,11 @@ import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { said } from '../node/lib/says.mjs';
-import { fillAdapters } from './lib/adapters.mjs';
+import { fillAdapters, fillAdaptersWithoutMarkers } from './lib/adapters.mjs';
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
-import { changeInPage, precacheInPage, storeInPage } from './lib/in-page.mjs';
+import { fillEnvelopes } from './lib/envelopes.mjs';
+import { changeInPage, liveInPage, precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
 import { loadToday, scratch } from './lib/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
@@ -75,14 +76,16 @@ async function writeJournal(folder) {
   await cache.close();
 }
 
-/** The values of adapters, in a file. */
+/** The values of adapters, in files. */
 async function writeAdapters(folder) {
   const { TTLCache } = await loadToday('index');
   const { file } = await loadToday('persist');
-  const persist = file(path.join(folder, 'adapters.bin'));
-  const cache = new TTLCache({ defaultTtl: Infinity, persist });
-  await fillAdapters(cache, loadToday);
-  await cache.close();
+  const fillers = { 'adapters.bin': fillAdapters, 'next-log.bin': fillAdaptersWithoutMarkers };
+  for (const [name, fillWith] of Object.entries(fillers)) {
+    const cache = new TTLCache({ defaultTtl: Infinity, persist: file(path.join(folder, name)) });
+    await fillWith(cache, loadToday);
+    await cache.close();
+  }
 }
 
 /** Responses in files. */
@@ -125,6 +128,7 @@ async function writeState(folder) {
     await cache.setMany([...values(), ['deleted', 1]]);
     await cache.delete('deleted');
     await cache.set('expired', 1, 1);
+    await fillEnvelopes(cache, '100d');
   });
   await withClient(node, { codec: jsonCodec }, (cache) => cache.setMany(jsonValues()));
   await said(node, [['SET', 'by-redis', 'by a Redis client']]);
@@ -144,6 +148,7 @@ async function writeRedis(folder) {
   const engine = redisEngine({ client, prefix: 'compat:' });
   const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
   await fillEngine(cache);
+  await fillEnvelopes(cache, LONG);
   const json = new DistributedCache({
     engine: redisEngine({ client, prefix: 'compat:' }),
     codec: jsonCodec,
@@ -172,6 +177,7 @@ async function writeNats(folder) {
   const engine = natsEngine({ servers: servers.urls, bucket: 'compat', WebSocket });
   const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
   await fillEngine(cache);
+  await fillEnvelopes(cache, LONG);
   await cache.close();
   const [server] = servers.servers;
   // By this signal it writes all that it holds.
@@ -187,10 +193,11 @@ async function writeBrowser(folder) {
   writeFileSync(path.join(folder, 'browser.json'), JSON.stringify(stored));
   const precached = await (await pages.open()).evaluate(precacheInPage, 'today');
   writeFileSync(path.join(folder, 'browser-precache.json'), JSON.stringify(precached));
-  const [tabs, app] = [await pages.open(), await pages.open()];
+  const [tabs, app, used] = [await pages.open(), await pages.open(), await pages.open()];
+  await used.evaluate(liveInPage, ['today', [['CacheFirst', 'aaaaaabcd']]]);
   await tabs.evaluate(changeInPage);
   for (const entry of WORKERS) await installWorker(app, entry, FILES);
-  for (const [name, page] of Object.entries({ parts: tabs, workers: app })) {
+  for (const [name, page] of Object.entries({ parts: tabs, workers: app, hints: used })) {
     const all = await page.evaluate(async () => (await import('/tools.js')).readAll());
     writeFileSync(path.join(folder, `browser-${name}.json`), JSON.stringify(all));
   }

@@ -16,15 +16,20 @@ const released = path.join(root, 'tests/released');
 
 /** The folders of the releases, the oldest first. */
 export const VERSIONS = readdirSync(released)
-  .filter((name) => existsSync(path.join(released, name, 'tidecache.tgz')))
+  .filter((name) => existsSync(path.join(released, name, 'crate-api.txt')))
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 
-/** The first three releases. */
-export const [FIRST, SECOND, THIRD] = ['0.1.0', '0.1.1', '0.2.0'];
+/** The first four releases. */
+export const [FIRST, SECOND, THIRD, FOURTH] = ['0.1.0', '0.1.1', '0.2.0', '0.3.0'];
+
+/** Returns the path of the package of a version. */
+export function tarballOf(version) {
+  return path.join(root, `packaging/releases/tidecache-${version}.tgz`);
+}
 
 /** Returns the folder of a project in which a released version is installed. */
 export function releasedProject(version) {
-  return install(path.join(released, version, 'tidecache.tgz'));
+  return install(tarballOf(version));
 }
 
 /** Returns the folder of a project in which today's package is installed. */

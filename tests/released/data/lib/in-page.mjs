@@ -193,3 +193,21 @@ export const FOUND = {
   },
   errors: [],
 };
+
+/** One life of a cache. Resolves with the bodies and errors that it has seen. */
+export async function liveInPage([version, steps]) {
+  const http = await import(`/${version}/http.js`);
+  const seen = [];
+  const on = ({ type, reason }) => type === 'error' && seen.push(reason);
+  const cache = http.createCache({ name: 'app', maxEntries: 5, on });
+  for (const [action, names, headers] of steps) {
+    const network = async () => new Response(version, { headers });
+    for (const url of Array.from(names, (name) => location.href + name)) {
+      if (action === 'purge') await cache.purge({ url });
+      else seen.push(await (await cache.fetch(network, new http[action]())(url)).text());
+      await cache.settled();
+    }
+  }
+  await cache.close();
+  return seen;
+}

@@ -1,4 +1,4 @@
-/** The releases: the folders of `tests/released` that hold a package and what it has stored. */
+/** The releases: the folders of `tests/released` that hold what each has stored. */
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 
 import { packageFile } from '../../../js/lib/package.mjs';
 import {
+  FOURTH,
   packageOf,
   releasedProject,
   root,
@@ -22,6 +23,9 @@ export const SINCE_SECOND = VERSIONS.slice(VERSIONS.indexOf(SECOND));
 
 /** Those that have journals, parts in IndexedDB, and precaches for each scope. */
 export const SINCE_THIRD = VERSIONS.slice(VERSIONS.indexOf(THIRD));
+
+/** Those that have envelopes, markers, Next's log, and hints for eviction. */
+export const SINCE_FOURTH = VERSIONS.slice(VERSIONS.indexOf(FOURTH));
 
 let scratches;
 
