@@ -35,6 +35,7 @@ export async function put<V>(
     return true;
   }
   const span = ttl || forEver(cache);
+  asEntry(cache, value);
   return span === undefined ? cache.set(key, value) : cache.set(key, value, span);
 }
 
@@ -42,6 +43,22 @@ export async function put<V>(
 export function forEver(cache: object): number | undefined {
   const hooks = cache as Record<symbol, (() => number | undefined) | undefined>;
   return hooks[Symbol.for('tidecache.forEver')]?.();
+}
+
+/**
+ * Returns `value`, marked for the write that follows at once. A `DistributedCache` then stores the
+ * same bytes with and without `types`, so that all processes can read an adapter's entries.
+ */
+export function asEntry<V>(cache: object, value: V): V {
+  const hooks = cache as Record<symbol, ((value: V) => void) | undefined>;
+  hooks[Symbol.for('tidecache.asEntry')]?.(value);
+  return value;
+}
+
+/** Returns a generated key `PREFIX:…`, or its hash below `PREFIX:` if the cache would refuse it. */
+export function fitKey(cache: object, key: string): string {
+  const hooks = cache as Record<symbol, ((prefix: string, key: string) => string) | undefined>;
+  return hooks[Symbol.for('tidecache.fitKey')]?.(key.slice(0, key.indexOf(':') + 1), key) ?? key;
 }
 
 /** Returns the keys with the prefix `start`. */

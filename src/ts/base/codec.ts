@@ -7,6 +7,7 @@ import {
   defaultParseOperations,
   stringify,
   unflatten,
+  type DevalueError,
   type ParseOptions,
   type StringifyOptions,
 } from 'devalue';
@@ -40,6 +41,15 @@ export interface Encoded {
   readonly flags: number;
 }
 
+/** The default codec with the option `types`. Unlike a {@link Codec}, it chooses the flags. */
+export interface TypedCodec {
+  toEncoded(value: unknown): Encoded;
+  fromEncoded(encoded: Encoded): unknown;
+}
+
+/** The codec of a cache; `undefined` is the default one. */
+export type AnyCodec<V> = Codec<V> | TypedCodec | undefined;
+
 /** Typed arrays by their flags. */
 const ARRAYS = new Map<number, new (buffer: ArrayBuffer) => ArrayBufferView | ArrayBuffer>([
   [16, Int8Array],
@@ -65,14 +75,13 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * Encodes a value.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`, with the cause.
  */
-export function encode<V>(key: string, value: V, own: Codec<V> | undefined): Encoded {
+export function encode<V>(key: string, value: V, own: AnyCodec<V>): Encoded {
   try {
     return own === undefined ? encodeStructured(value) : encodeOwn(value, own);
   } catch (cause) {
     throw new CacheSerializationError(
       'ERR_CACHE_SERIALIZATION',
-      `the value for ${describe(key)} cannot be sent: ${reason(cause)}; give plain data, or ` +
-        'a codec',
+      `the value for ${describe(key)} cannot be sent: ${refusal(cause)}`,
       { key, cause },
     );
   }
@@ -82,7 +91,7 @@ export function encode<V>(key: string, value: V, own: Codec<V> | undefined): Enc
  * Decodes a value.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`, with the cause.
  */
-export function decode<V>(key: string, encoded: Encoded, own: Codec<V> | undefined): V {
+export function decode<V>(key: string, encoded: Encoded, own: AnyCodec<V>): V {
   try {
     const value = own === undefined ? decodeStructured(encoded) : decodeOwn(encoded, own);
     if (value === undefined) {
@@ -93,13 +102,30 @@ export function decode<V>(key: string, encoded: Encoded, own: Codec<V> | undefin
     throw new CacheSerializationError(
       'ERR_CACHE_SERIALIZATION',
       `the value of ${describe(key)} cannot be read: ${reason(cause)}; delete the key, or ` +
-        'give the codec that wrote it',
+        'give the codec or the types that wrote it',
       { key, cause },
     );
   }
 }
 
-function encodeOwn<V>(value: V, own: Codec<V>): Encoded {
+/** Returns why a value cannot be encoded, and the remedy. */
+function refusal(cause: unknown): string {
+  const { message, value, path } = Object(cause) as Partial<DevalueError>;
+  if (message !== 'Cannot stringify arbitrary non-POJOs') {
+    return `${reason(cause)}; give plain data, or the option types or codec`;
+  }
+  // Libraries with minified classes, such as Prisma, keep the name in a tag.
+  const instance = value as { [Symbol.toStringTag]?: string; constructor?: { name?: string } };
+  const name = instance[Symbol.toStringTag] ?? instance.constructor?.name;
+  const what = `an instance of ${name === undefined || name === '' ? 'a class' : name}`;
+  const found = path ? `it holds ${what} at ${describe(path)}` : `it is ${what}`;
+  return `${found}; give plain data, or add the class to the option types`;
+}
+
+function encodeOwn<V>(value: V, own: Codec<V> | TypedCodec): Encoded {
+  if ('toEncoded' in own) {
+    return own.toEncoded(value);
+  }
   const bytes: unknown = own.encode(value);
   if (!isA(bytes, 'Uint8Array')) {
     throw new TypeError(`codec.encode gave ${describe(bytes)} instead of a Uint8Array`);
@@ -107,7 +133,10 @@ function encodeOwn<V>(value: V, own: Codec<V>): Encoded {
   return { bytes, flags: OWN_CODEC };
 }
 
-function decodeOwn<V>({ bytes, flags }: Encoded, own: Codec<V>): V {
+function decodeOwn<V>({ bytes, flags }: Encoded, own: Codec<V> | TypedCodec): unknown {
+  if ('toEncoded' in own) {
+    return own.fromEncoded({ bytes, flags });
+  }
   // Other Redis clients write bytes without flags of their own.
   if (flags !== OWN_CODEC && flags !== BYTES) {
     throw new TypeError('a client without your codec wrote it');
@@ -149,7 +178,11 @@ export function encodeStructured(value: unknown, writing = WRITING): Encoded {
  * decoded. The value shares no memory with `bytes`, which may be a view of a larger buffer, or a
  * `Buffer`, whose `slice()` does not copy.
  */
-export function decodeStructured({ bytes, flags }: Encoded, reading = READING): unknown {
+export function decodeStructured(
+  { bytes, flags }: Encoded,
+  reading = READING,
+  revivers = REVIVERS,
+): unknown {
   switch (flags) {
     case BYTES:
       return new Uint8Array(bytes);
@@ -158,7 +191,7 @@ export function decodeStructured({ bytes, flags }: Encoded, reading = READING): 
     case STRUCTURED:
       return unflatten(
         checkDecimals(JSON.parse(decoder.decode(bytes)) as unknown[]),
-        REVIVERS,
+        revivers,
         reading,
       );
     case ARRAY_BUFFER:
@@ -207,15 +240,19 @@ function checkDecimals<T>(flat: T): T {
 /** The name of the hexadecimal form in written data. */
 const HEX = 'Hex';
 
+/** devalue's reducers or revivers, by the names of their types. */
+export type Converters = Readonly<Record<string, (value: unknown) => unknown>>;
+
 /** Values that are written differently from devalue's default. */
-const REDUCERS = {
+export const REDUCERS: Converters = {
   [HEX]: (value: unknown): string | false => {
     const isLong = typeof value === 'bigint' && (value >= DECIMALS_END || value <= -DECIMALS_END);
     return isLong && value.toString(16);
   },
 };
 
-const REVIVERS = {
+/** The readers of {@link REDUCERS}. */
+export const REVIVERS: Converters = {
   [HEX]: (text: unknown): bigint => {
     if (typeof text !== 'string' || !/^-?[0-9a-f]+$/.test(text)) {
       throw new TypeError('it holds an invalid number');

@@ -38,5 +38,6 @@ export type {
   PortLike,
   ReadOptions,
   Transport,
+  ValueType,
   WriteOptions,
 } from './links/types.js';

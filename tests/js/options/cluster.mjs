@@ -142,6 +142,13 @@ const CLIENT = {
     }
     return cache.getStats().nearHits !== 0;
   }),
+  types: client(
+    { Buffer: { is: Buffer.isBuffer, encode: (bytes) => [...bytes], decode: Buffer.from } },
+    async (cache) => {
+      await cache.set('k', [Buffer.from('v')]);
+      return String(await cache.get('k'));
+    },
+  ),
   codec: client({ encode: () => new Uint8Array([1]), decode: () => 'mine' }, async (cache) => {
     await cache.set('k', 'v');
     return cache.get('k');

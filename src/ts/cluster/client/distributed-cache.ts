@@ -41,6 +41,7 @@ import {
 } from './call-options.js';
 import { mapLimited } from './concurrency.js';
 import { targetOf } from './entries.js';
+import { fitKey, fitTag } from './generated-keys.js';
 import { CacheOperations } from './operations.js';
 import {
   checkSuccession,
@@ -51,6 +52,7 @@ import {
 import { Quorum } from './quorum.js';
 import { EVENTS, NO_COUNTS, Scope, type Counts } from './scope.js';
 import { markerOf, readSettings, refuseLocalOptions, type Settings } from './settings.js';
+import { readTypes, ValueTypes } from './value-types.js';
 
 /** Last argument of a load: options, a TTL, or the `Date` of the deadline. */
 type LoadHow<V> = Duration | Date | LoadingOptions<V>;
@@ -85,9 +87,9 @@ class Parts<V> {
  *
  * Values are copied: what JSON can hold, and Map, Set, Date, BigInt, URL, typed arrays and
  * ArrayBuffer, `undefined`, NaN, -0 and cycles, as deep as the stack allows, up to 1 MiB each.
- * Class instances, functions, symbols, regular expressions and `__proto__` keys are refused with
- * `ERR_CACHE_SERIALIZATION`. A `Buffer` comes back as a `Uint8Array`. Keys are strings of at most
- * 1 KiB in UTF-8.
+ * Functions, symbols, regular expressions and `__proto__` keys are refused with
+ * `ERR_CACHE_SERIALIZATION`. So are class instances, and a `Buffer` comes back as a `Uint8Array`,
+ * unless the option `types` names them. Keys are strings of at most 1 KiB in UTF-8.
  *
  * Besides their own errors, all methods may reject with:
  * - {@link CacheQuorumError} `ERR_CACHE_QUORUM`: too few nodes answered within `timeout`; its
@@ -143,7 +145,17 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
         prefix,
         check: (options) => readLoading(this.#config, options),
         addPrefix: (keyPrefix) => keyPrefixes.add(keyPrefix),
+        fitKey: fitOwnKey.bind(this),
+        fitTag,
       };
+    };
+    const fitOwnKey = function (this: object, prefix: string, key: string): string {
+      return #scope in this ? fitKey(this.#scope.prefix, prefix, key) : key;
+    };
+    const asEntry = function (this: object, value: unknown): void {
+      if (#config in this && this.#config.codec instanceof ValueTypes) {
+        this.#config.codec.preferPlain(value);
+      }
     };
     const metrics = function (this: DistributedCache): object {
       const { root, namespace } = this.#scope;
@@ -162,6 +174,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     Object.defineProperties(DistributedCache.prototype, {
       [WRAP_HOST]: { value: wrapHost },
       [Symbol.for('tidecache.metrics')]: { value: metrics },
+      [Symbol.for('tidecache.fitKey')]: { value: fitOwnKey },
+      [Symbol.for('tidecache.asEntry')]: { value: asEntry },
       [Symbol.for('tidecache.namespace')]: { get: isNamespace },
       // Not an accessor of the class, so that a subclass may have a field of this name.
       closed: {
@@ -608,8 +622,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 function partsOf<V>(options: DistributedOptions<V> | EngineOptions<V>): Parts<V> {
   refuseLocalOptions(options);
   const settingsOf = readSettings(Object(options) as typeof options);
+  const types = readTypes(Object(options) as typeof options);
   const { backend, config } = backendOf(options);
-  const settings = settingsOf(config, backend);
+  const settings = settingsOf({ ...config, codec: types ?? config.codec }, backend);
   return new Parts({ ...options }, new CacheOperations(backend, settings), new Scope(settings));
 }
 

@@ -1,6 +1,6 @@
 /** Checks the options by which a distributed cache reaches its nodes or its engine. */
 
-import type { Codec } from '../../base/codec.js';
+import type { AnyCodec } from '../../base/codec.js';
 import { describe, kindOf, outOfRange, wrongType } from '../../base/errors.js';
 import { milliseconds, plainToken, readInteger } from '../../base/inputs.js';
 import { checkNames, readFlag } from '../../base/options.js';
@@ -32,7 +32,7 @@ export interface CacheConfig<V> {
   /** Whether writes can have a condition. */
   readonly canCompare?: boolean;
   readonly near: NearStore<V> | undefined;
-  readonly codec: Codec<V> | undefined;
+  readonly codec: AnyCodec<V>;
 }
 
 /** The checked options of a client of nodes. */
@@ -53,6 +53,7 @@ export const SHARED_NAMES: readonly (keyof SharedOptions)[] = [
   'logger',
   'enabled',
   'reservedPrefix',
+  'types',
 ];
 
 const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [

@@ -76,6 +76,26 @@ export interface NearStore<V> {
   clear(): Promise<void>;
 }
 
+/**
+ * How the option `types` stores the instances of a class.
+ *
+ * ```ts
+ * const Money: ValueType<Decimal, string> = {
+ *   is: (value) => value instanceof Decimal,
+ *   encode: (money) => money.toString(),
+ *   decode: (text) => new Decimal(text),
+ * };
+ * ```
+ */
+export interface ValueType<T = unknown, Data = unknown> {
+  /** Whether an object in a value has this type. */
+  is(value: object): boolean;
+  /** Returns data that the cache can store. It may hold values of types, but not `value` itself. */
+  encode(value: T): Data;
+  /** Returns the value. Any client with write access to the cache may have written the data. */
+  decode(data: Data): T;
+}
+
 /** Options of a distributed cache that are the same on nodes and on engines. */
 export interface SharedOptions extends Pick<
   CacheOptions<unknown>,
@@ -96,6 +116,12 @@ export interface SharedOptions extends Pick<
    * with that prefix. All clients must give the same. @defaultValue `''`
    */
   reservedPrefix?: string;
+  /**
+   * Classes that values may hold, such as `Decimal`, `Buffer` or the entities of an ORM, by a name
+   * that is stored with each instance. The first type that fits is used. Clients without a type
+   * cannot read its values, so add it together with a new namespace. Not together with `codec`.
+   */
+  types?: Readonly<Record<string, ValueType>>;
 }
 
 /** Options of a distributed cache. An unknown name is a `TypeError`. */

@@ -43,7 +43,8 @@ let wraps = 0;
  *
  * Default keys support strings, numbers, bigints, booleans, null, undefined, Dates, URLs, arrays,
  * plain objects, Maps and Sets, also nested. If the function is a method of a class and uses
- * `this`, each instance has its own results, unless `key` is given.
+ * `this`, each instance has its own results, unless `key` is given. A default key that is too long
+ * for a `DistributedCache` is replaced by its SHA-256.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: thrown by the wrapped function for arguments
  * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
  */
@@ -57,24 +58,27 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
   const resultOf = resultsOf(cache, fn, load);
+  const fit = options.key === undefined ? host.fitKey : undefined;
+  const fitted = (key: string): string => (fit === undefined ? key : fit(prefix, key));
+  const tagOf = (key: string): string => host.fitTag?.(host.prefix + key) ?? host.prefix + key;
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
     const key = keyOf(args);
     if (!methods.has(this, wrapped)) {
-      return resultOf(key, this, args);
+      return resultOf(fitted(key), this, args);
     }
     if (host.isShared) {
       warnOnce(`the results of ${fn.name || 'a method'} are lost at a restart; give it a key`);
     }
     const ownKey = `${prefix}@${instanceId(this)}${key.slice(prefix.length)}`;
     // `invalidate` removes the results of all instances by this tag.
-    return resultOf(ownKey, this, args, host.prefix + key);
+    return resultOf(fitted(ownKey), this, args, tagOf(key));
   }
   wrappers.set(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
     const key = keyOf(ownArgs(given, invalidate));
-    const others = methods.usesThis ? cache.invalidateTags(host.prefix + key) : 0;
-    const [isHeld, count] = await Promise.all([cache.delete(key), others]);
+    const others = methods.usesThis ? cache.invalidateTags(tagOf(key)) : 0;
+    const [isHeld, count] = await Promise.all([cache.delete(fitted(key)), others]);
     return isHeld || count !== 0;
   };
   return Object.assign(wrapped, { invalidate });

@@ -1,0 +1,194 @@
+/**
+ * The option `types`: the default codec with the program's own classes. A value of such a type is
+ * written as devalue writes the result of a reducer, `["NAME",INDEX]`, so a reader without that
+ * name fails.
+ */
+
+import { defaultStringifyOperations as plain, parse, stringify } from 'devalue';
+
+import { BYTES, STRUCTURED } from '../../base/codec-numbers.js';
+import {
+  decodeStructured,
+  encodeStructured,
+  READING,
+  reason,
+  REDUCERS,
+  REVIVERS,
+  WRITING,
+  type Converters,
+  type Encoded,
+  type TypedCodec,
+} from '../../base/codec.js';
+import { describe, kindOf, wrongType } from '../../base/errors.js';
+import { buffers, isA, isBuffer } from '../../base/platform.js';
+import { hasMethods } from '../links/addresses.js';
+import type { ValueType } from '../links/types.js';
+
+/** The names that the default codec writes by itself. */
+const RESERVED = [
+  /^(null|Object|BigInt|Hex|Date|Map|Set|RegExp|URL|URLSearchParams|ArrayBuffer|DataView)$/,
+  /^(Big)?(Int|Uint|Float)\d+(Clamped)?Array$|^Temporal\./,
+];
+
+/** Stands for data such as `0` and `''`, which devalue would take as "not of this type". */
+class Falsy {
+  readonly data: unknown;
+
+  constructor(data: unknown) {
+    this.data = data;
+  }
+}
+
+const unwrapped = (value: unknown): unknown => (value instanceof Falsy ? value.data : value);
+
+/** The default codec with further types. */
+export class ValueTypes implements TypedCodec {
+  readonly #types: readonly (readonly [name: string, type: ValueType])[];
+  readonly #revivers: Converters;
+  readonly #hasBuffer: boolean;
+  readonly #ofAdapters = new WeakSet<object>();
+
+  /** Checks the option. @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
+  constructor(types: unknown) {
+    if (Object.prototype.toString.call(types) !== '[object Object]') {
+      throw wrongType(`types is ${kindOf(types)}; give { NAME: { is, encode, decode } }`);
+    }
+    this.#types = Object.entries(types as Record<string, ValueType>);
+    this.#types.forEach(checkType);
+    this.#hasBuffer = Object.hasOwn(types as object, 'Buffer');
+    this.#revivers = this.#converters(REVIVERS, (name, type, data) => {
+      const value = inType(name, () => type.decode(data));
+      if (value === undefined) {
+        throw new TypeError(`decode of the type ${describe(name)} gave undefined`);
+      }
+      return value;
+    });
+  }
+
+  /** Lets the next write of an adapter's entry use types only if it fails without them. */
+  preferPlain(entry: unknown): void {
+    if (isObject(entry)) {
+      this.#ofAdapters.add(entry);
+    }
+  }
+
+  toEncoded(value: unknown): Encoded {
+    if (isObject(value) && this.#ofAdapters.delete(value)) {
+      try {
+        return encodeStructured(value);
+      } catch {
+        // The program has given the adapter an instance of a class.
+      }
+    }
+    const isBinary = ArrayBuffer.isView(value) || isA(value, 'ArrayBuffer');
+    const isBare = isBinary
+      ? isBuffer(value) || !this.#types.some(([name, type]) => is(name, type, value))
+      : !isObject(value);
+    return isBare
+      ? encodeStructured(value)
+      : { bytes: new TextEncoder().encode(this.#stringify(value)), flags: STRUCTURED };
+  }
+
+  fromEncoded(encoded: Encoded): unknown {
+    const value = decodeStructured(encoded, READING, this.#revivers);
+    // Bytes alone do not say whether they were a `Buffer`, which is a `Uint8Array` too.
+    return this.#hasBuffer && encoded.flags === BYTES
+      ? (buffers()?.from((value as Uint8Array).buffer) ?? value)
+      : value;
+  }
+
+  #stringify(value: unknown): string {
+    const typed = new Set<unknown>();
+    let isRepeated = false as boolean;
+    const reducers = this.#converters(REDUCERS, (name, type, item) => {
+      if (!is(name, type, item)) {
+        return false;
+      }
+      typed.add(item);
+      const data = inType(name, () => type.encode(item));
+      return data ? data : new Falsy(data);
+    });
+    const text = stringify(value, reducers, {
+      operations: {
+        ...WRITING.operations,
+        typeOf: (item) => plain.typeOf(unwrapped(item)),
+        toPrimitive: (item) => unwrapped(item) as never,
+        identify(item: unknown) {
+          isRepeated ||= typed.has(item);
+          return item;
+        },
+      },
+    });
+    if (isRepeated) {
+      this.#refuseCycles(text, typed.size);
+    }
+    return text;
+  }
+
+  /**
+   * Throws if one of the `count` typed values contains itself. devalue would revive it a second
+   * time, from data that is not complete yet.
+   */
+  #refuseCycles(text: string, count: number): void {
+    let revived = 0;
+    const revivers = this.#converters(REVIVERS, () => ++revived);
+    try {
+      parse(text, revivers, READING);
+    } catch {
+      // devalue finds a value that is its own data.
+      revived = Infinity;
+    }
+    if (revived > count) {
+      throw new TypeError('a value of one of the types contains itself; let encode leave that out');
+    }
+  }
+
+  /** Returns the codec's `own` converters, and one for each type. */
+  #converters(
+    own: Converters,
+    convert: (name: string, type: ValueType, item: unknown) => unknown,
+  ): Converters {
+    const added = this.#types.map(
+      ([name, type]) => [name, (item: unknown) => convert(name, type, item)] as const,
+    );
+    return { ...own, ...Object.fromEntries(added) };
+  }
+}
+
+/** Returns the codec for the options `types` and `codec`; `undefined` without `types`. */
+export function readTypes(options: { types?: unknown; codec?: unknown }): ValueTypes | undefined {
+  if (options.types !== undefined && options.codec !== undefined) {
+    throw wrongType('types adds to the default codec; give either types or codec');
+  }
+  return options.types === undefined ? undefined : new ValueTypes(options.types);
+}
+
+function checkType([name, type]: readonly [string, unknown]): void {
+  // devalue writes the name without escapes.
+  if (name === '' || JSON.stringify(name) !== `"${name}"`) {
+    throw wrongType(`types has the name ${describe(name)}; give one such as 'Decimal'`);
+  }
+  if (RESERVED.some((pattern) => pattern.test(name))) {
+    throw wrongType(`types has the name ${describe(name)}, which the codec uses; give another`);
+  }
+  if (!hasMethods(type, 'is', 'encode', 'decode')) {
+    throw wrongType(`the type ${describe(name)} is ${kindOf(type)}; give { is, encode, decode }`);
+  }
+}
+
+function is(name: string, type: ValueType, item: unknown): boolean {
+  return isObject(item) && !(item instanceof Falsy) && inType(name, () => type.is(item));
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+/** Calls a function of a type; its error names the type. */
+function inType<R>(name: string, call: () => R): R {
+  try {
+    return call();
+  } catch (cause) {
+    throw new TypeError(`the type ${describe(name)} failed: ${reason(cause)}`, { cause });
+  }
+}

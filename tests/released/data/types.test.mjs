@@ -1,0 +1,32 @@
+/** Clients of the releases beside one with the option `types`. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+
+import { Cluster } from '../../js/lib/cluster.mjs';
+import { EXAMPLES, TYPES } from '../../js/lib/value-types.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { loadReleased, RELEASES } from './lib/releases.mjs';
+
+const cluster = new Cluster({ ids: ['a'], maxTimeout: LONG_TIMEOUT_MS });
+const typed = cluster.client({ timeout: LONG_TIMEOUT_MS, types: TYPES });
+await cluster.warm();
+after(() => cluster.close());
+
+for (const release of RELEASES) {
+  test(`${release} refuses typed values, leaves them, and shares all others`, async (t) => {
+    const { DistributedCache } = await loadReleased(release, 'cluster');
+    const old = new DistributedCache({ nodes: [cluster.address('a')], timeout: LONG_TIMEOUT_MS });
+    t.after(() => old.close());
+    for (const { about, value } of EXAMPLES) {
+      await typed.set(about, value);
+      await assert.rejects(old.get(about), { code: 'ERR_CACHE_SERIALIZATION' });
+      await assert.rejects(old.getOrSet(about, assert.fail), { code: 'ERR_CACHE_SERIALIZATION' });
+      assert.deepEqual(await typed.get(about), value);
+    }
+    const row = { id: 1n, seen: new Date(0), bytes: Uint8Array.of(1) };
+    await typed.setMany({ new: row, whole: Buffer.of(1) });
+    await old.set('old', row);
+    const values = [await old.get('new'), await typed.get('old'), await old.get('whole')];
+    assert.deepEqual(values, [row, row, Uint8Array.of(1)]);
+  });
+}
