@@ -2,22 +2,32 @@
 
 import type { BatchLoaderOf } from './batch.js';
 import type { Loaded } from './load-types.js';
-import type { CacheEvents, CacheStats, Duration, Entry, Key, SetOptions } from './types.js';
+import type {
+  AvailabilityOptions,
+  CacheEvents,
+  CacheStats,
+  Duration,
+  Entry,
+  Key,
+  SetOptions,
+} from './types.js';
 
 type Storing = Pick<SetOptions, 'ttl' | 'tags' | 'staleWhileRevalidate' | 'staleIfError'>;
+type Writing = Storing & Pick<AvailabilityOptions, 'whenUnavailable'>;
 type Loading<V> = Duration | Date | CommonLoadOptions<V>;
 type CommonLoader<V, R = V> = (context: CommonContext<V>) => R | PromiseLike<R>;
 type Counter = 'hits' | 'misses' | 'hitRate' | 'staleHits' | 'loads' | 'loadErrors' | 'coalesced';
 
 /** The options of `getOrSet` in both classes; `LoadOptions` explains them. */
-type CommonLoadOptions<V> = Omit<Storing, 'ttl'> & {
-  ttl?: Duration | ((value: V) => Duration | Date | undefined);
-  refreshAhead?: number;
-  timeout?: Duration;
-  softTimeout?: Duration;
-  shouldCache?(value: V): boolean;
-  signal?: AbortSignal;
-};
+type CommonLoadOptions<V> = Omit<Storing, 'ttl'> &
+  AvailabilityOptions & {
+    ttl?: Duration | ((value: V) => Duration | Date | undefined);
+    refreshAhead?: number;
+    timeout?: Duration;
+    softTimeout?: Duration;
+    shouldCache?(value: V): boolean;
+    signal?: AbortSignal;
+  };
 
 /** The argument of a loader in both classes; `LoaderContext` explains it. */
 type CommonContext<V> = {
@@ -46,7 +56,10 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Resolves with the value; rejects with `ERR_CACHE_KEY_NOT_FOUND` on a miss. */
   getOrThrow(key: Key): Promise<V>;
   /** Resolves with an entry and its deadline; with a stale one only if `allowStale` is true. */
-  getEntry(key: Key, options?: { allowStale?: boolean }): Promise<Entry<V> | undefined>;
+  getEntry(
+    key: Key,
+    options?: { allowStale?: boolean } & AvailabilityOptions,
+  ): Promise<Entry<V> | undefined>;
   /** Resolves with a value or `undefined` for each key. */
   getMany(keys: Iterable<Key>): Promise<Map<Key, V | undefined>>;
   /** Resolves with a value or `defaultValue` for each key. */
@@ -54,11 +67,11 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Resolves with whether a fresh entry is held. */
   has(key: Key): Promise<boolean>;
   /** Stores a value; resolves with whether it was stored. */
-  set(key: Key, value: V, ttlOrOptions?: Duration | Date | Storing): Promise<boolean>;
+  set(key: Key, value: V, ttlOrOptions?: Duration | Date | Writing): Promise<boolean>;
   /** Stores several values. */
   setMany(
     entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
-    ttlOrOptions?: Duration | Date | Storing,
+    ttlOrOptions?: Duration | Date | Writing,
   ): Promise<void>;
   /** Resolves with the value that is held, else with the result of `loader`, which is stored. */
   getOrSet(key: Key, loader: CommonLoader<V>, options?: Loading<V>): Promise<V>;
@@ -89,7 +102,7 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Removes all entries. */
   clear(): Promise<void>;
   /** Returns a part of this cache with its own keys, statistics and `clear`. */
-  namespace(name: string, defaults?: Duration | Storing): CommonCache<V>;
+  namespace(name: string, defaults?: Duration | (Storing & AvailabilityOptions)): CommonCache<V>;
   /** Calls `listener` at each event. Returns a function that removes the listener. */
   on<E extends 'hit' | 'miss' | 'refresh' | 'error'>(
     event: E,

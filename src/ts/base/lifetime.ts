@@ -1,5 +1,6 @@
 /** Reads the options of a `set`, adds the defaults, and computes jitter and weight. */
 
+import { checkAvailability } from './availability.js';
 import { describe, outOfRange, wrongNumber, wrongType } from './errors.js';
 import { asOptions, milliseconds, readWindow, spanOf } from './inputs.js';
 import { checkNames, readFlag, type Config } from './options.js';
@@ -49,6 +50,8 @@ export const SET_NAMES = [
   'tags',
   'staleWhileRevalidate',
   'staleIfError',
+  'whenUnavailable',
+  'consistency',
   'ifAbsent',
   'ifVersion',
 ];
@@ -59,9 +62,10 @@ export const SET_NAMES = [
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range.
  */
 export function readLifetime(defaults: Defaults, given: SetHow | undefined): Lifetime {
-  const options = given === undefined ? given : asOptions(given);
+  const options: SetOptions | undefined = given === undefined ? given : asOptions(given);
   if (options !== undefined) {
     checkNames(options, SET_NAMES);
+    checkAvailability(options);
   }
   return lifetimeOf(defaults, options);
 }

@@ -3,6 +3,7 @@
  * served. docs/loading.md has them as a table.
  */
 
+import { checkAvailability } from './availability.js';
 import { asOptions, checkSignal, isKnownDuration, milliseconds, readWindow } from './inputs.js';
 import { lifetimeOf, SET_NAMES, unconditional, type Defaults, type Lifetime } from './lifetime.js';
 import type { LoadHow, LoadingOptions } from './load-types.js';
@@ -51,6 +52,7 @@ const NAMES = /* @__PURE__ */ SET_NAMES.concat([
 export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): CheckedLoad<V> {
   const given: LoadingOptions<V> = asOptions(how);
   checkNames(given, names);
+  checkAvailability(given);
   // A function is called later, with the loaded value.
   const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
   const { timeout, softTimeout, fresh = false, signal } = given;

@@ -6,6 +6,7 @@
  * that way warns only of the types that a mistaken caller would pass.
  */
 
+import { setsAvailability } from './availability.js';
 import { isItemOf } from './mapped-calls.js';
 import { isA } from './platform.js';
 import { warnOnce } from './warning.js';
@@ -43,10 +44,11 @@ const RULES: Readonly<Record<string, Rule>> = {
   entries: LISTING,
   items: LISTING,
   keys: LISTING,
-  getOrThrow: READING,
+  getOrThrow: [(surplus) => isNoIndex(surplus) && !setsAvailability(surplus), READING[1]],
   peek: READING,
   'sync.get': READING,
   take: READING,
+  touch: [(surplus) => !setsAvailability(surplus), OTHER[1]],
 };
 
 /**

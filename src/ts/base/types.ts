@@ -140,8 +140,19 @@ export const EvictionPolicy = {
 /** The name of a policy. */
 export type EvictionPolicy = (typeof EvictionPolicy)[keyof typeof EvictionPolicy];
 
+/**
+ * Options of a `DistributedCache`. A `TTLCache` ignores them in its calls and namespaces, so that
+ * one program runs on either class.
+ */
+export interface AvailabilityOptions {
+  /** What a distributed cache does in an outage. A `TTLCache` ignores it. */
+  whenUnavailable?: 'fail' | 'load';
+  /** How a distributed cache reads. A `TTLCache` ignores it. */
+  consistency?: 'one' | 'quorum' | 'all';
+}
+
 /** Options of one `set`. */
-export interface SetOptions {
+export interface SetOptions extends AvailabilityOptions {
   /** TTL of this entry. @defaultValue the cache's `defaultTtl` */
   ttl?: Duration;
   /** Whether each use restarts its TTL. @defaultValue the cache's `sliding` */
@@ -257,7 +268,10 @@ export interface SyncCache<V> {
   /** Returns the value. Neither counted nor a use. */
   peek(key: Key): V | undefined;
   /** Returns what `getEntry` of the cache resolves with. */
-  getEntry(key: Key, options?: { touch?: boolean; allowStale?: boolean }): Entry<V> | undefined;
+  getEntry(
+    key: Key,
+    options?: { touch?: boolean; allowStale?: boolean } & AvailabilityOptions,
+  ): Entry<V> | undefined;
   /** Removes an entry; returns whether a valid one was held. */
   delete(key: Key): boolean;
   /** Removes all entries. Counters stay. */

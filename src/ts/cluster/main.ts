@@ -31,6 +31,7 @@ export type {
   Loader,
   LoaderContext,
   LoadOptions,
+  NamespaceOptions,
   NearStore,
   NodeAddress,
   NodeHealth,

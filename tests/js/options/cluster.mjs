@@ -34,6 +34,11 @@ function withoutOne(cluster, options) {
   return cluster.client({ nodes, timeout: '1s', ...options });
 }
 
+/** Returns a client whose only node does not answer. */
+function unreachable(cluster, options) {
+  return cluster.client({ nodes: [cluster.silent('a').node], timeout: '100ms', ...options });
+}
+
 /** Returns an address of a node that passes everything on, late once there is a delay. */
 function slowAddress(cluster, id, delay) {
   const { far, node } = cluster.silent(id);
@@ -94,6 +99,10 @@ const SHARED = {
   logger: warmClient((seen) => ({ error: (error) => seen.push(error) }), failBehindStale),
   name: warmClient('users', failBehindStale),
   enabled: client(false, (cache) => cache.set('k', 'v')),
+  whenUnavailable: among((cluster, option) =>
+    unreachable(cluster, option('load')).getOrSet('k', () => 'v'),
+  ),
+  consistency: among((cluster, option) => withoutOne(cluster, option('all')).get('k')),
   reservedPrefix: warmClient('mine:', async (cache, _, cluster) => {
     await cache.set('k', 'v', { tags: ['t'] });
     return cluster.client().invalidateTags('t');
@@ -191,6 +200,7 @@ const calls = (use) => ({
     return Promise.race([use(cache, option(10)), elapse(300)]);
   }),
   signal: among((cluster, option) => use(cluster.client(), option(enough()))),
+  whenUnavailable: among((cluster, option) => use(cluster.client(), option('neither'))),
 });
 const reads = (use) => ({
   ...calls(use),
@@ -257,10 +267,7 @@ const loads = (ask) => ({
     await ask(cache, options);
     return cache.has('k');
   }),
-  whenUnavailable: among((cluster, option) => {
-    const nodes = [cluster.silent('a').node];
-    return ask(cluster.client({ nodes, timeout: '100ms' }), option('load'));
-  }),
+  whenUnavailable: calls(ask).whenUnavailable,
 });
 
 const METHODS = {
@@ -283,10 +290,18 @@ const METHODS = {
       (cache) => cache.namespace('n'),
     ),
     ifAbsent: writes((cache, options) => cache.namespace('n', options).set('k', 'v')).ifAbsent,
+    whenUnavailable: calls((cache, options) => cache.namespace('n', options).getOrSet('k', () => 1))
+      .whenUnavailable,
+    consistency: reads((cache, options) => cache.namespace('n', options).get('k')).consistency,
   },
   'DistributedCache.getOrSetEntry': loads((cache, options, loader = () => 'v') =>
     cache.getOrSetEntry('k', loader, options),
   ),
+  'DistributedCache.getOrThrow': reads((cache, options) => cache.getOrThrow('k', options)),
+  'DistributedCache.expire': {
+    ...calls((cache, options) => cache.expire('k', options)),
+    timeout: 'it is only checked',
+  },
   'DistributedCache.has': reads((cache, options) => cache.has('k', options)),
   'DistributedCache.getMany': reads((cache, options) => cache.getMany(['k'], options)),
   'DistributedCache.set': writes((cache, options) => cache.set('k', 'v', options)),
@@ -316,9 +331,17 @@ const METHODS = {
     await load().then(load);
   }),
   'Operations.set': Object.fromEntries(
-    ['ttl', 'sliding', 'tags', 'staleWhileRevalidate', 'staleIfError', 'ifAbsent', 'ifVersion'].map(
-      (name) => [name, 'it is what all caches have in common'],
-    ),
+    [
+      'ttl',
+      'sliding',
+      'tags',
+      'staleWhileRevalidate',
+      'staleIfError',
+      'ifAbsent',
+      'ifVersion',
+      'whenUnavailable',
+      'consistency',
+    ].map((name) => [name, 'it is what all caches have in common']),
   ),
 };
 

@@ -46,6 +46,12 @@ export async function inFolder(work) {
   }
 }
 
+/** The options of a distributed cache that a local one accepts. */
+export const IGNORED = {
+  whenUnavailable: 'a local cache has no outage',
+  consistency: 'a local cache has no replicas',
+};
+
 /**
  * What a `set` may ask for. `store(cache, options)` sets the key `a` by them, in the part of the
  * cache that `partOf` returns.
@@ -96,6 +102,7 @@ export const lives = (store, partOf = (cache) => cache) => ({
     await store(cache, option(version));
     return partOf(cache).get('a');
   },
+  ...IGNORED,
 });
 
 /** How a value is loaded; `ask(cache, loader, options)` asks for the key `a`. */

@@ -2,7 +2,7 @@
 import { load } from '../lib/package.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
 import { caches, ofBytes, policies } from './caches.mjs';
-import { KINDS, lives, loads, wraps } from './lives.mjs';
+import { IGNORED, KINDS, lives, loads, wraps } from './lives.mjs';
 import { testStories } from './table.mjs';
 
 const { TTLCache, TTLFIFOCache, TTLLFUCache, TTLLRUCache, cached, withCache } = await load();
@@ -16,6 +16,7 @@ const CLASSES = {
 
 /** What `getEntry` takes, of the object that `sideOf` returns for a cache. */
 const entries = (sideOf) => ({
+  ...IGNORED,
   touch: async (option, make) => {
     const { cache } = make();
     await sideOf(cache).getEntry('a', option(true));

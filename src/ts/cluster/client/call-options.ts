@@ -1,23 +1,40 @@
 /** Checks the options of a distributed cache's calls, by the rules of local caches. */
 
-import { CacheError, describe, wrongType } from '../../base/errors.js';
+import { checkAvailability } from '../../base/availability.js';
+import { CacheError } from '../../base/errors.js';
 import { asOptions, checkSignal, milliseconds, spanOf } from '../../base/inputs.js';
 import { defaultsOf, lifetimeOf, type Lifetime } from '../../base/lifetime.js';
 import { readLoad, type CheckedLoad } from '../../base/load-rules.js';
 import { checkNames } from '../../base/options.js';
-import type { Duration } from '../../base/types.js';
+import type { AvailabilityOptions, Duration } from '../../base/types.js';
 import { checkAborted } from '../../base/waiting.js';
 import { READ_ALL, READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
 import type {
   CallOptions,
-  Consistency,
   EntryOptions,
   LoadingOptions,
+  NamespaceOptions,
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
 import { finite, readTtl, type CacheConfig, type Call, type Reading } from './options.js';
 import { markersOf, type Settings } from './settings.js';
+
+/** The checked options `whenUnavailable` and `consistency`. */
+export interface Availability {
+  /** Whether a call resolves although the nodes or the engine cannot be reached. */
+  readonly loadsWhenUnavailable: boolean;
+  readonly consistency: number;
+}
+
+/** What the calls of a cache or a namespace inherit. */
+export interface Inherited<V> extends Settings<V>, Availability {}
+
+/** A checked call of the program. */
+export interface CheckedCall extends Call, Pick<Availability, 'loadsWhenUnavailable'> {}
+
+/** A checked read of the program. */
+export interface CheckedRead extends Call, Availability {}
 
 /** How an entry is stored. */
 interface Layout {
@@ -28,7 +45,7 @@ interface Layout {
 }
 
 /** A checked `set`. */
-export interface Setting extends Layout, Call {}
+export interface Setting extends Layout, CheckedCall {}
 
 /** How a loaded value is stored. */
 export interface Storing<V> extends Layout {
@@ -45,6 +62,8 @@ export interface Loading<V> {
   readonly isPlain: boolean;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
   readonly loadsWhenUnavailable: boolean;
+  /** Whether also if they refuse the client: since 0.1.0 a single load may ask for that. */
+  readonly loadsWhenRefused: boolean;
 }
 
 /** Options of local caches that neither nodes nor engines support, with the reason. */
@@ -57,40 +76,71 @@ const UNSUPPORTED = /* @__PURE__ */ Object.entries({
 /** Options that only engines support. */
 const CONDITIONS = ['ifAbsent', 'ifVersion'];
 const OF_ENTRIES = ['ttl', 'tags', 'staleWhileRevalidate', 'staleIfError'];
-const OF_READS = ['consistency', 'timeout', 'signal'];
-const OF_WRITES = /* @__PURE__ */ OF_ENTRIES.concat(CONDITIONS, 'timeout', 'signal');
+const OF_CALLS = ['whenUnavailable', 'timeout', 'signal'];
+const OF_READS = /* @__PURE__ */ ['consistency'].concat(OF_CALLS);
+const OF_WRITES = /* @__PURE__ */ OF_ENTRIES.concat(CONDITIONS, OF_CALLS);
+const OF_NAMESPACES = /* @__PURE__ */ OF_ENTRIES.concat(
+  'ifAbsent',
+  'whenUnavailable',
+  'consistency',
+);
 const OF_LOADS = /* @__PURE__ */ OF_ENTRIES.concat(OF_READS, [
   'refreshAhead',
   'softTimeout',
   'shouldCache',
-  'whenUnavailable',
 ]);
 
-const READS = new Map([
-  ['one', READ_ONE],
-  ['quorum', READ_QUORUM],
-  ['all', READ_ALL],
-]);
+const READS = { one: READ_ONE, quorum: READ_QUORUM, all: READ_ALL };
+
+/**
+ * Returns the checked defaults of a cache, or of a namespace in `outer`.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the consistency `all` on an engine.
+ */
+export function readAvailability(
+  options: AvailabilityOptions,
+  isOnEngine: boolean,
+  outer: Availability = { loadsWhenUnavailable: false, consistency: READ_QUORUM },
+): Availability {
+  if (isOnEngine && options.consistency === 'all') {
+    const message = "engines do not support the consistency 'all'; leave it out";
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', message);
+  }
+  return availabilityOf(outer, options);
+}
 
 /** Returns the checked options of a call that neither reads a value nor writes one. */
-export function readCall(config: CacheConfig<unknown>, options: CallOptions = {}): Call {
-  checkNames(options, ['timeout', 'signal']);
-  return callOf(config, options);
+export function readCall(settings: Inherited<unknown>, options: CallOptions = {}): CheckedCall {
+  checkNames(options, OF_CALLS);
+  return callOf(settings, options);
 }
 
 /** Returns the checked options of a read, which may also have the name `other`. */
-export function readReading(
-  config: CacheConfig<unknown>,
+export function readRead(
+  settings: Inherited<unknown>,
   options?: ReadOptions,
   other?: string,
-): Reading {
+): CheckedRead {
   if (options === undefined) {
-    return { timeout: config.timeout, signal: undefined, consistency: READ_QUORUM };
+    const { timeout, consistency, loadsWhenUnavailable } = settings;
+    return { timeout, signal: undefined, consistency, loadsWhenUnavailable };
   }
   checkNames(options, other === undefined ? OF_READS : [...OF_READS, other]);
-  const consistency = readConsistency(options.consistency);
-  const { timeout, signal } = callOf(config, options);
-  return { timeout, signal, consistency };
+  return callOf(settings, options);
+}
+
+/** Returns how the cache reads for its own use: by a quorum, whatever its default is. */
+export function readReading(
+  config: CacheConfig<unknown>,
+  { timeout }: Pick<Call, 'timeout'> = config,
+): Reading {
+  return { timeout, signal: undefined, consistency: READ_QUORUM };
+}
+
+/** Returns an argument if it is options. Anything else in its place is a surplus argument. */
+export function optionsIn(given: unknown): ReadOptions | undefined {
+  const isOptions =
+    areReadOptions(given) && Object.keys(given).every((name) => OF_READS.includes(name));
+  return isOptions ? given : undefined;
 }
 
 /** Whether the second of two arguments of `getMany` is its options, and not a default value. */
@@ -107,24 +157,30 @@ export function areReadOptions(given: unknown): given is ReadOptions {
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
  */
 export function readSetting(
-  settings: Settings<unknown>,
+  settings: Inherited<unknown>,
   given?: Duration | Date | WriteOptions,
   names = OF_WRITES,
 ): Setting {
   const options: WriteOptions = asOptions(given);
   checkSupported(options, settings.canCompare === true);
   checkNames(options, names);
-  const { timeout, signal } = callOf(settings, options);
+  const { timeout, signal, loadsWhenUnavailable: loads } = callOf(settings, options);
   const { lifetime, markers, hasEnvelope } = layoutOf(settings, lifetimeOf(settings, options));
-  return { lifetime, markers, hasEnvelope, timeout, signal };
+  // The result of a conditional write has to say whether its condition was met.
+  const loadsWhenUnavailable = loads && !lifetime.conditional;
+  return { lifetime, markers, hasEnvelope, timeout, signal, loadsWhenUnavailable };
 }
 
 /** Returns the checked defaults of a namespace. */
-export function readDefaults(
-  settings: Settings<unknown>,
-  given?: Duration | EntryOptions,
-): Lifetime {
-  return readSetting(settings, given, [...OF_ENTRIES, 'ifAbsent']).lifetime;
+export function readDefaults<V>(
+  settings: Inherited<V>,
+  given?: Duration | NamespaceOptions,
+): Partial<Inherited<V>> {
+  const options: NamespaceOptions = asOptions(given);
+  return {
+    ...defaultsOf(readSetting(settings, options, OF_NAMESPACES).lifetime),
+    ...readAvailability(options, settings.canCompare === true, settings),
+  };
 }
 
 /**
@@ -132,17 +188,13 @@ export function readDefaults(
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option that this cache does not support.
  */
 export function readLoading<V>(
-  settings: Settings<unknown>,
+  settings: Inherited<unknown>,
   given?: Duration | Date | LoadingOptions<V>,
 ): Loading<V> {
   const options: LoadingOptions<V> = asOptions(given);
   checkSupported(options);
   const rules = readLoad(settings, options, OF_LOADS);
-  const { whenUnavailable = 'fail' } = options;
-  if (whenUnavailable !== 'fail' && whenUnavailable !== 'load') {
-    throw wrongType(`whenUnavailable is ${describe(whenUnavailable)}; give 'fail' or 'load'`);
-  }
-  const consistency = readConsistency(options.consistency);
+  const { consistency, loadsWhenUnavailable } = availabilityOf(settings, options);
   const { lifetime, markers, hasEnvelope: isNeeded } = layoutOf(settings, rules.lifetime);
   // The envelope has the TTL, of which `refreshAhead` is a part.
   const hasEnvelope = isNeeded || rules.refreshAhead !== undefined;
@@ -151,7 +203,8 @@ export function readLoading<V>(
     storing: { lifetime, markers, hasEnvelope, ttlOf: lateTtl(options.ttl) },
     reading: { timeout: settings.timeout, signal: rules.signal, consistency },
     isPlain: !hasEnvelope && rules.softTimeout === Infinity,
-    loadsWhenUnavailable: whenUnavailable === 'load',
+    loadsWhenUnavailable,
+    loadsWhenRefused: loadsWhenUnavailable && !settings.loadsWhenUnavailable,
   };
 }
 
@@ -200,10 +253,25 @@ export function ttlOf(
   return ttl === undefined ? defaultTtl : readTtl(spanOf(ttl), 'ttl', maxTtl);
 }
 
-function callOf(config: CacheConfig<unknown>, { timeout, signal }: CallOptions): Call {
+function callOf(settings: Inherited<unknown>, options: ReadOptions): CheckedRead {
+  const { consistency, loadsWhenUnavailable } = availabilityOf(settings, options);
+  const { timeout, signal } = options;
   return {
-    timeout: timeout === undefined ? config.timeout : finite(timeout, 'timeout'),
+    timeout: timeout === undefined ? settings.timeout : finite(timeout, 'timeout'),
     signal: readSignal(signal),
+    consistency,
+    loadsWhenUnavailable,
+  };
+}
+
+/** The nearest setting wins. */
+function availabilityOf(outer: Availability, options: AvailabilityOptions): Availability {
+  checkAvailability(options);
+  const { whenUnavailable, consistency } = options;
+  return {
+    loadsWhenUnavailable:
+      whenUnavailable === undefined ? outer.loadsWhenUnavailable : whenUnavailable === 'load',
+    consistency: consistency === undefined ? outer.consistency : READS[consistency],
   };
 }
 
@@ -222,14 +290,6 @@ function layoutOf(settings: Settings<unknown>, given: Lifetime): Layout {
   const lifetime = ttl === given.ttl ? given : { ...given, ttl };
   const markers = markersOf(settings, lifetime.tags);
   return { lifetime, markers, hasEnvelope: lifetime.window > 0 || markers.length > 0 };
-}
-
-function readConsistency(consistency: Consistency = 'quorum'): number {
-  const kind = READS.get(consistency);
-  if (kind === undefined) {
-    throw wrongType(`consistency is ${describe(consistency)}; give 'one', 'quorum' or 'all'`);
-  }
-  return kind;
 }
 
 function checkSupported(options: object, canCompare = false): void {

@@ -1,5 +1,6 @@
 /** `DistributedCache`: the public client of a cluster. */
 
+import { setsAvailability } from '../../base/availability.js';
 import { WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
 import { supportUsing } from '../../base/dispose.js';
 import { CacheError, CacheKeyError, className, describe, wrongType } from '../../base/errors.js';
@@ -18,11 +19,11 @@ import type {
   DistributedEvents,
   DistributedOptions,
   DistributedStats,
-  EntryOptions,
   Loader,
   LoaderOf,
   LoadingOptions,
   LoadOptions,
+  NamespaceOptions,
   NodeHealth,
   ReadOptions,
   WriteOptions,
@@ -30,12 +31,15 @@ import type {
 import { BACKEND, type Backend, type BackendEngine, type EngineOptions } from './backend.js';
 import {
   areReadOptions,
+  optionsIn,
+  readAvailability,
   readCall,
   readDefaults,
   readLoading,
-  readReading,
+  readRead,
   readSetting,
   ttlOf,
+  type Inherited,
   type Loading,
   type Setting,
 } from './call-options.js';
@@ -51,7 +55,7 @@ import {
 } from './options.js';
 import { Quorum } from './quorum.js';
 import { EVENTS, NO_COUNTS, Scope, type Counts } from './scope.js';
-import { markerOf, readSettings, refuseLocalOptions, type Settings } from './settings.js';
+import { markerOf, readSettings, refuseLocalOptions } from './settings.js';
 import { readTypes, ValueTypes } from './value-types.js';
 
 /** Last argument of a load: options, a TTL, or the `Date` of the deadline. */
@@ -81,9 +85,10 @@ class Parts<V> {
  * await users.get('ada'); // { name: 'Ada' }
  * ```
  *
- * A miss is `undefined`, and always possible; a failure of the nodes is never reported as a miss.
- * No hit is older than a write that was acknowledged before the read began. It is not linearizable,
- * so do not use it for locks or counters. Of two concurrent writes, either may win.
+ * A miss is `undefined`, and always possible. By default a failure of the nodes is never reported
+ * as a miss (see `whenUnavailable`), and no hit is older than a write that was acknowledged before
+ * the read began (see `consistency`). It is not linearizable, so do not use it for locks or
+ * counters. Of two concurrent writes, either may win.
  *
  * Values are copied: what JSON can hold, and Map, Set, Date, BigInt, URL, typed arrays and
  * ArrayBuffer, `undefined`, NaN, -0 and cycles, as deep as the stack allows, up to 1 MiB each.
@@ -105,7 +110,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   readonly #options: DistributedOptions<V> | EngineOptions<V>;
   readonly #operations: CacheOperations<V>;
   readonly #scope: Scope<V>;
-  readonly #config: Settings<V>;
+  readonly #config: Inherited<V>;
   /** The options of calls without any. */
   #plainSetting: Setting | undefined;
   #plainLoading: Loading<V> | undefined;
@@ -229,7 +234,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   get<D>(key: Key, defaultValue: D, options?: ReadOptions): Promise<V | D>;
   async get<D>(key: Key, defaultValue?: D, options?: ReadOptions): Promise<V | D | undefined> {
     const isMapped = isMapCallback(key, defaultValue, options, DistributedCache.prototype.get);
-    const reading = readReading(this.#config, isMapped ? undefined : options);
+    const reading = readRead(this.#config, isMapped ? undefined : options);
     const value = await this.#operations.get(targetOf(this.#scope, key), reading);
     return value === undefined && !isMapped ? defaultValue : value;
   }
@@ -238,9 +243,14 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * Resolves with the value. Counts a hit or miss.
    * @throws {CacheKeyError} `ERR_CACHE_KEY_NOT_FOUND`: no live entry is held.
    */
-  async getOrThrow(key: Key): Promise<V> {
-    warnOfSurplus('getOrThrow', 1, arguments);
-    const value = await this.get(key);
+  getOrThrow(key: Key, options: ReadOptions): Promise<V>;
+  // The released signature is the last, which `map` and `Parameters` see.
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
+  getOrThrow(key: Key): Promise<V>;
+  async getOrThrow(key: Key, given: unknown = undefined): Promise<V> {
+    const options = optionsIn(given);
+    warnOfSurplus('getOrThrow', options ? 2 : 1, arguments);
+    const value = await (options ? this.get(key, undefined, options) : this.get(key));
     if (value === undefined) {
       const message = `there is no live entry for ${describe(key)}`;
       throw new CacheKeyError('ERR_CACHE_KEY_NOT_FOUND', message, { key });
@@ -264,7 +274,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     list?: unknown,
   ): Promise<Entry<V> | undefined> {
     const given = unlessMapIndex(key, options, list, DistributedCache.prototype.getEntry);
-    const reading = readReading(this.#config, given, 'allowStale');
+    const reading = readRead(this.#config, given, 'allowStale');
     const allowStale = readFlag(given?.allowStale ?? false, 'allowStale');
     return this.#operations.entry(targetOf(this.#scope, key), reading, allowStale);
   }
@@ -292,7 +302,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   has(key: Key, options?: ReadOptions): Promise<boolean>;
   async has(key: Key, options?: ReadOptions, list?: unknown): Promise<boolean> {
     const given = unlessMapIndex(key, options, list, DistributedCache.prototype.has);
-    return this.#operations.has(targetOf(this.#scope, key), readReading(this.#config, given));
+    return this.#operations.has(targetOf(this.#scope, key), readRead(this.#config, given));
   }
 
   /**
@@ -320,24 +330,34 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * Makes all entries with one of these tags a miss, for all clients and in all namespaces. Takes
    * two round trips for any number of entries. Resolves with how many of the tags were in use.
    */
-  async invalidateTags(...tags: string[]): Promise<number> {
-    return this.#operations.invalidate(readTags(tags).map(markerOf), true, readCall(this.#config));
+  invalidateTags(...tagsAndOptions: [...tags: string[], options: CallOptions]): Promise<number>;
+  invalidateTags(...tags: string[]): Promise<number>;
+  async invalidateTags(...given: unknown[]): Promise<number> {
+    const last = given.at(-1);
+    const options =
+      areReadOptions(last) && (given.length > 1 || setsAvailability(last)) ? last : undefined;
+    const tags = readTags((options ? given.slice(0, -1) : given) as string[]);
+    return this.#operations.invalidate(tags.map(markerOf), true, readCall(this.#config, options));
   }
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
-  async expire(key: Key): Promise<boolean> {
+  expire(key: Key, options: CallOptions): Promise<boolean>;
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
+  expire(key: Key): Promise<boolean>;
+  async expire(key: Key, given: unknown = undefined): Promise<boolean> {
     warnOfSurplus('expire', 1, arguments);
+    readRead(this.#config, optionsIn(given));
     return this.#operations.expire(targetOf(this.#scope, key));
   }
 
   /**
-   * Returns a part of this cache with its own keys, statistics and `clear`, whose entries have
-   * these `defaults`. All clients that use the name share it. The connections are those of this
-   * cache.
+   * Returns a part of this cache with its own keys, statistics and `clear`, whose entries and calls
+   * have these `defaults`. All clients that use the name share it. The connections are those of
+   * this cache.
    */
   namespace<W extends V = V>(
     name: string,
-    defaults?: Duration | (EntryOptions & Pick<WriteOptions, 'ifAbsent'>),
+    defaults?: Duration | NamespaceOptions,
   ): DistributedCache<W> {
     const scope = this.#scope.child(readString(name, 'name'), readDefaults(this.#config, defaults));
     return new DistributedCache<W>(new Parts(this.#options, this.#operations, scope) as never);
@@ -368,7 +388,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   getMany(keys: Iterable<Key>, options?: ReadOptions): Promise<Map<Key, V | undefined>>;
   /**
    * Resolves with a value or `defaultValue` for each key. Without a third argument, `{}` and an
-   * object with `consistency`, `timeout` or `signal` are the options.
+   * object with `consistency`, `whenUnavailable`, `timeout` or `signal` are the options.
    */
   getMany<D>(keys: Iterable<Key>, defaultValue: D, options?: ReadOptions): Promise<Map<Key, V | D>>;
   // The released signature is also the last, which `ReturnType` and `Parameters` see.
@@ -385,7 +405,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
         ? [undefined, second]
         : [second, third];
     const wanted = readKeys(keys);
-    const reading = readReading(this.#config, options);
+    const reading = readRead(this.#config, options);
     const values = await mapLimited(wanted, (key) =>
       this.#operations.get(targetOf(this.#scope, key), reading),
     );
@@ -623,9 +643,11 @@ function partsOf<V>(options: DistributedOptions<V> | EngineOptions<V>): Parts<V>
   refuseLocalOptions(options);
   const settingsOf = readSettings(Object(options) as typeof options);
   const types = readTypes(Object(options) as typeof options);
+  const availability = readAvailability(Object(options) as typeof options, isOnEngine(options));
   const { backend, config } = backendOf(options);
   const settings = settingsOf({ ...config, codec: types ?? config.codec }, backend);
-  return new Parts({ ...options }, new CacheOperations(backend, settings), new Scope(settings));
+  const scope = new Scope({ ...settings, ...availability });
+  return new Parts({ ...options }, new CacheOperations(backend, settings), scope);
 }
 
 function backendOf<V>(options: DistributedOptions<V> | EngineOptions<V>): {

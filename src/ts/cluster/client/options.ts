@@ -53,6 +53,8 @@ export const SHARED_NAMES: readonly (keyof SharedOptions)[] = [
   'logger',
   'enabled',
   'reservedPrefix',
+  'whenUnavailable',
+  'consistency',
   'types',
 ];
 

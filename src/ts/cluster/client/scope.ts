@@ -5,15 +5,15 @@
  */
 
 import { CacheError, CacheKeyError, describe, wrongKey, wrongType } from '../../base/errors.js';
-import { defaultsOf, type Lifetime } from '../../base/lifetime.js';
 import { needFunction } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
 import type { Key } from '../../base/types.js';
 import { LogLimiter } from '../../base/warning.js';
 import type { DistributedEvents, DistributedStats } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
+import type { Inherited } from './call-options.js';
 import { TAG_BYTES_MAX } from './envelope.js';
-import { checkText, encodedKey, type Settings } from './settings.js';
+import { checkText, encodedKey } from './settings.js';
 
 /** The counters of a client. */
 export type Counts = { -readonly [C in Exclude<keyof DistributedStats, 'hitRate'>]: number };
@@ -61,7 +61,7 @@ interface Listener {
 
 /** The internals of one `DistributedCache` object. */
 export class Scope<V> {
-  readonly settings: Settings<V>;
+  readonly settings: Inherited<V>;
   readonly root: Scope<V>;
   /** The start of its keys in the backend. */
   readonly prefix: string;
@@ -73,7 +73,7 @@ export class Scope<V> {
   readonly #listeners: Map<CallEvent, Set<Listener>>;
   #forMetrics: object | undefined;
 
-  constructor(settings: Settings<V>, root?: Scope<V>, path: readonly string[] = []) {
+  constructor(settings: Inherited<V>, root?: Scope<V>, path: readonly string[] = []) {
     this.settings = settings;
     this.root = root ?? this;
     this.#path = path;
@@ -92,12 +92,12 @@ export class Scope<V> {
     }
   }
 
-  /** Returns a namespace in this one, whose entries have this lifetime by default. */
-  child(name: string, lifetime: Lifetime): Scope<V> {
+  /** Returns a namespace in this one, with these defaults. */
+  child(name: string, defaults: Partial<Inherited<V>>): Scope<V> {
     const path = [...this.#path, name];
     const text = JSON.stringify(path);
     checkText(text, 'the path of the namespace', TAG_BYTES_MAX);
-    const settings = { ...this.settings, ...defaultsOf(lifetime), ownMarkers: [`n${text}`] };
+    const settings = { ...this.settings, ...defaults, ownMarkers: [`n${text}`] };
     return new Scope(settings, this.root, path);
   }
 

@@ -117,6 +117,19 @@ export interface SharedOptions extends Pick<
    */
   reservedPrefix?: string;
   /**
+   * What calls do while the nodes or the engine are unavailable; namespaces, cached functions and
+   * adapters inherit it. `'fail'`: they reject. `'load'`: reads are misses, loaders run, and writes
+   * and removals resolve. The client then owes a removal of the key, tag or namespace, and repeats
+   * it until it is acknowledged or the process ends. Conditional writes and `connect` still reject.
+   * @defaultValue `'fail'`
+   */
+  whenUnavailable?: 'fail' | 'load';
+  /**
+   * How many replicas reads and loads ask; with `'one'` a near copy may answer. Namespaces, cached
+   * functions and adapters inherit it. @defaultValue `'quorum'`
+   */
+  consistency?: Consistency;
+  /**
    * Classes that values may hold, such as `Decimal`, `Buffer` or the entities of an ORM, by a name
    * that is stored with each instance. The first type that fits is used. Clients without a type
    * cannot read its values, so add it together with a new namespace. Not together with `codec`.
@@ -176,11 +189,16 @@ export interface CallOptions {
   timeout?: Duration;
   /** Aborts the wait, not the operation: a write that was sent may still take effect. */
   signal?: AbortSignal;
+  /**
+   * Whether the call rejects in an outage. With `'load'` a read is a miss, and a write or removal
+   * resolves and leaves a removal owed. @defaultValue that of the namespace or the cache
+   */
+  whenUnavailable?: 'fail' | 'load';
 }
 
 /** Options of one read. */
 export interface ReadOptions extends CallOptions {
-  /** How many replicas are asked. @defaultValue `'quorum'` */
+  /** How many replicas are asked. @defaultValue that of the namespace or the cache */
   consistency?: Consistency;
 }
 
@@ -197,6 +215,11 @@ export interface WriteOptions extends CallOptions, EntryOptions {
   /** On engines only, stores only if the entry has this version, from `getEntry`. */
   ifVersion?: Version;
 }
+
+/** The defaults of a namespace; those that it lacks come from the cache or namespace around it. */
+export type NamespaceOptions = EntryOptions &
+  Pick<WriteOptions, 'ifAbsent'> &
+  Pick<SharedOptions, 'whenUnavailable' | 'consistency'>;
 
 /** Argument of a loader. */
 export interface LoaderContext<V> {
@@ -235,7 +258,10 @@ export interface LoadOptions<V> extends EntryOptions {
   timeout?: Duration;
   /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
   softTimeout?: Duration;
-  /** How many replicas are asked; with `'one'` a near copy may answer. @defaultValue `'quorum'` */
+  /**
+   * How many replicas are asked; with `'one'` a near copy may answer.
+   * @defaultValue that of the namespace or the cache
+   */
   consistency?: Consistency;
   /** Whether the value is stored; it is returned in either case. @defaultValue always */
   shouldCache?(value: V): boolean;
@@ -244,7 +270,7 @@ export interface LoadOptions<V> extends EntryOptions {
    * all the same, once per key and client at a time, and its value is not stored. After three
    * timeouts it runs at once, until the cache answers a probe. With `near` and the consistency
    * `'one'`, the value is kept locally during the outage, for at most a minute.
-   * @defaultValue `'fail'`
+   * @defaultValue that of the namespace or the cache
    */
   whenUnavailable?: 'fail' | 'load';
   /** Ends the waiting of this call; the load continues for other callers. */

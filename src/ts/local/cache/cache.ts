@@ -7,6 +7,7 @@
  * or `clear` does not wait for them, and cancels the sets of its keys whose hooks still run.
  */
 
+import { setsAvailability } from '../../base/availability.js';
 import { supportUsing } from '../../base/dispose.js';
 import {
   CacheError,
@@ -23,6 +24,7 @@ import { isMapCallback, stackOf, unlessMapIndex } from '../../base/mapped-calls.
 import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
 import { warnOfSurplus } from '../../base/surplus.js';
 import type {
+  AvailabilityOptions,
   CacheEvents,
   CacheOptions,
   CacheStats,
@@ -237,7 +239,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    */
   async getEntry(
     key: Key,
-    options: { touch?: boolean; allowStale?: boolean } = {},
+    options: { touch?: boolean; allowStale?: boolean } & AvailabilityOptions = {},
   ): Promise<Entry<V> | undefined> {
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#scope.view(store).getEntry(key, options);
@@ -301,7 +303,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     given?: D,
     list?: unknown,
   ): Promise<Map<Key, V | D | undefined>> {
-    const defaultValue = unlessMapIndex(keys, given, list, TTLCache.prototype.getMany);
+    const value = list === undefined && setsAvailability(given) ? undefined : given;
+    const defaultValue = unlessMapIndex(keys, value, list, TTLCache.prototype.getMany);
     const wanted = readKeys(keys);
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const found = new Map<Key, V | D | undefined>();
@@ -649,7 +652,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Removes all entries with one of these tags, in all namespaces; resolves with their number. */
   async invalidateTags(...tags: string[]): Promise<number> {
-    const wanted = readTags(tags);
+    const wanted = readTags(setsAvailability(tags.at(-1)) ? tags.slice(0, -1) : tags);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.invalidateTags(wanted));
   }

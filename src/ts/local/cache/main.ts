@@ -20,6 +20,7 @@ export type { CacheErrorCode } from '../../base/errors.js';
 export type { PairStore, Storage } from '../../base/storage.js';
 export { EvictionPolicy } from '../../base/types.js';
 export type {
+  AvailabilityOptions,
   CacheEvents,
   CacheOptions,
   CacheStats,

@@ -11,6 +11,7 @@
  * and every read that is neither a plain hit nor a plain miss, goes through `readSlowly`.
  */
 
+import { checkAvailability } from '../../base/availability.js';
 import { READINGS, coarse, platformDateNow } from '../../base/clock.js';
 import { CacheSerializationError, describe, wrongKey, wrongType } from '../../base/errors.js';
 import { checkPair } from '../../base/inputs.js';
@@ -146,7 +147,8 @@ export class Store<V> implements SyncCache<V> {
     key: string,
     options: Parameters<SyncCache<V>['getEntry']>[1] = {},
   ): Entry<V> | undefined {
-    checkNames(options, ['touch', 'allowStale']);
+    checkNames(options, ['touch', 'allowStale', 'whenUnavailable', 'consistency']);
+    checkAvailability(options);
     const { touch = false, allowStale = false } = options;
     readFlag(touch, 'touch');
     readFlag(allowStale, 'allowStale');

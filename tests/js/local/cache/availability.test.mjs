@@ -1,0 +1,65 @@
+/** A local cache accepts and ignores `whenUnavailable` and `consistency`. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load } from '../../lib/package.mjs';
+
+const { TTLCache, withCache } = await load();
+
+const BOTH = { whenUnavailable: 'load', consistency: 'one' };
+
+/** Resolves with the results of all calls; `more` is empty, or has the options for each. */
+async function resultsOf(root, ...more) {
+  const cache = root.namespace('n', ...more);
+  const options = { tags: ['t'], ...more[0] };
+  const double = withCache(cache, (number) => 2 * number, ...more);
+  return [
+    await cache.set('a', 1, options),
+    await cache.setMany({ b: 2, c: 3, d: 4 }, ...more),
+    await cache.get('a', undefined, ...more),
+    await cache.get('x', 'none', ...more),
+    await cache.getOrThrow('a', ...more),
+    await cache.getMany(['a', 'x'], ...more),
+    await cache.getMany(['a', 'x'], 'none', ...more),
+    await cache.has('a', ...more),
+    (await cache.getEntry('a', ...more)).value,
+    await cache.getOrSet('e', () => 5, options),
+    await cache.getOrSetEntry('e', () => 6, ...more),
+    await cache.getOrSetMany(['e', 'f'], () => ({ f: 7 }), ...more),
+    await double(4),
+    await cache.touch('a', '1m', ...more),
+    await cache.expire('b', ...more),
+    await cache.delete('c', ...more),
+    await cache.deleteMany(['d', 'x'], ...more),
+    await cache.invalidateTags('t', ...more),
+    await cache.clear(...more),
+    cache.size,
+  ];
+}
+
+test('each call gives the same result with them, and no warning', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const expected = await resultsOf(new TTLCache());
+  for (const options of [BOTH, { whenUnavailable: 'fail' }, { consistency: 'all' }]) {
+    assert.deepEqual(await resultsOf(new TTLCache(), options), expected);
+  }
+  assert.deepEqual(warn.mock.calls, []);
+});
+
+test('a value that a distributed cache would refuse is refused', async () => {
+  const cache = new TTLCache();
+  for (const wrong of [{ whenUnavailable: 'lod' }, { consistency: 1 }]) {
+    const error = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT' };
+    assert.throws(() => cache.namespace('n', wrong), error);
+    await assert.rejects(cache.set('a', 1, wrong), error);
+    await assert.rejects(cache.getOrSet('a', Date.now, wrong), error);
+    await assert.rejects(cache.getEntry('a', wrong), error);
+  }
+});
+
+test('other default values of getMany stay default values', async () => {
+  const cache = new TTLCache();
+  const soup = { consistency: 'thick' };
+  assert.equal((await cache.getMany(['x'], soup)).get('x'), soup);
+  assert.equal((await cache.getMany(['x'], BOTH, {})).get('x'), BOTH);
+});
