@@ -110,7 +110,7 @@ export function decode<V>(key: string, encoded: Encoded, own: AnyCodec<V>): V {
 
 /** Returns why a value cannot be encoded, and the remedy. */
 function refusal(cause: unknown): string {
-  const { message, value, path } = Object(cause) as Partial<DevalueError>;
+  const { message, value, path } = Object(cause) as Record<keyof DevalueError, unknown>;
   if (message !== 'Cannot stringify arbitrary non-POJOs') {
     return `${reason(cause)}; give plain data, or the option types or codec`;
   }
@@ -118,7 +118,7 @@ function refusal(cause: unknown): string {
   const instance = value as { [Symbol.toStringTag]?: string; constructor?: { name?: string } };
   const name = instance[Symbol.toStringTag] ?? instance.constructor?.name;
   const what = `an instance of ${name === undefined || name === '' ? 'a class' : name}`;
-  const found = path ? `it holds ${what} at ${describe(path)}` : `it is ${what}`;
+  const found = path === '' ? `it is ${what}` : `it holds ${what} at ${describe(path)}`;
   return `${found}; give plain data, or add the class to the option types`;
 }
 

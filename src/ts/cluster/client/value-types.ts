@@ -46,16 +46,16 @@ export class ValueTypes implements TypedCodec {
   readonly #types: readonly (readonly [name: string, type: ValueType])[];
   readonly #revivers: Converters;
   readonly #hasBuffer: boolean;
-  readonly #ofAdapters = new WeakSet<object>();
+  readonly #ofAdapters = new WeakSet();
 
   /** Checks the option. @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
   constructor(types: unknown) {
-    if (Object.prototype.toString.call(types) !== '[object Object]') {
+    if (!isObject(types) || Symbol.iterator in types) {
       throw wrongType(`types is ${kindOf(types)}; give { NAME: { is, encode, decode } }`);
     }
     this.#types = Object.entries(types as Record<string, ValueType>);
     this.#types.forEach(checkType);
-    this.#hasBuffer = Object.hasOwn(types as object, 'Buffer');
+    this.#hasBuffer = Object.hasOwn(types, 'Buffer');
     this.#revivers = this.#converters(REVIVERS, (name, type, data) => {
       const value = inType(name, () => type.decode(data));
       if (value === undefined) {
