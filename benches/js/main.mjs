@@ -9,7 +9,7 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 shared, apps
+ *                                                 shared, outages, apps
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -47,6 +47,7 @@ import { describeMachine, printMachine } from './machine.mjs';
 import { runMemory } from './memory.mjs';
 import { runNative } from './native.mjs';
 import { runServer } from './node.mjs';
+import { runOutages } from './outages.mjs';
 import { runPeers } from './peers.mjs';
 import { runPlayground } from './playground.mjs';
 import { runBrowser, runSync } from './programs.mjs';
@@ -76,6 +77,7 @@ const PARTS = {
   'rust-client': runRustClient,
   'client-cost': runClientCost,
   shared: runShared,
+  outages: runOutages,
   http: runHttp,
   apps: runApps,
   worker: runWorker,
@@ -92,6 +94,7 @@ const ASKED_FOR = [
   'rust-client',
   'client-cost',
   'shared',
+  'outages',
   'http',
   'apps',
   'worker',

@@ -27,7 +27,7 @@ const CASES = [
 ];
 
 /** Installs BentoCache apart from our tools, whose ioredis it refuses. */
-async function installPeers() {
+export async function installPeers() {
   const project = path.join(root, 'target/bench/bentocache');
   await cp(new URL('bentocache', import.meta.url), project, { recursive: true });
   execFileSync('npm', ['ci', '--silent', '--prefer-offline'], { cwd: project });

@@ -64,6 +64,13 @@ const SOAKS: &[Soak] = &[
         has_package: true,
         files: &["tests/engines/shared-answers.test.mjs", "tests/engines/shared-model.test.mjs"],
     },
+    // Pauses, kills and restarts the Redis of an application on PostgreSQL.
+    Soak {
+        what: "outages",
+        length: ("--rounds", "1"),
+        has_package: true,
+        files: &["benches/js/outages-soak.mjs"],
+    },
     // Watches the memory during many loads.
     Soak {
         what: "loads",

@@ -1,6 +1,7 @@
 //! The engines that the tests and the demonstration start: Redis and its tools from Debian, Valkey
 //! from conda-forge, and nats-server from PyPI, because Debian's is too old for TTLs of entries
-//! and conda-forge has none. All but the first are put below `target/xtask/engines`.
+//! and conda-forge has none. All but the first are put below `target/xtask/engines`. The tests of
+//! applications also start Debian's PostgreSQL, whose clients are put into `target/database`.
 //!
 //! Like a browser they are no failure of set-up when they cannot be had: what needs them fails by
 //! itself, and the line printed here says what is missing.
@@ -8,7 +9,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::{apt_install, conda, link, system_programs};
+use super::{apt_install, conda, link, node, system_programs};
 use crate::project::Project;
 use crate::shell::{Failure, Tool, find};
 use crate::stamp::Stamp;
@@ -26,7 +27,21 @@ pub(super) fn ensure(project: &Project) -> String {
         let how = install(project, name, requirement).unwrap_or_else(|failure| failure.to_string());
         format!("{name} {how}")
     });
-    format!("Redis {redis}; proxies: {proxies}; valkey-server {valkey}; {}", wheels.join("; "))
+    let (wheels, postgres) = (wheels.join("; "), postgres(project));
+    format!("Redis {redis}; proxies: {proxies}; valkey-server {valkey}; {wheels}; {postgres}")
+}
+
+/// Brings PostgreSQL and its clients. Debian keeps the programs of each version out of PATH.
+fn postgres(project: &Project) -> String {
+    let is_there = || {
+        let mut versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
+        versions.any(|version| version.path().join("bin/initdb").exists())
+            || find(project, "initdb").is_some()
+    };
+    let server = system_programs(project, is_there, &["postgresql"]);
+    let clients = node::install_apart(project, "tests/engines/apps", "database")
+        .unwrap_or_else(|failure| failure.to_string());
+    format!("PostgreSQL {server}; its clients: {clients}")
 }
 
 /// nginx and twemproxy: Debian's packages, whose programs have the same names.

@@ -1,0 +1,175 @@
+/**
+ * What an application gains from a shared cache, and what outages of Redis cost it: the shop of
+ * outages-shop.mjs without a cache, with ours and with BentoCache. Linux only.
+ */
+import { readdir, readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+
+import { Postgres } from '../../tests/engines/lib/postgres.mjs';
+import { redisVersion } from './node-servers.mjs';
+import { OUTAGES, Shop } from './outages-shop.mjs';
+import { casesOf, figure, printHead, printTable } from './report.mjs';
+import { installPeers } from './shared.mjs';
+
+const PRODUCTS = 1_000;
+const REQUESTS_PER_SECOND = 400;
+const [WARM_MS, CALM_MS, AWAY_MS, AFTER_MS] = [6_000, 10_000, 3_000, 3_000];
+/** How long a write may take to show, and a client that is connected again to recover. */
+const GRACE_MS = 1_000;
+
+const CALM = 'no outage';
+const NONE = 'no cache';
+
+/** The caches of outages-app.mjs. */
+export const CONTESTANTS = [
+  NONE,
+  'Tidecache',
+  'Tidecache, near',
+  'BentoCache',
+  'BentoCache, memory',
+];
+
+const ABOUT = `Express and Drizzle in two processes, ${REQUESTS_PER_SECOND} requests a second, 1 % writes. An answer is outdated
+if a later write had ended a second before; it is late from a second after the clients have connected again.`;
+
+/** Sends requests at a fixed rate, however long they take, until `work` ends; waits for them. */
+async function underLoad(shop, work) {
+  const [began, requests] = [performance.now(), []];
+  const timer = setInterval(() => {
+    const dueAt = () => began + (1000 * requests.length) / REQUESTS_PER_SECOND;
+    while (dueAt() <= performance.now()) requests.push(shop.visit(dueAt()));
+  }, 1);
+  try {
+    await work();
+  } finally {
+    clearInterval(timer);
+  }
+  return Promise.all(requests);
+}
+
+/** Resolves with the CPU time so far of processes and their children, in microseconds by process. */
+async function cpuUsOf(pids) {
+  const times = new Map();
+  for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    // A process may end meanwhile.
+    const read = (name) => readFile(`/proc/${pid}/${name}`, 'utf8').catch(() => '');
+    const stat = await read('stat');
+    const [, parent] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    if (pids.includes(Number(pid)) || pids.includes(Number(parent))) {
+      times.set(pid, Number((await read('schedstat')).split(' ')[0]) / 1000);
+    }
+  }
+  return times;
+}
+
+const growth = (before, after) =>
+  [...after].reduce((sum, [pid, us]) => sum + Math.max(0, us - (before.get(pid) ?? 0)), 0);
+
+/** Measures the time in which `outage` begins and ends; without one, a time in which all is well. */
+async function measurePhase(shop, postgres, outage) {
+  const serversUs = () => cpuUsOf([postgres.child.pid, shop.redis.child.pid]);
+  const [before, serversBefore] = [await shop.counts(), await serversUs()];
+  let lateFrom = 0;
+  const answers = await underLoad(shop, async () => {
+    if (outage === undefined) return pause(CALM_MS);
+    await outage.begin(shop.redis);
+    await pause(AWAY_MS);
+    await outage.end(shop.redis);
+    await shop.untilAll('/connected');
+    lateFrom = performance.now() + GRACE_MS;
+    return pause(AFTER_MS);
+  });
+  const after = await shop.counts();
+  const times = answers.map(({ dueAt, endedAt }) => endedAt - dueAt).sort((a, b) => a - b);
+  const outdated = answers.filter((answer) => shop.isOutdated(answer, GRACE_MS));
+  const failures = answers.filter(({ error }) => error !== undefined);
+  return {
+    requests: answers.length,
+    failed: failures.length,
+    firstFailure: failures[0]?.error.message,
+    outdated: outdated.length,
+    late: outdated.filter(({ endedAt }) => endedAt >= lateFrom).length,
+    queriesPer100: (100 * (after.queries - before.queries)) / answers.length,
+    p99Ms: times[Math.floor(0.99 * times.length)],
+    appUs: (after.cpuUs - before.cpuUs) / answers.length,
+    serversUs: growth(serversBefore, await serversUs()) / answers.length,
+  };
+}
+
+/** Takes one contestant through all outages; resolves with the figures of each phase, by its name. */
+export async function measureShop(postgres, parameters) {
+  const shop = await Shop.start(postgres, { products: PRODUCTS, ...parameters });
+  try {
+    await shop.readAll();
+    await underLoad(shop, () => pause(WARM_MS));
+    const phases = { [CALM]: await measurePhase(shop, postgres) };
+    for (const [name, outage] of parameters.who === NONE ? [] : Object.entries(OUTAGES)) {
+      phases[name] = await measurePhase(shop, postgres, outage);
+    }
+    return phases;
+  } finally {
+    await shop.stop();
+  }
+}
+
+/** Prints the figures of contestants, which are given by their names; returns the tables. */
+export function printShops(results) {
+  printHead('outages', ABOUT);
+  const all = Object.entries(results);
+  const calm = all.map(([who, { [CALM]: phase }]) => [
+    who,
+    ...['queriesPer100', 'p99Ms', 'appUs', 'serversUs'].map((field) => figure(phase[field])),
+  ]);
+  const outages = all
+    .filter(([who]) => who !== NONE)
+    .map(([who, phases]) => {
+      const of = (field) => Object.keys(OUTAGES).map((name) => figure(phases[name][field]));
+      const fields = ['failed', 'outdated', 'late', 'queriesPer100', 'p99Ms'];
+      return [who, ...fields.map((field) => of(field).join(' / '))];
+    });
+  const [queries, p99] = ['queries per 100 requests', 'p99, ms'];
+  return [
+    printTable([CALM, queries, p99, 'µs of CPU, application', 'PostgreSQL and Redis'], calm),
+    printTable(
+      ['paused / killed / shut down', 'failed', 'outdated', 'late', queries, p99],
+      outages,
+    ),
+  ];
+}
+
+/** Measures each contestant once, and returns the report. */
+export async function runOutages({ folder, onProgress }) {
+  const { project: peers, versions } = await installPeers();
+  const postgres = await Postgres.start();
+  try {
+    const results = {};
+    for (const who of CONTESTANTS) {
+      onProgress(who);
+      results[who] = await measureShop(postgres, { who, folder, peers, seed: 1 });
+    }
+    onProgress('');
+    const cells = [CALM, ...Object.keys(OUTAGES)].map((name) => ({
+      name,
+      contestants: CONTESTANTS.filter((who) => name in results[who]),
+    }));
+    const rounds = cells.map(({ name, contestants }) => [
+      Object.fromEntries(contestants.map((who) => [who, results[who][name]])),
+    ]);
+    const manifest = new URL('../../tests/engines/apps/package.json', import.meta.url);
+    const { express, 'drizzle-orm': drizzle } = JSON.parse(await readFile(manifest)).dependencies;
+    const [{ server_version: version }] = await postgres.query('show server_version');
+    return {
+      tables: printShops(results),
+      cases: casesOf(cells, rounds),
+      versions: {
+        express,
+        'drizzle-orm': drizzle,
+        ...versions,
+        PostgreSQL: version.split(' ')[0],
+        'redis-server': await redisVersion(),
+      },
+    };
+  } finally {
+    await postgres.stop();
+  }
+}
