@@ -41,7 +41,7 @@ const DELETE: u32 = 4;
 const TOUCH: u32 = 5;
 /// Clears the namespace `key`.
 const CLEAR: u32 = 6;
-/// Reads, or gets the lease to load. With `flags`, it is a miss if another client has the lease.
+/// Reads, or gets the lease to load.
 const LOAD: u32 = 7;
 /// Stores a loaded value. From here on, `key` starts with the version of the lease.
 const FILL: u32 = 8;
@@ -49,6 +49,8 @@ const RELEASE: u32 = 9;
 const RENEW: u32 = 10;
 /// Asks whether a lease is current. `value` is the instant at which it was granted, a double.
 const CHECK: u32 = 11;
+/// Gets the lease of a missing key, or a miss if that is taken. With `flags`, in one round trip.
+const CLAIM: u32 = 12;
 
 // The events of `ClientCore::tell`.
 
@@ -161,10 +163,14 @@ impl ClientCore {
                 self.coordinator.check_lease(now, id, timeout, lease(&key), instant(granted_ms));
                 return self.turn(now, LinkReport::default());
             }
+            CLAIM => {
+                self.coordinator.claim(now, id, timeout, key, flags != 0);
+                return self.turn(now, LinkReport::default());
+            }
             _ => unreachable!("unknown request"),
         };
         let request = ClientRequest { id, timeout, action };
-        self.coordinator.handle_as(now, Input::Request(request), flags == 0);
+        self.coordinator.handle(now, Input::Request(request));
         self.turn(now, LinkReport::default())
     }
 

@@ -18,6 +18,10 @@
 //!
 //! A client that loads a batch of keys must not wait for one lease while it holds others. A denied
 //! lease ends such a load with a miss, and the client retries. So these loads always read again.
+//!
+//! A *claim* is for a client that has just read a miss itself. It skips the first read and never
+//! waits. It still reads once, to learn the versions that its own must exceed: after the lease, or
+//! in the same round trip.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -29,17 +33,31 @@ use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
 use super::exchange::{Correlation, Event, Exchange};
 use super::read::Read;
 
+/// When a [`Load`] reads, and whether it waits while another client has the lease.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(not(feature = "js-client"), expect(dead_code, reason = "only JavaScript claims"))]
+pub(super) enum LoadMode {
+    /// Reads first, and waits.
+    Wait,
+    /// Reads before and after the lease.
+    Try,
+    /// Reads after the lease.
+    Claim,
+    /// Reads beside the request for the lease, so it may overlook a load that ends just then.
+    QuickClaim,
+}
+
 /// A read that ends with a value or with the lease to load it.
 #[derive(Debug)]
 pub(super) struct Load {
     pub(super) key: Vec<u8>,
-    /// Whether it waits while another client has the lease.
-    pub(super) waits: bool,
+    pub(super) mode: LoadMode,
     /// The replicas in the order of placement, so that all clients ask the same one first.
     replicas: Vec<u32>,
     phase: LoadPhase,
     /// Counts the requests for a lease, to distinguish their answers.
     asked: u8,
+    beside: Option<LeaseRequest>,
     /// When the lease was first denied.
     denied: Option<Instant>,
     /// Whether this load holds the lease.
@@ -47,6 +65,9 @@ pub(super) struct Load {
     /// The highest version or floor in the read replies, ignoring any ahead of the client's clock.
     known: Version,
 }
+
+/// A request for the lease that is under way beside a read: its replica, its time and its answer.
+type LeaseRequest = (usize, Instant, Option<Result<Reply, Cause>>);
 
 #[derive(Debug)]
 enum LoadPhase {
@@ -59,17 +80,34 @@ enum LoadPhase {
 }
 
 impl Load {
-    pub(super) fn new(exchange: &Exchange, replicas: Vec<u32>, key: Vec<u8>, waits: bool) -> Self {
+    pub(super) fn new(
+        exchange: &Exchange,
+        replicas: Vec<u32>,
+        key: Vec<u8>,
+        mode: LoadMode,
+    ) -> Self {
         let read = Read::new(exchange, replicas.clone(), key.clone(), Consistency::Quorum);
         let phase = LoadPhase::Reading(read);
-        let known = Version::ZERO;
-        Self { key, waits, replicas, phase, asked: 0, denied: None, is_granted: false, known }
+        let (beside, denied, known) = (None, None, Version::ZERO);
+        Self { key, mode, replicas, phase, asked: 0, beside, denied, is_granted: false, known }
     }
 
     pub(super) fn handle(&mut self, exchange: &mut Exchange, event: Event) -> Option<Outcome> {
         let now = exchange.now.instant;
+        if matches!(event, Event::Start) && self.asked == 0 {
+            match self.mode {
+                LoadMode::Wait | LoadMode::Try => {}
+                LoadMode::Claim => return self.ask(exchange, 0),
+                LoadMode::QuickClaim => {
+                    self.beside = self.send(exchange, 0).map(|replica| (replica, now, None));
+                }
+            }
+        }
         match (&mut self.phase, event) {
-            (LoadPhase::Reading(_), Event::Answer(to, _)) if to.tag >= TAG_LEASE => None,
+            (LoadPhase::Reading(_), Event::Answer(to, result)) if to.tag >= TAG_LEASE => {
+                self.beside.as_mut()?.2 = Some(result);
+                None
+            }
             (LoadPhase::Reading(read), event) => {
                 let from = if let Event::Answer(to, _) = event { Some(to.index) } else { None };
                 let outcome = read.handle(exchange, event);
@@ -103,12 +141,8 @@ impl Load {
         result: &Result<Reply, Cause>,
     ) -> Option<Outcome> {
         match *result {
-            Ok(Reply::Granted) if self.denied.is_some() || !self.waits => {
-                self.is_granted = true;
-                self.read_again(exchange)
-            }
-            Ok(Reply::Granted) => Some(self.grant(exchange)),
-            Ok(Reply::Denied { .. }) if !self.waits => {
+            Ok(Reply::Granted) => self.after_grant(exchange),
+            Ok(Reply::Denied { .. }) if self.mode != LoadMode::Wait => {
                 self.phase = LoadPhase::Done;
                 Some(Outcome::Miss)
             }
@@ -122,6 +156,17 @@ impl Load {
             }
             Ok(_) | Err(_) => self.ask(exchange, replica + 1),
         }
+    }
+
+    /// Returns the lease, after another read if the key may have changed since the last one.
+    fn after_grant(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        let is_read = match self.mode {
+            LoadMode::Wait => self.denied.is_none(),
+            LoadMode::Try | LoadMode::Claim => false,
+            LoadMode::QuickClaim => true,
+        };
+        self.is_granted = true;
+        if is_read { Some(self.grant(exchange)) } else { self.read_again(exchange) }
     }
 
     /// Returns when to handle [`Event::Wake`].
@@ -154,9 +199,16 @@ impl Load {
     fn after_read(&mut self, exchange: &mut Exchange, read: Outcome) -> Option<Outcome> {
         match read {
             Outcome::Miss if self.is_granted => Some(self.grant(exchange)),
-            Outcome::Miss => self.ask(exchange, 0),
+            Outcome::Miss => match self.beside.take() {
+                Some((replica, _, Some(answer))) => self.after_lease(exchange, replica, &answer),
+                Some((replica, asked, None)) => {
+                    self.phase = LoadPhase::Leasing(replica, asked);
+                    None
+                }
+                None => self.ask(exchange, 0),
+            },
             other => {
-                if self.is_granted {
+                if self.is_granted || self.beside.take().is_some() {
                     Release::new(self.replicas.clone(), self.key.clone(), 0).start(exchange);
                 }
                 Some(other)
@@ -164,20 +216,25 @@ impl Load {
         }
     }
 
-    /// Asks the replica `replica` for the lease, or the next one to which a message can be sent.
-    fn ask(&mut self, exchange: &mut Exchange, mut replica: usize) -> Option<Outcome> {
-        while let Some(&node) = self.replicas.get(replica) {
+    /// Asks for the lease. If no replica can be asked, the client loads without one.
+    fn ask(&mut self, exchange: &mut Exchange, replica: usize) -> Option<Outcome> {
+        match self.send(exchange, replica) {
+            Some(replica) => self.phase = LoadPhase::Leasing(replica, exchange.now.instant),
+            None if self.mode == LoadMode::Claim => return self.after_grant(exchange),
+            None => return Some(self.grant(exchange)),
+        }
+        None
+    }
+
+    /// Sends the request for the lease to the first replica from `from` on that can be sent to.
+    fn send(&mut self, exchange: &mut Exchange, from: usize) -> Option<usize> {
+        (from..self.replicas.len()).find(|&replica| {
             self.asked = self.asked.wrapping_add(1);
             let (key, holder) = (self.key.clone(), exchange.config.writer);
             let message = Request::Lease { key, holder, ttl_ms: LEASE_MS };
             let to = Correlation { index: replica as u32, tag: TAG_LEASE + self.asked % TAGS };
-            if exchange.send(node, to, Purpose::Lease, message).is_ok() {
-                self.phase = LoadPhase::Leasing(replica, exchange.now.instant);
-                return None;
-            }
-            replica += 1;
-        }
-        Some(self.grant(exchange))
+            exchange.send(self.replicas[replica], to, Purpose::Lease, message).is_ok()
+        })
     }
 
     /// Generates the version of the value, and returns the lease to the caller.
@@ -190,6 +247,22 @@ impl Load {
 
 #[cfg(feature = "js-client")]
 impl super::Coordinator {
+    /// Starts the request `id`: a claim, which ends with the lease, with the value, or with a miss
+    /// if another client has the lease.
+    pub(crate) fn claim(
+        &mut self,
+        now: super::Now,
+        id: u64,
+        timeout: Duration,
+        key: Vec<u8>,
+        is_quick: bool,
+    ) {
+        self.exchange.now = now;
+        let mode = if is_quick { LoadMode::QuickClaim } else { LoadMode::Claim };
+        self.open(super::ClientRequest { id, timeout, action: Action::Load { key } }, mode, None);
+        self.run_maintenance(false);
+    }
+
     /// Starts the request `id`: one quorum read that ends with `Outcome::Touched(true)` if no
     /// acknowledged set, delete or clear has superseded `lease`.
     pub(crate) fn check_lease(
@@ -203,7 +276,7 @@ impl super::Coordinator {
         self.exchange.now = now;
         let action = Action::Get { key, consistency: Consistency::Quorum };
         let request = super::ClientRequest { id, timeout, action };
-        self.open(request, true, Some(super::LeaseCheck { version, granted_at }));
+        self.open(request, LoadMode::Wait, Some(super::LeaseCheck { version, granted_at }));
         self.run_maintenance(false);
     }
 }

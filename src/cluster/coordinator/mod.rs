@@ -48,7 +48,7 @@ use self::event::{Action, Cause, ClientRequest, Error, Hit, Input, Outcome, Outp
 use self::exchange::{Event, Exchange, OperationTime};
 use self::health::{NodeHealth, NodeState};
 use self::identity::Conflict;
-use self::lease::{LEASE_MS, Load, Release};
+use self::lease::{LEASE_MS, Load, LoadMode, Release};
 use self::node::{LinkState, Node};
 use self::operation::{HintDelivery, Operation, Task};
 use self::placement::Placement;
@@ -116,7 +116,9 @@ impl Coordinator {
             self.notice_stall();
         }
         match input {
-            Input::Request(request) => self.open(request, waits, None),
+            Input::Request(request) => {
+                self.open(request, if waits { LoadMode::Wait } else { LoadMode::Try }, None);
+            }
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
             Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
             Input::Push { node, push } => self.handle_push(node, &push),
@@ -171,10 +173,10 @@ impl Coordinator {
             else {
                 continue;
             };
-            let waits = !matches!(&task, Task::Load(load) if !load.waits);
+            let mode = if let Task::Load(load) = &task { load.mode } else { LoadMode::Wait };
             let Some(action) = task.into_action() else { continue };
             let left = current.timeout.saturating_sub(now.since(current.started));
-            self.spawn(Some(request), left, self.task(action, waits));
+            self.spawn(Some(request), left, self.task(action, mode));
         }
         self.run_maintenance(true);
         Ok(())
@@ -312,7 +314,7 @@ impl Coordinator {
         }
     }
 
-    fn open(&mut self, request: ClientRequest, waits: bool, check: Option<LeaseCheck>) {
+    fn open(&mut self, request: ClientRequest, mode: LoadMode, check: Option<LeaseCheck>) {
         let ClientRequest { id, timeout, action } = request;
         if let Some(error) = self.refusal(&action, timeout) {
             self.exchange.outputs.push_back(Output::Done { id, outcome: Outcome::Failed(error) });
@@ -323,7 +325,7 @@ impl Coordinator {
         // A node that refused the list of nodes is asked again on the same connection, since some
         // transports cannot reconnect.
         self.greet_all(|node| node.link == LinkState::Refused(Cause::Nodes) && node.in_flight == 0);
-        let task = match (self.task(action, waits), check) {
+        let task = match (self.task(action, mode), check) {
             (Task::Read(read), Some(check)) => Task::Read(read.into_check(check)),
             (task, _) => task,
         };
@@ -352,7 +354,7 @@ impl Coordinator {
         }
     }
 
-    fn task(&self, action: Action, waits: bool) -> Task {
+    fn task(&self, action: Action, mode: LoadMode) -> Task {
         let exchange = &self.exchange;
         let replicas = |key: &[u8]| self.placement.replicas(key);
         let write = |key: Vec<u8>, value, flags, ttl| {
@@ -374,7 +376,7 @@ impl Coordinator {
                 let nodes = (0..self.node_count()).collect();
                 Task::Write(Write::new(exchange, nodes, Subject::Floor { namespace }))
             }
-            Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key, waits)),
+            Action::Load { key } => Task::Load(Load::new(exchange, replicas(&key), key, mode)),
             Action::Release { key } => Task::Release(Release::new(replicas(&key), key, 0)),
             Action::Renew { key } => Task::Release(Release::new(replicas(&key), key, LEASE_MS)),
             Action::Fill { ticket, value, flags, ttl } => {

@@ -16,7 +16,7 @@ export const DELETE = 4;
 export const TOUCH = 5;
 /** Clears the namespace `key`. */
 export const CLEAR = 6;
-/** Reads, or gets the lease to load. With `flags`, it is a miss if another client has the lease. */
+/** Reads, or gets the lease to load. */
 export const LOAD = 7;
 /** Stores a loaded value. From here on, `key` starts with the version of the lease. */
 export const FILL = 8;
@@ -24,6 +24,8 @@ export const RELEASE = 9;
 export const RENEW = 10;
 /** Asks whether a lease is current. `value` is the instant at which it was granted, a double. */
 export const CHECK = 11;
+/** Gets the lease of a missing key, or a miss if that is taken. With `flags`, in one round trip. */
+export const CLAIM = 12;
 /** Only time has passed. */
 export const WAKE = 0;
 /** The connection is open. `number` is its kind, `status` has a bit for each of its nodes. */
