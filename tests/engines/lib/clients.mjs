@@ -6,10 +6,10 @@ import { TODAY } from './backends.mjs';
 /** The start of the keys of markers, namespaces and refresh leases. */
 export const STEM = '\uFFFFtidecache:';
 
-/** Resolves with the exports of the last release that has no envelopes. */
-export async function releasedApi() {
+/** Resolves with the exports of a release, by default the last one that has no envelopes. */
+export async function releasedApi(release = '0.2.0') {
   const entries = ['cluster', 'nats', 'redis', 'redis-node'];
-  const modules = await Promise.all(entries.map((entry) => loadReleased('0.2.0', entry)));
+  const modules = await Promise.all(entries.map((entry) => loadReleased(release, entry)));
   return Object.assign({}, ...modules);
 }
 
@@ -57,20 +57,39 @@ export class Clients {
 
   #watched(engine) {
     const store = engine[Symbol.for('tidecache.engine')];
-    const take = store.lease.bind(store);
-    store.lease = async (...args) => {
-      const lease = await take(...args);
-      if (lease === undefined) return undefined;
-      this.#leases.add(lease);
-      return {
-        renew: async (signal) => {
-          const isHeld = await lease.renew(signal);
-          if (!isHeld) this.#leases.delete(lease);
-          return isHeld;
-        },
-        release: (signal) => lease.release(signal).finally(() => this.#leases.delete(lease)),
+    const [take, claim] = [store.lease.bind(store), store.claim?.bind(store)];
+    store.lease = async (...args) => this.#watchLease(await take(...args));
+    if (claim !== undefined) {
+      store.claim = async (...args) => {
+        const made = await claim(...args);
+        if (made?.held === undefined) return made;
+        const { held, guard } = made;
+        // Its guard ends the lease too.
+        const ending =
+          (end) =>
+          (...words) =>
+            end(...words).finally(() => this.#leases.delete(held));
+        const ends = guard && {
+          ...guard,
+          fill: ending(guard.fill),
+          release: ending(guard.release),
+        };
+        return { ...made, held: this.#watchLease(held), guard: ends };
       };
-    };
+    }
     return engine;
+  }
+
+  #watchLease(lease) {
+    if (lease === undefined) return undefined;
+    this.#leases.add(lease);
+    return {
+      renew: async (signal) => {
+        const isHeld = await lease.renew(signal);
+        if (!isHeld) this.#leases.delete(lease);
+        return isHeld;
+      },
+      release: (signal) => lease.release(signal).finally(() => this.#leases.delete(lease)),
+    };
   }
 }

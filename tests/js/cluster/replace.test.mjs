@@ -9,6 +9,7 @@ import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 const HOUR = 3_600_000;
 const KEY = { key: 'k', keyBytes: new TextEncoder().encode('k') };
 const entryOf = (byte) => ({ ...KEY, bytes: Uint8Array.of(byte), flags: 0 });
+const QUICK = { isQuick: true, waitedMs: 0, timeout: 1000 };
 const CHANGES = {
   set: (backend) => backend.put(entryOf(2), { ttl: HOUR, timeout: 1000 }),
   delete: (backend) => backend.delete(KEY, 1000),
@@ -108,7 +109,7 @@ for (const isPool of [false, true]) {
     for (const [change, run] of Object.entries(CHANGES)) {
       const [backend, other] = await start(t, isPool);
       await other.delete(KEY, 1000);
-      const lease = await backend.load(KEY, 1000, true);
+      const lease = await backend.claim(KEY, QUICK);
       await other.delete({ key: 'x', keyBytes: Uint8Array.of(120) }, 1000);
       assert.equal(await backend.isCurrent(lease, 1000), true, change);
       await run(other);
@@ -131,7 +132,7 @@ test('on nodes that have just started, a change ends one lease and not the next'
   const [backend, other] = [open(), open()];
   // The delete takes the other client's versions past the floors, ahead of all clocks.
   for (const change of ['delete', 'clear', 'set']) {
-    const lease = await backend.load(KEY, 1000, true);
+    const lease = await backend.claim(KEY, QUICK);
     assert.equal(await backend.isCurrent(lease, 1000), true, change);
     await other.delete({ key: 'x', keyBytes: Uint8Array.of(120) }, 1000);
     await CHANGES[change](other);
@@ -143,7 +144,7 @@ test('a lease is not current after restarts that may have lost a delete', async 
   const { cluster, open } = startCold(t, true);
   await open().connect();
   await elapse(2000);
-  const lease = await open().load(KEY, 1000, true);
+  const lease = await open().claim(KEY, QUICK);
   for (const [id, isCurrent] of Object.entries({ a: true, b: false })) {
     await elapse(100);
     await cluster.nodes.get(id)[Symbol.asyncDispose]();

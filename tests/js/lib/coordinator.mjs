@@ -1,7 +1,7 @@
 /** The coordinator of a client without the cache above it: its failures are plain objects. */
 import { loadSource } from './source.mjs';
 
-const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'LOAD', 'FILL'];
+const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'CLAIM', 'FILL'];
 const names = ['Coordinator', 'NodeEvents', 'clientModule', 'encodeLease', ...kinds];
 const source = await loadSource('cluster/client/quorum.ts', names);
 await source.clientModule().compileAsync();
@@ -37,7 +37,7 @@ export class TestClient extends source.Coordinator {
   }
 
   load(key, timeoutMs) {
-    return this.request({ kind: source.LOAD, key, timeoutMs });
+    return this.request({ kind: source.CLAIM, key, timeoutMs });
   }
 
   async fill(lease, value, flags, ttlMs, timeoutMs) {

@@ -106,3 +106,36 @@ redis.call('DEL', KEYS[1])
 if ARGV[3] == '' then return redis.call('SET', KEYS[2], ARGV[2], 'NX') and 1 or 0 end
 return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
 );
+
+/// Takes a lease if the entry is as it was read, and guards a missing one. Keys: entry, lease and
+/// maybe guard. Arguments: the version or '', a token, and the lifetimes of lease and guard.
+/// Returns 0 if the entry has changed, another holder's token in a list, or the guard's ticket.
+/// It finds its own token if a library has sent it twice.
+#[allow(dead_code)] // Only TypeScript runs it.
+pub(crate) static CLAIM: Script = Script::new(
+    3,
+    "if redis.call('GETRANGE', KEYS[1], 4, 19) ~= ARGV[1] then return 0 end
+if not redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') then
+  local holder = redis.call('GET', KEYS[2])
+  if holder ~= ARGV[2] then return { holder } end
+end
+if not KEYS[3] or redis.call('SET', KEYS[3], ARGV[2], 'PX', ARGV[4], 'NX') then
+  return ARGV[2]
+end
+redis.call('PEXPIRE', KEYS[3], ARGV[4])
+return redis.call('GET', KEYS[3])",
+);
+
+/// Ends the lease and the guard of [`CLAIM`], whose keys it has, and stores as [`FILL`] does.
+/// Arguments: token, ticket, and maybe a value and its lifetime.
+#[allow(dead_code)] // Only TypeScript runs it.
+pub(crate) static FINISH: Script = Script::new(
+    3,
+    "local ours, isGuarded = {}, redis.call('GET', KEYS[3]) == ARGV[2]
+if isGuarded then ours[1] = KEYS[3] end
+if redis.call('GET', KEYS[2]) == ARGV[1] then ours[#ours + 1] = KEYS[2] end
+if ours[1] then redis.call('DEL', unpack(ours)) end
+if not isGuarded or not ARGV[3] then return 0 end
+if ARGV[4] == '' then return redis.call('SET', KEYS[1], ARGV[3], 'NX') and 1 or 0 end
+return redis.call('SET', KEYS[1], ARGV[3], 'PX', ARGV[4], 'NX') and 1 or 0",
+);

@@ -6,39 +6,41 @@ import type { Key } from '../../base/types.js';
 /** The concurrency of `getMany` and similar methods. It is below a node's initial window. */
 export const CALLS_MAX = 64;
 
+class SharedCall<T, C> extends Flight<T> {
+  readonly callers: C[] = [];
+}
+
 /**
  * Merges concurrent calls that have the same name.
  *
  * Only reads that begin in the same turn are merged: a read that joined an earlier request could
- * miss a write acknowledged in between. Frames are sent when the turn is over. If a lease is valid
- * for one call only, other calls have to wait until that call settles.
+ * miss a write acknowledged in between. Frames are sent when the turn is over. A claim, a pause or
+ * the write of a marker can be joined until it settles.
  */
-export class SharedCalls<T> {
-  readonly #open = new Map<string, Flight<T>>();
+export class SharedCalls<T, C = never> {
+  readonly #open = new Map<string, SharedCall<T, C>>();
   /** The calls of this turn, if calls stay open longer. */
-  readonly #unsent: Map<string, Flight<T>>;
+  readonly #unsent: Map<string, SharedCall<T, C>>;
 
   constructor(endsWithTurn: boolean) {
-    this.#unsent = endsWithTurn ? this.#open : new Map<string, Flight<T>>();
+    this.#unsent = endsWithTurn ? this.#open : new Map<string, SharedCall<T, C>>();
   }
 
-  has(name: string): boolean {
-    return this.#open.has(name);
-  }
-
-  /** Whether a call of this name is open that began in an earlier turn. */
-  isSent(name: string): boolean {
-    return this.#open.has(name) && !this.#unsent.has(name);
-  }
-
-  /** Returns the call of this name, begun by `begin` if there is none to join. */
-  join(name: string, begin: () => Promise<T>): { call: Flight<T>; isFirst: boolean } {
+  /** Returns the call of this name, or begins it. `begin` gets the growing list of its callers. */
+  join(
+    name: string,
+    begin: (callers: readonly C[]) => Promise<T>,
+    caller?: C,
+  ): { call: Flight<T>; isFirst: boolean } {
     const open = this.#open.get(name);
-    if (open !== undefined) {
-      return { call: open, isFirst: false };
+    const call = open ?? new SharedCall<T, C>();
+    if (caller !== undefined) {
+      call.callers.push(caller);
     }
-    const call = new Flight<T>();
-    call.result = begin();
+    if (open !== undefined) {
+      return { call, isFirst: false };
+    }
+    call.result = begin(call.callers);
     if (this.#unsent.size === 0) {
       queueMicrotask(() => {
         this.#unsent.clear();

@@ -27,6 +27,7 @@ export interface IoredisClient extends Emitter {
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
     readonly enableReadyCheck?: boolean;
+    readonly scaleReads?: unknown;
   };
   readonly stream?: { destroy(): void; once(event: 'data', listener: () => void): unknown };
   on(event: string, listener: (...values: unknown[]) => void): unknown;
@@ -73,6 +74,7 @@ export function ioredisLink(client: IoredisClient): RedisLink {
   return {
     canListen: true,
     isCluster,
+    readsReplicas: isCluster && client.options.scaleReads !== 'master',
     skipsGreeting: !isCluster && client.options.enableReadyCheck === false,
     open: async () => {
       // With any other status it connects by itself, or was told not to.

@@ -45,6 +45,8 @@ export interface RedisLink {
   readonly canListen: boolean;
   /** Whether its keys lie in slots, which can move between masters. */
   readonly isCluster?: boolean;
+  /** Whether the library may send a `GET` to a replica. It sends scripts to the master. */
+  readonly readsReplicas?: boolean;
   /** Whether the library's own greeting is turned off, as proxies such as twemproxy require. */
   readonly skipsGreeting?: boolean;
   /** Connects the client if needed. Waits for the connection if it has no offline queue. */
