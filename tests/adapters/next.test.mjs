@@ -6,6 +6,8 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { load, project } from './lib/apps.mjs';
+import { freeze } from '../engines/lib/freeze.mjs';
+import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { inRoot, run, write } from '../package/lib/project.mjs';
 
@@ -42,6 +44,12 @@ export default {
 };\n`,
   'handler.mjs': handlerOf('nextCacheHandler', '{ profiles: true }'),
   'use-cache.mjs': handlerOf('nextUseCacheHandler'),
+  // Imported by `node --import`, since the handlers are also bundled for the edge runtime.
+  'redis.mjs': `import { Redis } from 'ioredis';
+import { DistributedCache } from 'tidecache/cluster';
+import { redisEngine } from 'tidecache/redis';
+const engine = redisEngine({ client: new Redis(Number(process.env.REDIS_PORT), '127.0.0.1') });
+globalThis.appCache = new DistributedCache({ engine, defaultTtl: '1h', timeout: 250 });\n`,
   'middleware.js': `${IMPORTS.map((name, at) => `import * as all${at} from '${name}';`).join('\n')}
 import { TTLCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
@@ -205,7 +213,8 @@ test("the build's page does not come back when the cache forgets, or after a res
   const built = await visit(local, '/item/b');
   await call(local, 'expire', 'b');
   await renewed(local, '/item/b', built);
-  const key = (await call(local, 'keys')).find((one) => /^next:.*\/item\/b$/.test(one)).slice(5);
+  const name = (await call(local, 'keys')).find((one) => /^next:.*\/item\/b$/.test(one));
+  const key = name.slice(name.indexOf('/'));
   const { nodeFs: fs } = await load('next/dist/server/lib/node-fs-methods.js');
   const options = { fs, serverDistDir: path.join(folder, '.next/server'), revalidatedTags: [] };
   const restarted = new (nextCacheHandler(new TTLCache({ maxSize: 10 })))(options);
@@ -316,6 +325,33 @@ test('a DistributedCache serves pages, navigations, prefetches and routes', asyn
   assert.match(String(tree.body), /__PAGE__/);
   const { body } = await renewed(shared, '/bytes', built[1]);
   assert.deepEqual([...body.subarray(0, 3)], [0, 255, 128]);
+});
+
+test('on Redis, pages outlast a pause, and belong to their build and deployment', async (t) => {
+  const redis = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => redis.stop());
+  const [server] = redis.servers;
+  const app = await start({
+    NODE_OPTIONS: '--import ./redis.mjs',
+    REDIS_PORT: `${redis.port}`,
+    NEXT_DEPLOYMENT_ID: 'monday',
+  });
+  await renewed(app, '/item/before', {});
+  await freeze(server.child);
+  const during = await Promise.all(['before', 'during'].map((id) => visit(app, `/item/${id}`)));
+  for (const { made } of during) assert.match(made, /the server/);
+  assert.match(await call(app, 'use', 'during'), /the server/);
+  assert.equal(typeof (await call(app, 'function')), 'number');
+  assert.match(app.said, /a read for Next\.js failed/);
+  server.child.kill('SIGCONT');
+  await renewed(app, '/item/during', {});
+
+  const build = await readFile(path.join(folder, '.next/BUILD_ID'), 'utf8');
+  const keys = (await server.ask('KEYS', '*next:*/item/during')).split('\n');
+  assert.deepEqual(
+    keys.map((key) => key.slice(0, key.indexOf('/'))),
+    [`tidecache:next:@tidecache:build:${build}:monday:`],
+  );
 });
 
 test('bytes come back from a DistributedCache as the Buffers that Next stored', async (t) => {

@@ -10,7 +10,8 @@
  * reads, and prerendered files record nothing, so each new path would reload all shared data.
  */
 
-import { forEver, put, type CacheLike } from './cache-like.js';
+import { WRAP_HOST } from '../base/common-cache.js';
+import { asEntry, fitKey, forEver, type CacheLike } from './cache-like.js';
 
 /** When a tag was revalidated, and when the entries from before that expire. */
 export type Times = [stale: number, expired: number];
@@ -48,7 +49,7 @@ const LOG_RENEWAL_MS = 1_000;
 
 const NOTHING: Log['markers'] = [];
 
-/** The markers and the log of one handler. */
+/** The markers and the log of one handler. They need entries from {@link recordsOf}. */
 export class TagMarkers {
   readonly #entries: Entries;
   readonly #prefix: string;
@@ -183,41 +184,81 @@ export interface Entries {
   /** Resolves with a key's value, or else keeps the result of `loader`. */
   load(key: string, loader: () => Promise<unknown>): Promise<unknown>;
   delete(key: string): Promise<boolean>;
+  /** Resolves with the deadline of an entry, if the cache reports it. */
+  expiresAt(key: string): Promise<number | undefined>;
 }
 
 /**
  * Returns a cache whose calls run in the asynchronous context of this call. Caches call `Date.now`,
  * and with `cacheComponents` Next stops prerendering a page if that happens in the page's context.
  */
-export function outside(cache: LoadingCache): Entries {
+export function outside(cache: LoadingCache, calls: Calls = cache): Entries {
   type Run = Entries['run'];
   const { AsyncLocalStorage } = globalThis as { AsyncLocalStorage?: { snapshot?(): Run } };
   const run: Run = AsyncLocalStorage?.snapshot?.() ?? ((work) => work());
+  const withKey = <R>(key: string, work: (fitted: string) => R): R =>
+    run(() => work(fitKey(cache, key)));
+  const keep = (key: string, value: unknown): Promise<boolean> => {
+    const ttl = forEver(cache);
+    asEntry(cache, value);
+    return ttl === undefined ? calls.set(key, value) : calls.set(key, value, ttl);
+  };
+  const load = async (key: string, loader: () => Promise<unknown>): Promise<unknown> => {
+    if (calls.getOrSet !== undefined) {
+      return calls.getOrSet(key, async () => asEntry(cache, await loader()), forEver(cache));
+    }
+    const value = await loader();
+    if (value !== undefined) {
+      await keep(key, value);
+    }
+    return value;
+  };
   return {
     run,
-    get: (key) => run(() => cache.get(key)),
-    keep: (key, value) => run(() => put(cache, key, value)),
-    load: (key, loader) => run(async () => (await cache.get(key)) ?? load(cache, key, loader)),
-    delete: (key) => run(() => cache.delete(key)),
+    get: (key) => withKey(key, (fitted) => calls.get(fitted)),
+    keep: (key, value) => withKey(key, (fitted) => keep(fitted, value)),
+    load: (key, loader) =>
+      withKey(key, async (fitted) => (await calls.get(fitted)) ?? load(fitted, loader)),
+    delete: (key) => withKey(key, (fitted) => calls.delete(fitted)),
+    expiresAt: (key) => withKey(key, async (fitted) => (await calls.getEntry?.(fitted))?.expiresAt),
   };
 }
 
-/** Both classes have `getOrSet`; a program's own object may not. */
-interface LoadingCache extends CacheLike<unknown> {
-  getOrSet?(key: string, loader: () => Promise<unknown>, ttl?: number): Promise<unknown>;
+/**
+ * Returns a cache for the records of revalidations, which ignore two defaults of a
+ * `DistributedCache`. A near copy may lack a revalidation. And a write that fails must reject: the
+ * cache would owe a removal in its place, after which the marker is restored from the old log.
+ */
+export function recordsOf(cache: LoadingCache): Entries {
+  if (!(WRAP_HOST in cache)) {
+    return outside(cache);
+  }
+  const shared = cache as unknown as SharedCache;
+  return outside(cache, {
+    get: (key) => shared.get(key, undefined, READ),
+    getEntry: (key) => shared.getEntry(key, READ),
+    getOrSet: (key, loader) => shared.getOrSet(key, loader, READ),
+    set: (key, value) => shared.set(key, value, WRITE),
+    delete: (key) => shared.delete(key, WRITE),
+  });
 }
 
-async function load(
-  cache: LoadingCache,
-  key: string,
-  loader: () => Promise<unknown>,
-): Promise<unknown> {
-  if (cache.getOrSet !== undefined) {
-    return cache.getOrSet(key, loader, forEver(cache));
-  }
-  const value = await loader();
-  if (value !== undefined) {
-    await put(cache, key, value);
-  }
-  return value;
+const WRITE = { whenUnavailable: 'fail' } as const;
+const READ = { whenUnavailable: 'fail', consistency: 'quorum' } as const;
+
+/** Both classes have these further methods; a program's own object may not. */
+interface LoadingCache extends CacheLike<unknown> {
+  getOrSet?(key: string, loader: () => Promise<unknown>, ttl?: number): Promise<unknown>;
+  getEntry?(key: string): Promise<{ expiresAt: number } | undefined>;
+}
+
+type Calls = Pick<LoadingCache, 'get' | 'getEntry' | 'getOrSet' | 'set' | 'delete'>;
+
+/** The calls of a `DistributedCache`, which this entry of the package does not import. */
+interface SharedCache {
+  get(key: string, defaultValue: undefined, options: typeof READ): Promise<unknown>;
+  getEntry(key: string, options: typeof READ): Promise<{ expiresAt: number } | undefined>;
+  getOrSet(key: string, loader: () => Promise<unknown>, options: typeof READ): Promise<unknown>;
+  set(key: string, value: unknown, options: typeof WRITE): Promise<boolean>;
+  delete(key: string, options: typeof WRITE): Promise<boolean>;
 }

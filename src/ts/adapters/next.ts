@@ -4,15 +4,19 @@
  * Next creates a page handler for each request. All handlers of a class share one cache, which also
  * knows when tags were revalidated (next-tags.ts). Next itself decides which entries are stale.
  * Pages that the build has prerendered are in files, which answer if the cache has no entry.
+ *
+ * A read never rejects: Next would answer with an error, or leave the page pending for ever.
  */
 
 import { checkNames, readFlag } from '../base/options.js';
-import { buffers, isA, isBuffer, nodeBuiltin } from '../base/platform.js';
+import { buffers, isA, isBuffer, nodeBuiltin, nodeGlobals } from '../base/platform.js';
 import { KeyedQueue } from '../base/single-flight.js';
+import { LogLimiter, say } from '../base/warning.js';
 import type { CacheLike } from './cache-like.js';
 import {
   outside,
   preciseNow,
+  recordsOf,
   TagMarkers,
   type Entries,
   type Marker,
@@ -68,8 +72,8 @@ export interface NextCacheHandler {
  * const CacheHandler = nextCacheHandler(cache, { profiles: true });
  * ```
  *
- * With a `DistributedCache` all instances share entries and revalidations. Each tag in use takes a
- * small entry, too.
+ * With a `DistributedCache` all instances share data and revalidations, and those of one build
+ * share pages. Each tag in use takes a small entry, too. A read that fails is logged, and a miss.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is unknown or has the wrong type.
  */
 export function nextCacheHandler(
@@ -79,19 +83,29 @@ export function nextCacheHandler(
   // `caches.map(nextCacheHandler)` passes an index.
   checkNames(typeof options === 'number' ? {} : options, ['profiles']);
   const pages = new Pages(cache, readFlag(options.profiles ?? false, 'profiles'));
+  const logFailure = failureLog(outside(cache));
+  const builds = new Builds();
   return class CacheHandler implements NextCacheHandler {
     readonly #built: BuiltPages | undefined;
+    readonly #pagePrefix: string;
 
     constructor(options?: unknown) {
       this.#built = builtPages(options);
+      this.#pagePrefix = builds.prefixOf(options ?? {});
     }
 
-    get(key: string, context: NextContext = {}): Promise<NextEntry | null> {
-      return pages.get(key, context, this.#built);
+    async get(key: string, context: NextContext = {}): Promise<NextEntry | null> {
+      try {
+        return await pages.get(this.#nameOf(key), key, context, this.#built);
+      } catch (error) {
+        logFailure(error);
+        return null;
+      }
     }
 
     async set(key: string, value: unknown, context: NextContext = {}): Promise<void> {
-      await Promise.all([pages.set(key, value, context), this.#built?.set(key, value, context)]);
+      const stored = pages.set(this.#nameOf(key), value, context);
+      await Promise.all([stored, this.#built?.set(key, value, context)]);
     }
 
     async revalidateTag(tags: string | readonly string[], durations?: object): Promise<void> {
@@ -103,6 +117,24 @@ export function nextCacheHandler(
     resetRequestCache(): void {
       // There is no cache for single requests.
     }
+
+    /** A page names the scripts of its build. Its key is a path; data and images have hashes. */
+    #nameOf(key: string): string {
+      return key.startsWith('/') ? this.#pagePrefix + key : key;
+    }
+  };
+}
+
+/** Returns a function that logs failed reads, at most one a minute. */
+function failureLog({ run }: Entries): (error: unknown) => void {
+  const limiter = new LogLimiter();
+  return (error) => {
+    run(() => {
+      const more = limiter.admit();
+      if (more !== undefined) {
+        say('warn', `tidecache: a read for Next.js failed, and is a miss: ${String(error)}${more}`);
+      }
+    });
   };
 }
 
@@ -113,6 +145,7 @@ type Stored<Entry> = Entry & { epoch?: number };
 class Pages {
   readonly #cache: CacheLike<NextEntry | number>;
   readonly #entries: Entries;
+  readonly #records: Entries;
   readonly #markers: TagMarkers;
   readonly #hasProfiles: boolean;
   /** A write first waits for its markers, and later calls for its key must not overtake it. */
@@ -123,19 +156,26 @@ class Pages {
   constructor(cache: CacheLike<NextEntry | number>, hasProfiles: boolean) {
     this.#cache = cache;
     this.#entries = outside(cache);
-    this.#markers = new TagMarkers(this.#entries, TAG, {
+    this.#records = recordsOf(cache);
+    this.#markers = new TagMarkers(this.#records, TAG, {
       wrap: (record) => ({ lastModified: 0, value: EMPTY_PAGE, tags: [], record }),
       unwrap: (entry: { record: unknown }) => entry.record,
     });
     this.#hasProfiles = hasProfiles;
   }
 
-  async get(key: string, context: NextContext, built?: BuiltPages): Promise<NextEntry | null> {
-    await this.#writes.turn(key);
-    const held = await this.#entries.get(KEY + key);
+  /** Reads the entry `name` of the cache, or else the files of Next's `key`. */
+  async get(
+    name: string,
+    key: string,
+    context: NextContext,
+    built?: BuiltPages,
+  ): Promise<NextEntry | null> {
+    await this.#writes.turn(name);
+    const held = await this.#entries.get(KEY + name);
     const found =
       typeof held === 'number'
-        ? await this.#getNotFound(key)
+        ? await this.#getNotFound(name)
         : (held ?? (await this.#getBuilt(key, context, built)));
     if (typeof found !== 'object') {
       return null;
@@ -145,7 +185,7 @@ class Pages {
     const tags = [...new Set([entry.tags, context.tags ?? [], context.softTags ?? []].flat())];
     const [markers, moments] = await Promise.all([
       this.#markers.read(tags),
-      Promise.all(tags.map((tag) => this.#entries.get(TAG + tag))),
+      Promise.all(tags.map((tag) => this.#records.get(TAG + tag))),
     ]);
     // Next has checked a file against all revalidations of this process.
     const isChecked = held === undefined && this.#cache.keys !== undefined;
@@ -189,7 +229,7 @@ class Pages {
   revalidate(tags: readonly string[], durations?: { expire?: number }): Promise<void> {
     const expire = this.#hasProfiles && durations ? durations.expire : 0;
     return this.#markers.revalidate(tags, this.#now(), expire, (tag, [time]) =>
-      this.#entries.keep(TAG + tag, time),
+      this.#records.keep(TAG + tag, time),
     );
   }
 
@@ -220,11 +260,16 @@ class Pages {
       return undefined;
     }
     // The record of another instance's revalidation may have expired for an old page.
-    const cache = this.#cache;
-    this.#lifetimeMs ??=
-      cache.keys === undefined ? await this.#entries.run(() => lifetimeIn(cache)) : Infinity;
+    this.#lifetimeMs ??= this.#cache.keys === undefined ? await this.#probeLifetime() : Infinity;
     const isKnown = this.#now() - page.lastModified < this.#lifetimeMs;
     return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
+  }
+
+  /** Resolves with the TTL of a new entry in milliseconds; 0 if the cache does not report it. */
+  async #probeLifetime(): Promise<number> {
+    await this.#records.keep(PROBE, 0);
+    const expiresAt = await this.#records.expiresAt(PROBE);
+    return expiresAt === undefined ? 0 : expiresAt - this.#now();
   }
 
   #now(): number {
@@ -250,19 +295,10 @@ const EMPTY_PAGE = { kind: 'PAGES', html: '', pageData: {} };
 
 const KEY = 'next:';
 const NOT_FOUND = 'next:@tidecache:not-found:';
+/** Follows `KEY` or `NOT_FOUND` in the key of a page. */
+const BUILD = '@tidecache:build:';
 const TAG = 'next-tag:';
 const PROBE = 'next-lifetime';
-
-/** Resolves with the TTL of a new entry in milliseconds; 0 if the cache does not report it. */
-async function lifetimeIn(
-  cache: CacheLike<NextEntry | number> & {
-    getEntry?(key: string): Promise<{ expiresAt: number } | undefined>;
-  },
-): Promise<number> {
-  await cache.set(PROBE, 0);
-  const entry = await cache.getEntry?.(PROBE);
-  return entry === undefined ? 0 : entry.expiresAt - Date.now();
-}
 
 /** The fields of values in which Next keeps bytes: of pages, route handlers and images. */
 const BYTE_FIELDS = ['rscData', 'segmentData', 'body', 'buffer'];
@@ -338,78 +374,114 @@ export interface NextUseCacheHandler {
  * ```
  *
  * With a `DistributedCache` all instances share results and revalidations. Each tag in use takes a
- * small entry, too.
+ * small entry, too. A read that fails is logged, and a miss.
  */
 export function nextUseCacheHandler(cache: CacheLike<NextUseCacheValue>): NextUseCacheHandler {
-  const entries = outside(cache);
-  /** The last `set` of each key that has not ended. */
-  const sets = new Map<string, Promise<unknown>>();
-  const markers = new TagMarkers(entries, RESULT_TAG, {
-    wrap: (record) => [0, 0, record],
-    unwrap: (value: unknown[]) => value[2],
-  });
-  // Older versions write only the times.
-  const markerOf = async (tag: string): Promise<Marker> => {
-    const [[marker], held] = await Promise.all([
-      markers.read([tag]),
-      entries.get(RESULT_TAG + tag),
-    ]);
-    const times = held as Times | undefined;
-    return times && times[0] >= marker!.times[0] ? { ...marker!, times } : marker!;
+  const results = new Results(cache);
+  const logFailure = failureLog(outside(cache));
+  return {
+    get: (key, softTags = []) =>
+      results.get(key, softTags).catch((error: unknown) => {
+        logFailure(error);
+        return undefined;
+      }),
+    set: (key, pending) => results.set(key, pending),
+    // Tags are read from the cache each time.
+    refreshTags: () => Promise.resolve(),
+    getExpiration: (tags) =>
+      results.expiration(tags).catch((error: unknown) => {
+        logFailure(error);
+        // The tags may have been revalidated, so Next has to discard all results until now.
+        return preciseNow();
+      }),
+    updateTags: (tags, durations = { expire: 0 }) => results.revalidate(tags, durations),
   };
-  const store = async (key: string, pending: Promise<NextUseCacheEntry>): Promise<void> => {
+}
+
+/** The results of `'use cache'` in a cache. */
+class Results {
+  readonly #entries: Entries;
+  readonly #records: Entries;
+  readonly #markers: TagMarkers;
+  /** The last `set` of each key that has not ended. */
+  readonly #sets = new Map<string, Promise<unknown>>();
+
+  constructor(cache: CacheLike<NextUseCacheValue>) {
+    this.#entries = outside(cache);
+    this.#records = recordsOf(cache);
+    this.#markers = new TagMarkers(this.#records, RESULT_TAG, {
+      wrap: (record) => [0, 0, record],
+      unwrap: (value: unknown[]) => value[2],
+    });
+  }
+
+  async get(key: string, softTags: readonly string[]): Promise<NextUseCacheEntry | undefined> {
+    await this.#sets.get(key);
+    const held = (await this.#entries.get(RESULT + key)) as StoredResult | undefined;
+    if (!held || held.expire < 0 || preciseNow() > held.timestamp + held.revalidate * 1000) {
+      return undefined;
+    }
+    const { epoch, ...entry } = held;
+    // Next compares the times of soft tags itself, by `getExpiration`.
+    const [soft, own] = await Promise.all([
+      this.#markers.read(softTags),
+      this.#markersOf(entry.tags),
+    ]);
+    const times = own.map((marker) => marker.times);
+    if (
+      !(await this.#markers.cover([...soft, ...own], entry.timestamp, epoch)) ||
+      times.some(([, expired]) => expired > entry.timestamp && expired <= preciseNow())
+    ) {
+      return undefined;
+    }
+    // With -1 Next serves the result once more, and renews it in the background.
+    const revalidate = times.some(([stale]) => stale > entry.timestamp) ? -1 : entry.revalidate;
+    return { ...entry, revalidate, value: new Response(entry.value as BodyInit).body! };
+  }
+
+  set(key: string, pending: Promise<NextUseCacheEntry>): Promise<void> {
+    const stored = this.#write(key, pending);
+    const end = (): unknown => this.#sets.get(key) === ended && this.#sets.delete(key);
+    const ended: Promise<unknown> = stored.then(end, end);
+    this.#sets.set(key, ended);
+    return stored;
+  }
+
+  async #write(key: string, pending: Promise<NextUseCacheEntry>): Promise<void> {
     const entry = await pending;
     // A stream that fails is a render that has failed, which Next reports itself.
     const bytes = await new Response(entry.value).arrayBuffer().catch(() => undefined);
     if (bytes !== undefined && entry.expire !== 0) {
-      const epoch = await markers.prepare(entry.tags);
-      await entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch });
+      const epoch = await this.#markers.prepare(entry.tags);
+      await this.#entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch });
     }
-  };
-  return {
-    async get(key, softTags = []) {
-      await sets.get(key);
-      const held = (await entries.get(RESULT + key)) as StoredResult | undefined;
-      if (!held || held.expire < 0 || preciseNow() > held.timestamp + held.revalidate * 1000) {
-        return undefined;
-      }
-      const { epoch, ...entry } = held;
-      // Next compares the times of soft tags itself, by `getExpiration`.
-      const [soft, ...own] = await Promise.all([
-        markers.read(softTags),
-        ...entry.tags.map(markerOf),
-      ]);
-      const times = own.map((marker) => marker.times);
-      if (
-        !(await markers.cover([...soft, ...own], entry.timestamp, epoch)) ||
-        times.some(([, expired]) => expired > entry.timestamp && expired <= preciseNow())
-      ) {
-        return undefined;
-      }
-      // With -1 Next serves the result once more, and renews it in the background.
-      const revalidate = times.some(([stale]) => stale > entry.timestamp) ? -1 : entry.revalidate;
-      return { ...entry, revalidate, value: new Response(entry.value as BodyInit).body! };
-    },
-    set(key, pending) {
-      const stored = store(key, pending);
-      const end = (): unknown => sets.get(key) === ended && sets.delete(key);
-      const ended: Promise<unknown> = stored.then(end, end);
-      sets.set(key, ended);
-      return stored;
-    },
-    // Tags are read from the cache each time.
-    refreshTags: () => Promise.resolve(),
-    async getExpiration(tags) {
-      return Math.max(0, ...(await Promise.all(tags.map(markerOf))).map(({ times }) => times[1]));
-    },
-    async updateTags(tags, { expire } = { expire: 0 }) {
-      await markers.revalidate(tags, preciseNow(), expire, async (tag, [stale, expired]) => {
-        const kept =
-          expire === undefined && ((await entries.get(RESULT_TAG + tag)) as Times | undefined);
-        return entries.keep(RESULT_TAG + tag, [stale, kept ? kept[1] : expired]);
-      });
-    },
-  };
+  }
+
+  /** Resolves with the latest time at which one of the tags expires; 0 if there is none. */
+  async expiration(tags: readonly string[]): Promise<number> {
+    return Math.max(0, ...(await this.#markersOf(tags)).map(({ times }) => times[1]));
+  }
+
+  async revalidate(tags: readonly string[], { expire }: { expire?: number }): Promise<void> {
+    const records = this.#records;
+    await this.#markers.revalidate(tags, preciseNow(), expire, async (tag, [stale, expired]) => {
+      const kept =
+        expire === undefined && ((await records.get(RESULT_TAG + tag)) as Times | undefined);
+      return records.keep(RESULT_TAG + tag, [stale, kept ? kept[1] : expired]);
+    });
+  }
+
+  /** Older versions write only the times. */
+  async #markersOf(tags: readonly string[]): Promise<Marker[]> {
+    const [markers, held] = await Promise.all([
+      this.#markers.read(tags),
+      Promise.all(tags.map((tag) => this.#records.get(RESULT_TAG + tag))),
+    ]);
+    return markers.map((marker, at) => {
+      const times = held[at] as Times | undefined;
+      return times && times[0] >= marker.times[0] ? { ...marker, times } : marker;
+    });
+  }
 }
 
 type StoredResult = Stored<NextUseCacheEntry<Uint8Array>>;
@@ -434,7 +506,51 @@ interface BuiltPages extends FileCache {
 interface HandlerOptions {
   dev?: boolean;
   serverDistDir?: string;
-  fs?: { existsSync(path: string): boolean };
+  fs?: { existsSync(path: string): boolean; readFileSync(path: string, encoding: 'utf8'): string };
+}
+
+/** The ids of a build and of its deployment; empty if there is none. */
+type Ids = readonly [build: string, deployment: string];
+
+/**
+ * Tells builds apart. With `deploymentId`, Next gives every build the same `BUILD_ID`, so both ids
+ * count. The server has the deployment's id in its environment, unless only `next build` was given
+ * one or the id travels in a cookie.
+ */
+class Builds {
+  /** By the folder of the server's files. */
+  readonly #known = new Map<string, Ids>();
+
+  /** Returns the prefix of the pages of a handler's build; nothing if it has no id. */
+  prefixOf({ dev, fs, serverDistDir: folder }: HandlerOptions): string {
+    if (dev === true || fs === undefined || folder === undefined) {
+      return '';
+    }
+    const [build, built] = this.#known.get(folder) ?? this.#read(fs, folder);
+    const ids: Ids = [build, nodeGlobals().process?.env?.['NEXT_DEPLOYMENT_ID'] || built];
+    return ids.join('') === '' ? '' : `${BUILD}${ids.map(encodeURIComponent).join(':')}:`;
+  }
+
+  #read(fs: Required<HandlerOptions>['fs'], folder: string): Ids {
+    const read = (name: string): string => fs.readFileSync(`${folder}/../${name}`, 'utf8');
+    let [build, deployment] = ['', ''];
+    try {
+      build = read('BUILD_ID').trim();
+      const { config } = JSON.parse(read('required-server-files.json')) as ServerFiles;
+      deployment = config.deploymentId ?? '';
+    } catch {
+      // A running build has not written the files yet, and other hosts may lack them.
+    }
+    if (build !== '') {
+      this.#known.set(folder, [build, deployment]);
+    }
+    return [build, deployment];
+  }
+}
+
+/** The part of `required-server-files.json` that is used here. */
+interface ServerFiles {
+  config: { deploymentId?: string };
 }
 
 /** The modules of Next that are used here. */

@@ -14,6 +14,7 @@ interface ModuleBuiltin {
 /** The part of `process` that is used here. */
 interface Process {
   readonly argv?: readonly string[];
+  readonly env?: Readonly<Record<string, string | undefined>>;
   readonly platform?: string;
   readonly versions?: { readonly node?: string };
   cwd?(): string;

@@ -203,7 +203,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
+        tier: Wide, counting: NodeTest, needs: &[Package, ENGINES, Wait::Setup(Need::Frameworks)],
         from: &[PACKAGE, &["tests/adapters"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
@@ -440,7 +440,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
-        tier: Matrix, counting: NodeTest, needs: &[Package, Wait::Setup(Need::Frameworks)],
+        tier: Matrix, counting: NodeTest, needs: &[Package, ENGINES, Wait::Setup(Need::Frameworks)],
         // `--changed` must not run it beside `adapters`, whose folder it uses.
         from: &[],
         commands: &["{node-test} {tests:tests/adapters/next-webpack}"],
