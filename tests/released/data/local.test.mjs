@@ -8,7 +8,14 @@ import { journalOf } from '../../js/lib/persist-files.mjs';
 import { compareAdapters } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
 import { CHANGED, readChanges } from './lib/changes.mjs';
-import { loadToday, RELEASES, SINCE_FOURTH, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
+import {
+  loadToday,
+  RELEASES,
+  SINCE_FOURTH,
+  SINCE_SECOND,
+  SINCE_THIRD,
+  stored,
+} from './lib/releases.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');

@@ -26,7 +26,7 @@ for (const release of SINCE_SECOND) {
         // It was written shortly before it was saved.
         const earlyMs = savedMs + LIFE_MS - (await cache.getEntry('text')).expiresAt;
         assert.ok(earlyMs >= 0 && earlyMs < HOUR_MS, `it ends ${earlyMs} ms before its time`);
-        if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
+        if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache, { isYoung: true });
       });
       await withClient(node, { codec: jsonCodec }, (cache) => compare(cache, jsonValues()));
       const asked = ['GET by-redis', 'GET by-http', 'GET json:digits', 'INCR counter'];

@@ -63,6 +63,8 @@ export async function compareAdapters(cache, load) {
 /** Stores as {@link fillAdapters} does, and then loses the markers: only Next's log is left. */
 export async function fillAdaptersWithoutMarkers(cache, load) {
   await fillAdapters(cache, load);
-  const keys = [...cache.sync.keys()].filter((key) => /^next(-use)?-tag:(?!@tidecache:log)/.test(key));
+  const keys = [...cache.sync.keys()].filter((key) =>
+    /^next(-use)?-tag:(?!@tidecache:log)/.test(key),
+  );
   assert.ok((await cache.deleteMany(keys)) >= 6, 'the markers have other names');
 }

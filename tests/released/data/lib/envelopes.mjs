@@ -27,8 +27,11 @@ export async function fillEnvelopes(cache, life) {
   await set(teams, '8', 'new');
 }
 
-/** Compares a cache with what {@link fillEnvelopes} has stored, and changes that. */
-export async function compareEnvelopes(cache) {
+/**
+ * Compares a cache with what {@link fillEnvelopes} has stored, and changes that. A backend keeps an
+ * entry that `expire` has made stale for a year at most, so only data that `isYoung` has it.
+ */
+export async function compareEnvelopes(cache, { isYoung = false } = {}) {
   const [users, teams] = [cache.namespace('users'), cache.namespace('teams')];
   const nested = users.namespace('a:"b"');
   const wanted = [
@@ -50,8 +53,9 @@ export async function compareEnvelopes(cache) {
 
   // Without a listener the failed loads would reach the console.
   cache.on('error', () => undefined);
-  for (const key of ['if error', 'while revalidate']) await cache.expire(key);
-  for (const key of ['made stale', 'if error', 'while revalidate']) {
+  const windows = ['if error', 'while revalidate'];
+  for (const key of windows) await cache.expire(key);
+  for (const key of isYoung ? [...windows, 'made stale'] : windows) {
     const { value, status } = await cache.getOrSetEntry(key, down);
     assert.deepEqual([value, status], ['old', 'stale'], key);
   }
