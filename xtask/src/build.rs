@@ -76,6 +76,16 @@ pub(crate) fn warnings(project: &Project) -> Vec<PathBuf> {
         .collect()
 }
 
+/// Returns whether the package is made from `file`, a path from the root.
+pub(crate) fn is_input(file: &str) -> bool {
+    let inputs = [COMPILING_INPUTS, FINISHING_INPUTS, PACKAGE_INPUTS].concat();
+    is_in_modules(file) || inputs.iter().any(|input| Path::new(file).starts_with(input))
+}
+
+fn is_in_modules(file: &str) -> bool {
+    file.starts_with("src/") && !NOT_IN_MODULES.iter().any(|folder| file.starts_with(folder))
+}
+
 /// Compiles the modules one after the other in one folder, so that they share the compiled macros.
 fn compile(
     project: &Project,
@@ -87,9 +97,8 @@ fn compile(
     let inputs: Vec<&str> = files
         .iter()
         .map(String::as_str)
-        .filter(|file| !NOT_IN_MODULES.iter().any(|folder| file.starts_with(folder)))
-        .chain(["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"])
-        .chain(["xtask/src/build.rs", "xtask/src/modules.rs"])
+        .filter(|file| is_in_modules(file))
+        .chain(COMPILING_INPUTS.iter().copied())
         .collect();
     let wanted = fingerprint(
         project,
@@ -221,6 +230,14 @@ const NOT_IN_MODULES: &[&str] = &[
     "src/local/sync/",
     "src/local/future/",
     "src/cluster/client/",
+];
+
+const COMPILING_INPUTS: &[&str] = &[
+    "Cargo.toml",
+    "Cargo.lock",
+    "rust-toolchain.toml",
+    "xtask/src/build.rs",
+    "xtask/src/modules.rs",
 ];
 
 const FINISHING_INPUTS: &[&str] = &[

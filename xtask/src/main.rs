@@ -11,6 +11,7 @@ mod modules;
 mod numbers;
 mod progress;
 mod project;
+mod release;
 mod setup;
 mod shell;
 mod soak;
@@ -57,10 +58,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
             Need::Site.bring(&project)?;
             on_release(&project, "xtask/docs/build.mjs", arguments)?;
         }
-        "release" if arguments.is_empty() || arguments == ["--dry-run"] => {
-            on_release(&project, "xtask/js/release.mjs", arguments)?;
-        }
-        "release" => return Err(Failure::new("release takes --dry-run, or nothing")),
+        "release" => release::run(&project, arguments)?,
         "node-packages" => {
             shell::require_unix()?;
             let script = Tool::new(&project, "node").arg("xtask/js/node-packages.mjs");
@@ -106,4 +104,5 @@ docs           builds the site of the documentation in target/docs
 node-packages [PLATFORM ...]
                packs release builds of the native server for npm
 release [--dry-run]
-               checks whether a version could be published, and prints the commands that do";
+               checks whether a version could be published, and prints the commands that do
+release --keep puts the package of this version into packaging/releases";

@@ -23,6 +23,12 @@ impl Project {
         Self { root: root.to_path_buf() }
     }
 
+    /// Returns a folder that stands in for a checkout.
+    #[cfg(test)]
+    pub(crate) fn at(root: PathBuf) -> Self {
+        Self { root }
+    }
+
     /// Returns the root joined with `relative`, with the system's separators.
     pub(crate) fn path(&self, relative: &str) -> PathBuf {
         self.root.join(relative).components().collect()
