@@ -8,6 +8,7 @@
  * 4. Every link is checked (links.mjs); a broken one fails.
  *
  *     cargo xtask docs
+ *     DOCS_BASE=/tidecache/ cargo xtask docs      for a site below that path
  */
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -44,7 +45,7 @@ export async function build() {
   });
   await cp(inRoot('target/doc'), path.join(site, 'rust'), { recursive: true });
   await cp(inRoot('www/dist'), path.join(site, 'play'), { recursive: true });
-  const { complaints, checked, pages: count } = await brokenLinks(site);
+  const { complaints, checked, pages: count } = await brokenLinks(site, process.env.DOCS_BASE);
   if (complaints.length > 0) throw new Error(`broken links:\n${complaints.join('\n')}`);
   return { checked, count };
 }

@@ -14,8 +14,8 @@ const STYLE = /(?:url\(\s*["']?|@import\s+["'])([^"')]+)/g;
 /** Below these folders only the targets of links are looked at. */
 const GUESTS = ['rust/', 'play/', 'files/'];
 
-/** Returns what is wrong with the site in `folder`, one line each. */
-export async function brokenLinks(folder) {
+/** Returns what is wrong with the site in `folder`, served at the path `base`, one line each. */
+export async function brokenLinks(folder, base = '/') {
   const found = await readdir(folder, { recursive: true, withFileTypes: true });
   const files = new Set(
     found
@@ -44,12 +44,12 @@ export async function brokenLinks(folder) {
     for (const [, tag, attributes] of (await read(name)).matchAll(TAG)) {
       for (const [, , escaped] of attributes.matchAll(ADDRESS)) {
         checked++;
-        const url = new URL(unescaped(escaped), `https://site.invalid/${name}`);
+        const url = new URL(unescaped(escaped), `https://site.invalid${base}${name}`);
         if (url.host !== 'site.invalid') {
           if (tag !== 'a' && url.protocol !== 'data:') complaints.add(`${name}: loads ${url}`);
           continue;
         }
-        const target = fileOf(decodeURIComponent(url.pathname), files);
+        const target = fileOf(decodeURIComponent(url.pathname), base, files);
         const hash = decodeURIComponent(url.hash.slice(1));
         if (target === undefined) {
           complaints.add(`${name}: ${escaped} is not there`);
@@ -64,8 +64,9 @@ export async function brokenLinks(folder) {
 }
 
 /** Returns the file that a static server gives for a path. */
-function fileOf(pathname, files) {
-  const name = pathname.slice(1);
+function fileOf(pathname, base, files) {
+  if (!pathname.startsWith(base)) return undefined;
+  const name = pathname.slice(base.length);
   const names = [name, `${name}index.html`, `${name}/index.html`];
   return names.find((one) => files.has(one));
 }

@@ -10,7 +10,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -20,6 +20,7 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const inRoot = (...parts) => path.join(root, ...parts);
 const read = (name) => readFile(inRoot(name), 'utf8');
 const TARBALL = 'target/package/tidecache.tgz';
+const COMMANDS = 'target/package/publish.sh';
 const NPM_LIST = 'packaging/npm-files.txt';
 
 /** What the crate holds beside its sources. */
@@ -79,7 +80,10 @@ async function checkVersions() {
     `CHANGELOG.md says nothing of ${version}, nor of what is unreleased`,
   );
   expect(isReleased && !hasLines, `CHANGELOG.md: "## ${version} - DATE" over what is unreleased`);
-  expect(run('git', 'tag', '--list', `v${version}`) === '', `v${version} is a tag already`);
+  const tags = (...words) => run('git', 'tag', '--list', ...words);
+  const [tag, here] = [`v${version}`, ['--points-at', 'HEAD']];
+  expect(tags(tag) === tags(tag, ...here), `${tag} is a tag of another commit already`);
+  expect(tags('v*', ...here) === tags(tag, ...here), `the tag of this commit has to be ${tag}`);
   expect(run('git', 'status', '--porcelain') === '', 'commit the uncommitted changes');
   return packed;
 }
@@ -160,6 +164,7 @@ async function main(options) {
     await writeFile(inRoot(NPM_LIST), `${listTarball().join('\n')}\n`);
     return;
   }
+  await rm(inRoot(COMMANDS), { force: true });
   const packed = await checkVersions();
   await checkManifests(packed);
   checkNodePackages(packed.version);
@@ -178,6 +183,8 @@ async function main(options) {
   if (isReady) {
     console.log(pending.length === 0 ? 'ready; in this order:' : 'after that, in this order:');
     for (const command of publishing()) console.log(`        ${command}`);
+    console.log(`npm takes --provenance only in CI: push the tag v${packed.version} to run these`);
+    if (pending.length === 0) await writeFile(inRoot(COMMANDS), `${publishing().join('\n')}\n`);
   }
   process.exitCode = isReady ? 0 : 1;
 }

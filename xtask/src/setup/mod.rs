@@ -42,6 +42,8 @@ pub(crate) enum Need {
     Browsers,
     /// Redis with its tools, Valkey and NATS.
     Engines,
+    /// actionlint, which only `soak matrix` needs.
+    Actionlint,
 }
 
 impl Need {
@@ -72,6 +74,7 @@ impl Need {
             Self::Tools => part(project, "setup: tools", || tools::ensure(project)),
             Self::Browsers => part(project, "setup: browsers", || Ok(browsers::ensure(project))),
             Self::Engines => part(project, "setup: engines", || Ok(engines::ensure(project))),
+            Self::Actionlint => part(project, "setup: actionlint", || tools::actionlint(project)),
         }
     }
 }

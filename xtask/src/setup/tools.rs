@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use super::{conda, link};
 use crate::project::Project;
-use crate::shell::{Failure, Tool};
+use crate::shell::{Failure, Tool, find};
 use crate::stamp::{Stamp, fingerprint};
 
 /// Compiles `bind`, which makes the glue of a module, or `with_runner` wasm-bindgen's programs.
@@ -67,6 +67,22 @@ pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
         }
         Ok("installed".into())
     })
+}
+
+/// Brings actionlint from conda-forge, unless the machine has one.
+pub(super) fn actionlint(project: &Project) -> Result<String, Failure> {
+    const PACKAGE: &str = "actionlint=1.7.12";
+    if find(project, "actionlint").is_some() {
+        return Ok("is there".into());
+    }
+    let folder = project.own("actionlint");
+    if !conda::install(project, &folder, &[PACKAGE], "actionlint") {
+        return Err(Failure::new(
+            "actionlint is missing: install micromamba, or actionlint itself",
+        ));
+    }
+    link(&folder.join("bin/actionlint"), &bin(project, "actionlint"))?;
+    Ok("installed".into())
 }
 
 /// Links what `wasm-pack test` starts into cargo's folder of programs, so that it works as typed.

@@ -1,0 +1,23 @@
+name: Debian
+description: Adds to the image of Rust what `cargo xtask` expects of a machine; xtask brings the rest.
+inputs:
+  node-version:
+    description: The version of Node
+    default: '20'
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: |
+        apt-get update
+        apt-get install --yes --no-install-recommends procps python3-pip
+        # Firefox refuses to start as root in a home folder that is another user's.
+        chown root "$HOME"
+        git config --global --add safe.directory "$GITHUB_WORKSPACE"
+    - uses: actions/setup-node@v7
+      with:
+        node-version: ${{ inputs.node-version }}
+        package-manager-cache: false
+    - uses: mamba-org/setup-micromamba@v3
+      with:
+        init-shell: none

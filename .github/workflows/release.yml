@@ -1,0 +1,57 @@
+name: Release
+on:
+  push:
+    tags: ['v*']
+permissions: {}
+jobs:
+  publish:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # Debian 12, so that the server needs no later glibc than its documentation says.
+    container: rust:1.95.0-bookworm
+    environment: release
+    permissions:
+      contents: read
+      id-token: write # for npm's provenance
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/debian
+        with:
+          node-version: '24' # its npm can publish without a token
+      - name: Install the compilers of the server's other platforms
+        run: |
+          apt-get install --yes --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross musl-tools
+          rustup target add aarch64-unknown-linux-gnu x86_64-unknown-linux-musl
+      - run: cargo xtask node-packages
+      - run: cargo xtask release
+      - name: Run the commands that it has printed
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          if [ -n "$NPM_TOKEN" ]; then
+            registry=$(npm config get registry)
+            npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
+          fi
+          sh -ex target/package/publish.sh
+      - uses: actions/upload-artifact@v7
+        with:
+          name: package
+          path: target/package/tidecache.tgz
+  announce:
+    needs: publish
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write # for the release
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: package
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          mv tidecache.tgz "tidecache-${GITHUB_REF_NAME#v}.tgz"
+          gh release create "$GITHUB_REF_NAME" ./*.tgz --verify-tag --notes 'CHANGELOG.md has the changes.'
