@@ -1,12 +1,31 @@
-/** The crate from git with other features than the default ones, each of which compiles it anew. */
+/** The crate from git, with several sets of features, each of which compiles it anew. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { run, write } from './lib/project.mjs';
+import { inRoot, run, write } from './lib/project.mjs';
 import { useRepository } from './lib/repository.mjs';
 
 const { folder, url, env } = useRepository('features');
+
+test('cargo add takes the crate from git, and the example of the README runs', async () => {
+  const [, example] = /^```rust\n([^]*?)^```$/m.exec(await readFile(inRoot('README.md'), 'utf8'));
+  const app = path.join(folder, 'crate');
+  await write(app, {
+    'Cargo.toml': '[package]\nname = "app"\nedition = "2024"\n\n[workspace]\n',
+    'src/main.rs': `fn main() {
+    let mut cache = tidecache::Cache::builder().max_entries(2).build().unwrap();
+    cache.insert("a", 1);
+    println!("{}", cache.get("a").unwrap());
+    ${example}
+}
+`,
+  });
+  await run('cargo', ['add', '--quiet', '--git', url, 'tidecache'], { cwd: app, env });
+  const printed = await run('cargo', ['run', '--quiet'], { cwd: app, env });
+  assert.equal(printed, '1\n');
+});
 
 /** Programs for other places than a thread: the dependencies of each, and its source. */
 const PROGRAMS = {

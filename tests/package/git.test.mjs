@@ -17,15 +17,15 @@ test('the manifest in the root is made from pkg.json', async () => {
   assert.equal(text, await rootManifest(), 'node xtask/js/manifest.mjs writes it anew');
 });
 
-test("README's command builds the package from git and brings it alone", async () => {
+test("the manual's command builds the package from git and brings it alone", async () => {
   const app = path.join(folder, 'app');
   await write(app, {
     'package.json': '{ "name": "app", "private": true }',
     'app.mjs': moduleScript(),
     'app.cjs': commonScript(),
   });
-  const readme = await readFile(inRoot('README.md'), 'utf8');
-  const [, command] = /^npm (install .*)file:\/\/\/PATH\/OF\/THE\/CLONE$/m.exec(readme);
+  const page = await readFile(inRoot('docs/start.md'), 'utf8');
+  const [, command] = /^npm (install .*)file:\/\/\/PATH\/OF\/THE\/CLONE$/m.exec(page);
   const words = `${command}${url}`.split(' ');
   await run('npm', [...words, '--no-audit', '--no-fund'], { cwd: app, env });
   const installed = await readdir(path.join(app, 'node_modules'));
@@ -59,22 +59,4 @@ test("npm's page begins as the README does, without the links to the manual", as
 test('who has no Rust is told so', async () => {
   const prepare = run(process.execPath, ['xtask/js/prepare.mjs'], { env: { PATH: '' } });
   await assert.rejects(prepare, /needs Rust: .*rustup/);
-});
-
-test('cargo add takes the crate from git, and the example of the README runs', async () => {
-  const [, example] = /^```rust\n([^]*?)^```$/m.exec(await readFile(inRoot('README.md'), 'utf8'));
-  const app = path.join(folder, 'crate');
-  await write(app, {
-    'Cargo.toml': '[package]\nname = "app"\nedition = "2024"\n\n[workspace]\n',
-    'src/main.rs': `fn main() {
-    let mut cache = tidecache::Cache::builder().max_entries(2).build().unwrap();
-    cache.insert("a", 1);
-    println!("{}", cache.get("a").unwrap());
-    ${example}
-}
-`,
-  });
-  await run('cargo', ['add', '--quiet', '--git', url, 'tidecache'], { cwd: app, env });
-  const printed = await run('cargo', ['run', '--quiet'], { cwd: app, env });
-  assert.equal(printed, '1\n');
 });

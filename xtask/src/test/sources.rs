@@ -35,6 +35,9 @@ pub(super) const PACKAGE: &[&str] = &[
     "xtask/src/modules.rs",
 ];
 
+/// The packages that users install, and the pages that say how.
+pub(super) const INSTALL: &[&str] = &["packaging/releases", "README.md", "docs/start.md"];
+
 /// What every step depends on: how steps are run, and the helpers of the tests, which import
 /// one another.
 pub(super) const SHARED: &[&str] = &[

@@ -2,7 +2,7 @@
 //! hold besides words, `test/count.rs` how tests are counted.
 
 use super::count::Counting::{ExitCode, Libtest, NodeTest, Xtask};
-use super::sources::{PACKAGE, RUST};
+use super::sources::{INSTALL, PACKAGE, RUST};
 use super::step::Step;
 use super::step::Tier::{Matrix, Npm, Quick, Wide};
 use super::step::Wait::{self, Cargo, Package, Programs};
@@ -104,7 +104,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
         from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js/release.mjs"]],
         commands: &[
-            "node xtask/js/release.mjs --dry-run",
+            "cargo xtask release --dry-run",
             "cargo package --quiet --offline --allow-dirty --package tidecache",
         ],
     },
@@ -150,8 +150,8 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "package", about: "the packed package in each runtime and bundler",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/package!git-features}"],
+        from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/package!git-features,install-others}"],
     },
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
@@ -211,7 +211,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "released", about: "what the releases offered, stored and said is as it was",
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, RUST, &["tests/released", "tests/golden"]],
+        from: &[PACKAGE, RUST, &["tests/released", "tests/golden", "packaging/releases"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
@@ -427,10 +427,22 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "git-features", about: "from git: the crate with tokio and without std, the server",
+        name: "git-features", about: "from git: the crate, also with tokio and without std; the server",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
-        from: &[RUST, &["tests/package"]],
+        from: &[RUST, &["tests/package", "README.md"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
+    },
+    Step {
+        name: "installs", about: "the README's install by pnpm, Yarn and Bun, without Rust",
+        tier: Matrix, counting: NodeTest, needs: &[NPM],
+        from: &[INSTALL, &["tests/package/install-others.test.mjs"]],
+        commands: &["{node-test} {tests:tests/package/install-others}"],
+    },
+    Step {
+        name: "workflows", about: "actionlint is silent about the workflows of GitHub",
+        tier: Matrix, counting: ExitCode, needs: &[Wait::Setup(Need::Actionlint)],
+        from: &[&[".github"]],
+        commands: &["actionlint"],
     },
     Step {
         name: "offline-sites", about: "the newest Astro, Nuxt, React Router and SvelteKit offline",
