@@ -7,10 +7,10 @@ import { test } from 'node:test';
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { until } from '../lib/wait.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { scratch } from '../released/data/lib/releases.mjs';
-import { newCache } from './lib/caches.mjs';
+import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { PATIENCE } from './lib/gateway.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
@@ -118,4 +118,24 @@ test('a token with a prefix allows tags and namespaces below reservedPrefix', as
 
   assert.equal(await without.getOrSet('shop:plain', () => 1), 1);
   await assert.rejects(without.set('shop:k', 1, { tags: ['a'] }), /reservedPrefix/);
+});
+
+test('a token that does not allow the notes of loads fails no call', async (t) => {
+  const [file, token] = [path.join(scratch(), 'node.toml'), 'of-the-shop-and-nobody-else'];
+  writeFileSync(file, `[[tokens]]\nsecret = "${token}"\nprefix = "shop:"\n`);
+  const node = await Native.start({ env: PATIENCE, flags: ['--config', file] });
+  const caches = [node.ws, node.http].map((url) => newCache({ nodes: [url], token }));
+  t.after(() => Promise.all([...caches.map((cache) => cache.close()), node.end()]));
+
+  for (const [at, cache] of caches.entries()) {
+    const [key, other] = [`shop:${at}`, caches[1 - at]];
+    let waiting;
+    await cache.getOrSet(key, async () => {
+      waiting = other.getOrSet(key, () => 'next');
+      await Promise.all([letOthersAsk([other], key), letTimePass(25)]);
+    });
+    // It shares a frame with the note.
+    assert.equal(await cache.has('shop:none'), false);
+    assert.equal(await waiting, 'next');
+  }
 });

@@ -1,7 +1,7 @@
 /**
- * Four clients and one of 0.2.0 make random calls at once, on lines with random delays, while
- * markers get lost. No call may return a value that a change had outdated before the call began;
- * after `expire`, only as a stale one.
+ * Three clients, one of 0.3.0 and one of 0.2.0 make random calls at once, on lines with random
+ * delays, while markers get lost. No call may return a value that a change had outdated before the
+ * call began; after `expire`, only as a stale one.
  *
  * A seed fixes the calls. The order in which real sockets deliver them still varies.
  * `cargo xtask soak shared` runs many seeds.
@@ -18,7 +18,7 @@ import { Clients, releasedApi, STEM } from './lib/clients.mjs';
 before(startServers);
 after(stopServers);
 
-const RELEASED = await releasedApi();
+const [RELEASED, WITH_ENVELOPES] = [await releasedApi(), await releasedApi('0.3.0')];
 const [CLIENTS, WORKERS, CALLS_EACH] = [4, 12, 25];
 const KEYS = ['a', 'b', 'c'];
 const TAGS = ['x', 'y', 'z'];
@@ -244,7 +244,7 @@ async function search(t, backend) {
   const clients = await Clients.of(t, backend);
   const portOf = await slowLines(t, clients.place.ports, new Random(1));
   const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
-  const caches = [];
+  const caches = [await clients.open(options, portOf, WITH_ENVELOPES)];
   while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
   const released = await clients.open({}, portOf, RELEASED);
   const counts = {};

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 import { until } from '../../lib/wait.mjs';
 import { load } from '../lib/package.mjs';
+import { reservedEntry } from '../lib/reserved.mjs';
 import { slow, test } from '../lib/two-clients.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
 
@@ -249,4 +250,49 @@ test('a second close waits for the first', async ({ open }) => {
   const cache = open({ nodes: [{ id: 'a', address }] });
   await Promise.race([cache.close(), cache.close()]);
   assert.ok(isDisposed);
+});
+
+test('a marker lives for an hour until an entry needs it for longer', async ({ cluster, a }) => {
+  const how = (tag) => ({ tags: [tag], ttl: '5h' });
+  await a.getOrSet('missing', () => undefined, how('missing'));
+  await a.getOrSet('overtaken', () => a.delete('overtaken'), how('overtaken'));
+  await a.getOrSet('stored', () => 1, how('stored'));
+  // A marker that exists is not extended before the loader either.
+  await a.getOrSet('missing', () => undefined, how('missing'));
+  const hoursOf = async (tag) => {
+    const { expiresAt } = await reservedEntry(cluster, `t${tag}`);
+    return Math.round((expiresAt - Date.now()) / 3_600_000);
+  };
+  assert.deepEqual(await Promise.all(['missing', 'overtaken', 'stored'].map(hoursOf)), [1, 1, 10]);
+});
+
+test('a refresh whose new tag cannot be confirmed keeps the stale value, and the next is stored', async ({
+  a,
+  b,
+  open,
+}) => {
+  const how = { ttl: 50, staleIfError: '1h' };
+  const adding =
+    (value, tags) =>
+    async ({ setOptions }) => (await b.invalidateTags('other'), setOptions({ tags }), value);
+  await a.set('k', 'old', { ...how, tags: ['1'] });
+  await elapse(100);
+  assert.equal(await a.getOrSet('k', adding('new', ['1', '2']), how), 'new');
+  assert.equal(await b.getOrSet('k', slow(1, new Error('down')), how), 'old');
+  await a.getOrSet('k', adding('newer', ['1', '2']), how);
+  assert.deepEqual([await b.get('k'), a.getStats().unstored], ['newer', 1]);
+  // Without an invalidation a new client needs one refresh: the entry shows that tags are added.
+  await elapse(100);
+  await open().getOrSet('k', ({ setOptions }) => (setOptions({ tags: ['3'] }), 'newest'), how);
+  assert.equal(await b.get('k'), 'newest');
+});
+
+test('a refresh keeps the stale value if a tag that only the new value has is invalidated', async ({
+  a,
+  b,
+}) => {
+  await a.set('k', 'old', { ttl: 50, staleIfError: '1h' });
+  await elapse(100);
+  await a.getOrSet('k', () => b.invalidateTags('t'), TAGGED);
+  assert.equal((await b.getEntry('k', { allowStale: true })).value, 'old');
 });

@@ -1,0 +1,242 @@
+/** The round trips and commands of calls: as the manual's tables say, and beside those of 0.3.0. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { after, before, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+
+import { Cluster } from '../js/lib/cluster.mjs';
+import { elapse, timeOf, virtualTest } from '../js/lib/virtual-time.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { TODAY } from './lib/backends.mjs';
+import { releasedApi } from './lib/clients.mjs';
+import { of, startGateway } from './lib/gateway.mjs';
+import { NatsServers } from './lib/nats-servers.mjs';
+import { LIBRARIES } from './lib/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
+
+const RELEASED = await releasedApi('0.3.0');
+
+let redis, cluster;
+before(async () => {
+  redis = await RedisServers.start(PROGRAMS.redis);
+  cluster = await RedisServers.masters(PROGRAMS.redis, 3);
+});
+after(() => Promise.all([redis.stop(), cluster.stop()]));
+
+const TAGGED = { tags: ['a', 'b'] };
+const WINDOW = { ...TAGGED, staleWhileRevalidate: '1h' };
+const load = () => 'loaded';
+const set = ({ cache, key }) => cache.set(key, 'set');
+const setTagged = ({ users, key }) => users.set(key, 'set', TAGGED);
+const setWindow = ({ users, key }) => users.set(key, 'set', WINDOW);
+const loadTagged = ({ users, key }) => users.getOrSet(key, load, TAGGED);
+const loadWindow = ({ users, key }) => users.getOrSet(key, load, WINDOW);
+
+/** By its row in the manual: a call, and what comes before it. */
+const CALLS = {
+  '`get`': [({ cache, key }) => cache.get(key), set],
+  '`getEntry`': [({ cache, key }) => cache.getEntry(key), set],
+  'a hit': [({ cache, key }) => cache.getOrSet(key, load), set],
+  'a hit with tags': [loadTagged, setTagged],
+  'a hit with tags and a stale window': [loadWindow, setWindow],
+  'a miss': [({ cache, key }) => cache.getOrSet(key, load)],
+  'a miss with tags': [loadTagged],
+  'a miss with a new tag': [({ users, key }) => users.getOrSet(key, load, { tags: ['a', key] })],
+  'a miss after an invalidation': [
+    loadTagged,
+    async (given) => {
+      await setTagged(given);
+      await given.cache.invalidateTags('b');
+      await setTagged({ ...given, key: 'other' });
+    },
+  ],
+  'a stale hit and its refresh': [
+    (given) => loadWindow(given).then(given.refreshed),
+    (given) => setWindow(given).then(() => given.users.expire(given.key)),
+  ],
+  '`set`': [set],
+  '`set` with tags': [setTagged],
+  '`delete`': [({ cache, key }) => cache.delete(key), set],
+  '`touch`': [({ cache, key }) => cache.touch(key, '1h'), set],
+  '`invalidateTags`': [({ cache, key }) => cache.invalidateTags(key)],
+};
+
+/** Calls that the manual does not list. */
+const MORE = {
+  'a miss of consistency one': [
+    ({ cache, key }) => cache.getOrSet(key, load, { consistency: 'one' }),
+  ],
+  'a miss after a delete': [
+    ({ cache, key }) => cache.getOrSet(key, load),
+    (given) => set(given).then(() => given.cache.delete(given.key)),
+  ],
+  'a new tag for a day': [
+    ({ cache, key }) => cache.getOrSet(key, load, { tags: [key], ttl: '1d' }),
+  ],
+  'a batch': [({ cache, key }) => cache.getOrSetMany([key, `${key}+`], () => ({ [key]: 1 }))],
+  'a tag that the loader adds': [
+    ({ cache, key }) => cache.getOrSet(key, ({ setOptions }) => setOptions({ tags: [key] }) ?? 1),
+  ],
+};
+
+/** Resolves with one column of the table below the heading "Cost" of a page, by its first. */
+async function column(page, heading) {
+  const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
+  const [table] = /(^\|.*\n)+/m.exec(text.slice(text.indexOf('\n## Cost\n')));
+  const cells = (line) => line.split('|').map((cell) => cell.trim());
+  const [head, , ...rows] = table.trim().split('\n').map(cells);
+  return Object.fromEntries(rows.map((row) => [row[1], row[head.indexOf(heading)]]));
+}
+
+/** Resolves with what `measure` says of each call. Each runs twice: the first loads scripts. */
+async function costs(t, api, options, calls, measure) {
+  let refresh;
+  const waitUntil = (work) => (refresh = work);
+  const cache = new api.DistributedCache({ timeout: LONG_TIMEOUT_MS, waitUntil, ...options });
+  t.after(() => cache.close());
+  await cache.connect();
+  const all = {};
+  for (const [name, [call, prepare]] of Object.entries(calls)) {
+    for (const key of [`${name} 1`, `${name} 2`]) {
+      const given = { cache, users: cache.namespace('users'), key, refreshed: () => refresh };
+      await prepare?.(given);
+      all[name] = await measure(() => call(given));
+    }
+  }
+  await cache.close();
+  return all;
+}
+
+/** Counts round trips: a request is one after the last that was answered when it was sent. */
+class Trips {
+  #answered = 0;
+  #pending = 0;
+
+  note(request) {
+    const trip = this.#answered + 1;
+    const end = () => {
+      this.#answered = Math.max(this.#answered, trip);
+      this.#pending--;
+    };
+    this.#pending++;
+    request.then(end, end);
+  }
+
+  /** Resolves when the releases of leases, for which no call waits, are answered too. */
+  settled() {
+    return until('all is answered', () => nextTurn().then(() => this.#pending === 0));
+  }
+
+  async of(call) {
+    await this.settled();
+    this.#answered = 0;
+    await call();
+    return this.#answered;
+  }
+}
+
+/** Resolves with "round trips / commands" of each call, as the servers count the latter. */
+async function redisCosts(t, servers, { client, end }, prefix) {
+  const admins = servers.ports.map((port) => LIBRARIES.ioredis.single(port));
+  t.after(() => [end, ...admins.map((admin) => admin.end)].forEach((close) => close()));
+  const trips = new Trips();
+  const send = client.sendCommand.bind(client);
+  client.sendCommand = (command, ...rest) => {
+    if (command.args.some((word) => String(word).includes(prefix))) trips.note(command.promise);
+    // Each master learns a script when the first does.
+    if (command.name === 'eval') admins.forEach((it) => it.client.script('LOAD', command.args[0]));
+    return send(command, ...rest);
+  };
+  const commands = async () => {
+    await trips.settled();
+    const stats = await Promise.all(admins.map((admin) => admin.client.info('commandstats')));
+    const counts = stats
+      .join()
+      .matchAll(/cmdstat_(?!info|cluster|client|ping|script)\S+:calls=(\d+)/g);
+    return [...counts].reduce((sum, [, calls]) => sum + Number(calls), 0);
+  };
+  return costs(t, TODAY, { engine: TODAY.redisEngine({ client, prefix }) }, CALLS, async (call) => {
+    const start = await commands();
+    return `${await trips.of(call)} / ${(await commands()) - start}`;
+  });
+}
+
+/** Stops the renewal of leases, which a slow machine would add to the counts. */
+const stopRenewals = (t) => t.mock.timers.enable({ apis: ['setInterval'] });
+
+test('calls on one Redis cost what the manual says', async (t) => {
+  stopRenewals(t);
+  const counted = await redisCosts(t, redis, LIBRARIES.ioredis.single(redis.port), 'single:');
+  assert.deepEqual(counted, await column('redis.md', 'One server'));
+});
+
+test('calls on a Redis Cluster cost what the manual says', async (t) => {
+  stopRenewals(t);
+  const counted = await redisCosts(t, cluster, LIBRARIES.ioredis.cluster(cluster.ports), 'many:');
+  assert.deepEqual(counted, await column('redis.md', 'Cluster'));
+});
+
+/** Checks the round trips that `count` gives for a package against the manual and 0.3.0. */
+async function compare(heading, count) {
+  const [today, released] = [await count(TODAY, 'today'), await count(RELEASED, 'released')];
+  const listed = Object.fromEntries(Object.keys(CALLS).map((name) => [name, `${today[name]}`]));
+  assert.deepEqual(listed, await column('shared.md', heading));
+  for (const [name, trips] of Object.entries(today)) {
+    assert.ok(trips <= released[name], `${name}: ${trips} round trips, not ${released[name]}`);
+  }
+}
+
+/** Resolves with the round trips of each call: the requests of the engine's store in sequence. */
+function storeTrips(t, api, engine) {
+  const trips = new Trips();
+  const watch = (owner, names) => {
+    for (const name of names.filter((it) => typeof owner[it] === 'function')) {
+      const request = owner[name].bind(owner);
+      owner[name] = (...words) => {
+        const answer = request(...words);
+        trips.note(answer);
+        return answer.then((it) => (it?.release ? watch(it, Object.keys(it)) : it));
+      };
+    }
+    return owner;
+  };
+  const store = engine[Symbol.for('tidecache.engine')];
+  watch(store, ['read', 'put', 'delete', 'touch', 'lease', 'guard']);
+  return costs(t, api, { engine }, { ...CALLS, ...MORE }, (call) => trips.of(call));
+}
+
+test('calls through a gateway take the round trips of the manual, and no more than in 0.3.0', async (t) => {
+  const gateway = await startGateway(of('redis', redis.ports));
+  t.after(() => gateway.end());
+  stopRenewals(t);
+  await compare('Gateway, NATS', (api, name) =>
+    storeTrips(t, api, api.redisEngine({ url: gateway.ws, prefix: `${name}:` })),
+  );
+});
+
+test('calls on NATS take the round trips of the manual, and no more than in 0.3.0', async (t) => {
+  const nats = await NatsServers.start();
+  t.after(() => nats.stop());
+  stopRenewals(t);
+  const servers = `ws://127.0.0.1:${nats.servers[0].webPort}`;
+  await compare('Gateway, NATS', (api, bucket) =>
+    storeTrips(t, api, api.natsEngine({ servers, bucket })),
+  );
+});
+
+virtualTest('calls on nodes take the round trips of the manual, and no more than in 0.3.0', (t) =>
+  compare('Nodes', async (api) => {
+    const TRIP_MS = 20;
+    const nodes = new Cluster({ maxTimeout: LONG_TIMEOUT_MS, maxTtl: '7d' });
+    await nodes.warm();
+    const delayed = (id) => {
+      const [{ far, node }, { address }] = [nodes.silent(id), nodes.address(id)];
+      far.on('message', (data) => setTimeout(() => address.postMessage(data), TRIP_MS));
+      address.on('message', (data) => far.postMessage(data));
+      return node;
+    };
+    const options = { nodes: [...nodes.nodes.keys()].map(delayed), maxTtl: '7d' };
+    const measure = (call) => elapse(100).then(async () => (await timeOf(call)) / TRIP_MS);
+    return costs(t, api, options, { ...CALLS, ...MORE }, measure).finally(() => nodes.close());
+  }),
+);

@@ -1,0 +1,12 @@
+/** The entries that a distributed cache keeps for itself, such as markers and notes. */
+import { loadReleased } from '../../released/data/lib/releases.mjs';
+
+// Later clients refuse their keys.
+const { DistributedCache } = await loadReleased('0.2.0', 'cluster');
+
+/** Resolves with the entry of a reserved name on the nodes of a test's `Cluster`. */
+export async function reservedEntry(cluster, name) {
+  const nodes = [...cluster.nodes.keys()].map((id) => cluster.address(id));
+  const reader = new DistributedCache({ nodes });
+  return reader.getEntry(`\uFFFFtidecache:${name}`).finally(() => reader.close());
+}
