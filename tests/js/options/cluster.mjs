@@ -200,7 +200,7 @@ const calls = (use) => ({
     return Promise.race([use(cache, option(10)), elapse(300)]);
   }),
   signal: among((cluster, option) => use(cluster.client(), option(enough()))),
-  whenUnavailable: among((cluster, option) => use(cluster.client(), option('neither'))),
+  whenUnavailable: among((cluster, option) => use(unreachable(cluster), option('load'))),
 });
 const reads = (use) => ({
   ...calls(use),
@@ -298,10 +298,7 @@ const METHODS = {
     cache.getOrSetEntry('k', loader, options),
   ),
   'DistributedCache.getOrThrow': reads((cache, options) => cache.getOrThrow('k', options)),
-  'DistributedCache.expire': {
-    ...calls((cache, options) => cache.expire('k', options)),
-    timeout: 'it is only checked',
-  },
+  'DistributedCache.expire': calls((cache, options) => cache.expire('k', options)),
   'DistributedCache.has': reads((cache, options) => cache.has('k', options)),
   'DistributedCache.getMany': reads((cache, options) => cache.getMany(['k'], options)),
   'DistributedCache.set': writes((cache, options) => cache.set('k', 'v', options)),

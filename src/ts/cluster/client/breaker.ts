@@ -1,44 +1,38 @@
 /**
- * The circuit breaker of `whenUnavailable: 'load'`: while it is open, such calls run their loader
- * at once. Other calls ignore it, so writes and deletes are always sent or rejected.
+ * The circuit breaker of `whenUnavailable: 'load'`: while it is open, such calls send nothing.
+ * Other calls ignore it.
  *
- * `src/cluster/client/loads.rs` has the same rules.
+ * `src/cluster/client/breaker.rs` opens and closes by the same rules.
  */
 
-import { CacheConnectionError } from '../links/errors.js';
-import { FAILURES_MAX, PROBE_MS, OPEN_MS } from '../../wasm/numbers/links.js';
+import { CacheConnectionError, type CacheQuorumError } from '../links/errors.js';
+import { FAILURES_MAX, OPEN_MS } from '../../wasm/numbers/links.js';
 
 /** Tracks whether the backend of a cache has stopped answering. */
 export class Breaker {
-  /** False from a failed call until the next answer, also while the breaker is closed. */
-  isAnswering = true;
+  /** The last failure, until the next answer; also while the breaker is closed. */
+  failure: Error | undefined;
   readonly #onAnswer: () => void;
+  readonly #onOpen: () => void;
   #failures = 0;
   #answers = 0;
   #openUntil = 0;
-  #probeAt = 0;
 
-  constructor(onAnswer: () => void) {
+  /** `onOpen` is called at each failure after which it is open. */
+  constructor(onAnswer: () => void, onOpen: () => void) {
     this.#onAnswer = onAnswer;
+    this.#onOpen = onOpen;
   }
 
-  /** Whether the breaker is open. If so, calls `probe`, at most once every `PROBE_MS`. */
-  isOpen(probe: () => void): boolean {
-    if (this.#failures < FAILURES_MAX || performance.now() > this.#openUntil) {
-      return false;
-    }
-    if (performance.now() >= this.#probeAt) {
-      this.#probeAt = performance.now() + PROBE_MS;
-      probe();
-    }
-    return true;
+  get isOpen(): boolean {
+    return this.#failures >= FAILURES_MAX && performance.now() <= this.#openUntil;
   }
 
   /** Closes it, since a call has succeeded. */
   answered(): void {
     this.#failures = 0;
     this.#answers++;
-    this.isAnswering = true;
+    this.failure = undefined;
     this.#onAnswer();
   }
 
@@ -53,18 +47,41 @@ export class Breaker {
         this.answered();
       },
       (error: unknown) => {
+        if (!isUnavailable(error)) {
+          return;
+        }
         const now = performance.now();
-        this.isAnswering &&= !isUnavailable(error);
-        if (isUnavailable(error) && answers === this.#answers && now - start >= timeoutMs / 2) {
+        this.failure = error;
+        if (answers === this.#answers && now - start >= timeoutMs / 2) {
           this.#failures++;
           this.#openUntil = now + timeoutMs + OPEN_MS;
+        }
+        if (this.isOpen) {
+          this.#onOpen();
         }
       },
     );
   }
 }
 
-/** Whether a call has failed because nodes or an engine do not answer, not because of the key. */
-export function isUnavailable(error: unknown): boolean {
+/** Whether a call has failed because of the nodes or the engine, not because of its arguments. */
+export function isUnavailable(error: unknown): error is CacheConnectionError {
   return error instanceof CacheConnectionError && error.code !== 'ERR_CACHE_TOO_LARGE';
+}
+
+/** The replies of Redis and the errors of NATS for a login, and for a key that is not allowed. */
+const LOGIN_REFUSED = /^\w+: (?:NOAUTH|WRONGPASS) |^(?:Authorization|UserAuthenticationExp)\w+:/;
+const KEY_REFUSED = /^\w+: NOPERM |^PermissionViolationError:/;
+
+/** Returns what the backend has refused, if waiting does not mend that: this client, or a key. */
+export function refusalOf(error: CacheConnectionError): 'client' | 'key' | undefined {
+  const { code, causes = [] } = error as Partial<CacheQuorumError>;
+  const chain = [error.cause, (error.cause as Error | undefined)?.cause].map(String);
+  if (chain.some((text) => KEY_REFUSED.test(text)) || causes.some((it) => it.state === 'auth')) {
+    return 'key';
+  }
+  const isRefused =
+    ['ERR_CACHE_AUTH', 'ERR_CACHE_NODES', 'ERR_CACHE_UNSUPPORTED'].includes(code!) ||
+    chain.some((text) => LOGIN_REFUSED.test(text));
+  return isRefused ? 'client' : undefined;
 }

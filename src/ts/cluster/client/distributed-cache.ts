@@ -96,7 +96,8 @@ class Parts<V> {
  * `ERR_CACHE_SERIALIZATION`. So are class instances, and a `Buffer` comes back as a `Uint8Array`,
  * unless the option `types` names them. Keys are strings of at most 1 KiB in UTF-8.
  *
- * Besides their own errors, all methods may reject with:
+ * Besides their own errors, all methods may reject with the following. `whenUnavailable: 'load'`
+ * hides the first, and entries that cannot be decoded.
  * - {@link CacheQuorumError} `ERR_CACHE_QUORUM`: too few nodes answered within `timeout`; its
  *   `causes` say why. A write may still have taken effect, or may yet.
  * - {@link CacheKeyError} `ERR_CACHE_INVALID_KEY`: not a string, or half a surrogate pair in it;
@@ -164,7 +165,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     };
     const metrics = function (this: DistributedCache): object {
       const { root, namespace } = this.#scope;
-      const counts = this.#operations.backend.isClosed ? NO_COUNTS : this.#counts();
+      const counts = this.#operations.outage.isClosed ? NO_COUNTS : this.#counts();
       return {
         name: this.#config.name,
         counts,
@@ -185,7 +186,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
       // Not an accessor of the class, so that a subclass may have a field of this name.
       closed: {
         get(this: DistributedCache) {
-          return this.#operations.backend.isClosed;
+          return this.#operations.outage.isClosed;
         },
         set(this: DistributedCache, value: unknown) {
           Object.defineProperty(this, 'closed', { value, writable: true, enumerable: true });
@@ -281,7 +282,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /**
    * Stores a value on a write quorum, or in the engine; resolves with whether it was stored, which
-   * only `ifAbsent` and `ifVersion` prevent.
+   * `ifAbsent` and `ifVersion` may prevent, and with `whenUnavailable: 'load'` an outage.
    * @param ttlOrOptions how long it lives, 1 ms or more and at most `maxTtl`; default `defaultTtl`
    * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the codec cannot carry the value.
    * @throws {CacheConnectionError} `ERR_CACHE_TOO_LARGE`: more than 1 MiB.
@@ -322,8 +323,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   async clear(options?: CallOptions): Promise<void> {
     const call = readCall(this.#config, options);
     await (this.#scope.prefix === ''
-      ? this.#operations.clear(call)
-      : this.#operations.invalidate(this.#config.ownMarkers, false, call));
+      ? this.#operations.clear(this.#scope, call)
+      : this.#operations.invalidate(this.#scope, this.#config.ownMarkers, call));
   }
 
   /**
@@ -337,7 +338,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     const options =
       areReadOptions(last) && (given.length > 1 || setsAvailability(last)) ? last : undefined;
     const tags = readTags((options ? given.slice(0, -1) : given) as string[]);
-    return this.#operations.invalidate(tags.map(markerOf), true, readCall(this.#config, options));
+    const call = readCall(this.#config, options);
+    return this.#operations.invalidate(this.#scope, tags.map(markerOf), call);
   }
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
@@ -346,8 +348,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   expire(key: Key): Promise<boolean>;
   async expire(key: Key, given: unknown = undefined): Promise<boolean> {
     warnOfSurplus('expire', 1, arguments);
-    readRead(this.#config, optionsIn(given));
-    return this.#operations.expire(targetOf(this.#scope, key));
+    const call = readRead(this.#config, optionsIn(given));
+    return this.#operations.expire(targetOf(this.#scope, key), call);
   }
 
   /**
@@ -450,7 +452,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * a minute. If the key is written, deleted or cleared while the loader runs, the result is
    * returned but not stored; likewise if it is too large or too few nodes answer the write.
    * `undefined` is returned and not stored. A loader's error is passed on unchanged. If the cache
-   * cannot be read, the call rejects, unless `whenUnavailable` is `'load'`.
+   * cannot be read or the value cannot be encoded, the call rejects, unless `whenUnavailable` is
+   * `'load'`.
    * @throws {CacheLoadError} `ERR_CACHE_LOAD_TIMEOUT`: the loader took longer than `timeout`.
    * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: the codec cannot carry the value.
    * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: an option of local caches that nodes lack.
@@ -557,7 +560,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /** Sets the counters to zero. @throws {CacheError} `ERR_CACHE_CLOSED` */
   resetStats(): void {
-    this.#scope.namespace.atReset = this.#counts();
+    this.#scope.namespace.atReset = { ...this.#counts(), debts: 0 };
   }
 
   /**
@@ -587,6 +590,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * warmed up. In its first half second a node refuses versions that it may have lost in a restart,
    * so writes in that time may reach fewer nodes. The wait for warm-up ends after the cache's
    * `timeout`, and the call then resolves anyway.
+   *
+   * Each call makes a round trip, whatever `whenUnavailable` says, so it can be a health check.
+   * @throws {CacheConnectionError} `ERR_CACHE_CONNECTION`: the engine does not answer.
    * @throws {CacheQuorumError} `ERR_CACHE_QUORUM`: not within the cache's `timeout`; at once if too
    * many nodes refuse the token. `ERR_CACHE_NODES`: other clients know other nodes.
    */
@@ -598,10 +604,11 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   /**
    * Closes the links. Pending and later calls reject with `ERR_CACHE_CLOSED`, and running refreshes
    * store nothing. The near cache is emptied, not closed. A namespace closes only with its cache.
+   * Owed removals are tried once more first; those that fail are reported, and lost.
    */
   async close(): Promise<void> {
     if (this.#scope.prefix === '') {
-      await this.#operations.close();
+      await this.#operations.close(this.#scope);
     }
   }
 
@@ -625,7 +632,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
 
   /** The backend's counters belong to the whole cache. */
   #counts(): Counts {
-    const ofBackend = this.#operations.backend.counts();
+    const { backend, outage } = this.#operations;
+    const ofBackend = { ...backend.counts(), debts: outage.debts.size };
     return { ...this.#scope.namespace.counts, ...(this.#scope.prefix === '' && ofBackend) };
   }
 

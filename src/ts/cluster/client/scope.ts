@@ -8,7 +8,7 @@ import { CacheError, CacheKeyError, describe, wrongKey, wrongType } from '../../
 import { needFunction } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
 import type { Key } from '../../base/types.js';
-import { LogLimiter } from '../../base/warning.js';
+import { LogLimiter, say } from '../../base/warning.js';
 import type { DistributedEvents, DistributedStats } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
 import type { Inherited } from './call-options.js';
@@ -32,6 +32,9 @@ export const NO_COUNTS: Readonly<Counts> = {
   nearHits: 0,
   coalesced: 0,
   unstored: 0,
+  failed: 0,
+  owed: 0,
+  debts: 0,
   loads: 0,
   loadErrors: 0,
   repairs: 0,
@@ -68,7 +71,8 @@ export class Scope<V> {
   readonly namespace: Namespace;
   /** The namespaces of the whole cache, by their key prefixes. */
   readonly #namespaces: Map<string, Namespace>;
-  readonly #loadLog: LogLimiter;
+  /** Limits the log of each kind of failure. */
+  readonly #logs: Map<string, LogLimiter>;
   readonly #path: readonly string[];
   readonly #listeners: Map<CallEvent, Set<Listener>>;
   #forMetrics: object | undefined;
@@ -77,7 +81,7 @@ export class Scope<V> {
     this.settings = settings;
     this.root = root ?? this;
     this.#path = path;
-    this.#loadLog = root === undefined ? new LogLimiter() : root.#loadLog;
+    this.#logs = root === undefined ? new Map<string, LogLimiter>() : root.#logs;
     this.prefix = root === undefined ? '' : `${settings.stem}k${JSON.stringify(path)}`;
     this.#namespaces = root === undefined ? new Map<string, Namespace>() : root.#namespaces;
     this.#listeners = root === undefined ? new Map<CallEvent, Set<Listener>>() : root.#listeners;
@@ -159,17 +163,17 @@ export class Scope<V> {
   }
 
   /** Calls the listeners of this namespace and of the cache; returns whether there was one. */
-  emit<E extends CallEvent>(event: E, payload: DistributedEvents[E] & { key: Key }): boolean {
+  emit<E extends CallEvent>(event: E, payload: DistributedEvents[E]): boolean {
     const listeners = this.#listeners.get(event);
     if (listeners === undefined) {
       return false;
     }
     const own = [...listeners].filter(({ prefix }) => prefix === '' || prefix === this.prefix);
     for (const { prefix, call } of own) {
-      const key = prefix === '' ? this.namespace.prefix + payload.key : payload.key;
-      (async () => call({ ...payload, key } as never))().catch((cause: unknown) => {
+      const about = prefix === '' ? this.#about(payload.key) : undefined;
+      (async () => call({ ...payload, ...about } as never))().catch((cause: unknown) => {
         const error = this.#errorOf(`a listener of '${event}' failed`, cause, payload.key);
-        if (event === 'error' || !this.emit('error', { error, key: payload.key })) {
+        if (event === 'error' || !this.#emitError(error, payload.key)) {
           this.#log(error);
         }
       });
@@ -180,17 +184,64 @@ export class Scope<V> {
   /** Emits `error` for a failed load that no caller gets. Without a listener it is logged. */
   reportLoad(cause: unknown, key: Key): void {
     const error = this.#errorOf('the loader failed', cause, key);
-    const suffix = this.emit('error', { error, key }) ? undefined : this.#loadLog.admit();
+    const suffix = this.#emitError(error, key) ? undefined : this.#admit('load');
     if (suffix !== undefined) {
       this.#log(this.#errorOf('the loader failed', cause, key, suffix));
     }
   }
 
-  #errorOf(what: string, cause: unknown, ownKey: Key, suffix = ''): CacheError {
-    const key = this.namespace.prefix + ownKey;
+  /** Counts a failure of the cache that a call hides, and emits `error` or else warns. */
+  reportFailure(what: string, cause: unknown, key?: Key): void {
+    this.count('failed');
+    const { code } = cause as CacheError;
+    const isOfValue = code === 'ERR_CACHE_SERIALIZATION' || code === 'ERR_CACHE_TOO_LARGE';
+    this.#report(isOfValue ? code : 'outage', what, cause as CacheError, key);
+  }
+
+  /** Reports the debts that `close` could not pay. */
+  reportLoss(count: number, cause: unknown): void {
+    this.#report('loss', `${count} owed removals are lost`, cause as CacheError);
+  }
+
+  /** Makes no error that nobody gets: during an outage each call comes here. */
+  #report(kind: string, what: string, cause: CacheError, key?: Key): void {
+    const errorOf = (suffix?: string) => this.#errorOf(what, cause, key, suffix, cause.code);
+    const isEmitted = this.#listeners.has('error') && this.#emitError(errorOf(), key);
+    const suffix = isEmitted ? undefined : this.#admit(kind);
+    if (suffix !== undefined && this.settings.logger !== undefined) {
+      this.#log(errorOf(suffix));
+    } else if (suffix !== undefined) {
+      say('warn', `tidecache: ${errorOf(suffix).message}`);
+    }
+  }
+
+  #emitError(error: CacheError, key: Key | undefined): boolean {
+    return this.emit('error', key === undefined ? { error } : { error, key });
+  }
+
+  #admit(kind: string): string | undefined {
+    const log = this.#logs.get(kind) ?? new LogLimiter();
+    this.#logs.set(kind, log);
+    return log.admit();
+  }
+
+  /** Returns a key as the whole cache shows it. */
+  #about(key: Key | undefined): { key: Key } | undefined {
+    return key === undefined ? undefined : { key: this.namespace.prefix + key };
+  }
+
+  #errorOf(
+    what: string,
+    cause: unknown,
+    ownKey: Key | undefined,
+    suffix = '',
+    code: CacheError['code'] = 'ERR_CACHE_CALLBACK',
+  ): CacheError {
+    const about = this.#about(ownKey);
+    const where = about === undefined ? '' : ` for ${describe(about.key)}`;
     const why = isError(cause) ? String(cause) : describe(cause);
-    const message = `${this.settings.name}: ${what} for ${describe(key)}: ${why}${suffix}`;
-    return new CacheError('ERR_CACHE_CALLBACK', message, { cause, key });
+    const message = `${this.settings.name}: ${what}${where}: ${why}${suffix}`;
+    return new CacheError(code, message, { cause, ...about });
   }
 
   #log(error: unknown): void {

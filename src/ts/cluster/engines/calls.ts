@@ -228,7 +228,11 @@ export class EngineCalls {
   #expire(cohort: Cohort): void {
     const cause = new DOMException('the call has timed out', 'TimeoutError');
     const within = `within ${cohort.timeoutMs} ms`;
-    const late = this.#failure(`did not answer ${within}; a write may have been applied`, cause);
+    const refusal = this.#store.login?.refusal;
+    const late =
+      refusal === undefined
+        ? this.#failure(`did not answer ${within}; a write may have been applied`, cause)
+        : this.#failure(`refuses the login: ${refusal.message}`, refusal);
     const unsent = this.#failure(`was too busy for the call ${within}; it was not sent`, cause);
     let sentAt = -1;
     for (const call of cohort.calls) {

@@ -107,8 +107,8 @@ export interface SharedOptions extends Pick<
    */
   enabled?: boolean;
   /**
-   * Receives the errors of listeners and of loads behind stale values, if the event `error` has no
-   * listener. @defaultValue `console`
+   * Receives the errors of listeners, of loads behind stale values and those that calls hide, if
+   * the event `error` has no listener. @defaultValue `console`
    */
   logger?: { error(error: unknown): void };
   /**
@@ -269,7 +269,8 @@ export interface LoadOptions<V> extends EntryOptions {
    * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
    * all the same, once per key and client at a time, and its value is not stored. After three
    * timeouts it runs at once, until the cache answers a probe. With `near` and the consistency
-   * `'one'`, the value is kept locally during the outage, for at most a minute.
+   * `'one'`, the value is kept locally during the outage, for at most a minute. `'load'`
+   * also returns a value that cannot be encoded, and passes over an entry that cannot be decoded.
    * @defaultValue that of the namespace or the cache
    */
   whenUnavailable?: 'fail' | 'load';
@@ -324,6 +325,15 @@ export interface DistributedStats {
   readonly loadErrors: number;
   /** Loaded values that were returned but not stored: there was a newer one, or no quorum. */
   readonly unstored: number;
+  /**
+   * Calls that resolved although the backend or the codec failed them, by `whenUnavailable: 'load'`
+   * or with a loaded value that is too large. A call for several keys counts once for each.
+   */
+  readonly failed: number;
+  /** Those of them that left a removal owed. */
+  readonly owed: number;
+  /** Removals that are owed now; 0 for a namespace. `resetStats` does not affect it. */
+  readonly debts: number;
   /** Repairs that were sent to replicas that were behind. */
   readonly repairs: number;
   /** Hints: writes that are kept for replicas that missed them. */

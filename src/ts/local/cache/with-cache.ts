@@ -77,8 +77,10 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   wrappers.set(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
     const key = keyOf(ownArgs(given, invalidate));
-    const others = methods.usesThis ? cache.invalidateTags(tagOf(key)) : 0;
-    const [isHeld, count] = await Promise.all([cache.delete(fitted(key)), others]);
+    // Removals are owed only where the cache says so: `'load'` of a function is for its loads.
+    const more = (load.whenUnavailable === 'fail' ? [{ whenUnavailable: 'fail' }] : []) as [];
+    const others = methods.usesThis ? cache.invalidateTags(tagOf(key), ...more) : 0;
+    const [isHeld, count] = await Promise.all([cache.delete(fitted(key), ...more), others]);
     return isHeld || count !== 0;
   };
   return Object.assign(wrapped, { invalidate });

@@ -13,7 +13,9 @@ import { estimatesOf, watch, type WhatIfRow, type WhatIfWatch } from './what-if.
 /** The counters of either kind of cache. Each exports those that it has. */
 type Counts = Partial<
   Record<
-    keyof LocalCounts | 'nearHits' | 'unstored' | 'repairs' | 'hints' | 'hedges' | 'failovers',
+    | keyof LocalCounts
+    | ('nearHits' | 'unstored' | 'failed' | 'owed' | 'debts')
+    | ('repairs' | 'hints' | 'hedges' | 'failovers'),
     number
   >
 >;
@@ -65,6 +67,9 @@ const METRICS = Object.entries({
   wasmBytes: ['Gauge', 'wasm_bytes', 'By', 'WebAssembly memory.'],
   nearHits: ['Counter', 'near_hits', '{read}', 'Reads that a near copy answered.'],
   unstored: ['Counter', 'unstored', '{load}', 'Loaded values that were not stored.'],
+  failed: ['Counter', 'failed', '{call}', 'Calls that resolved although the cache failed them.'],
+  owed: ['Counter', 'owed', '{call}', 'Failed calls that left a removal owed.'],
+  debts: ['Gauge', 'debts', '{removal}', 'Removals that are owed to the backend.'],
   repairs: ['Counter', 'repairs', '{write}', 'Repairs of replicas that were behind.'],
   hints: ['Counter', 'hints', '{write}', 'Writes kept for replicas that missed them.'],
   hedges: ['Counter', 'hedges', '{read}', 'Reads repeated because a replica was slow.'],

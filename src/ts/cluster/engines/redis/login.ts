@@ -1,0 +1,34 @@
+/**
+ * Notices that a server refuses the login of a client. The libraries then keep connecting, so that
+ * calls only time out, as they do in an outage.
+ */
+
+import { messageOf } from './link.js';
+
+/** Why the last attempt of a client to connect was refused, if it was. */
+export interface Login {
+  refusal: Error | undefined;
+}
+
+const logins = new WeakMap<object, Login>();
+
+/** Returns the state of a client's login. Engines that share the client share its listeners. */
+export function loginOf(client: object): Login {
+  const known = logins.get(client);
+  if (known !== undefined) {
+    return known;
+  }
+  const login: Login = { refusal: undefined };
+  const note = (error?: { lastNodeError?: unknown; cause?: unknown }): void => {
+    const text = [error, error?.lastNodeError, error?.cause]
+      .map(messageOf)
+      .find((message) => /^(?:NOAUTH|WRONGPASS) /.test(message));
+    // The library's own error may hold the password.
+    login.refusal = text === undefined ? undefined : new Error(text);
+  };
+  for (const event of ['error', 'ready']) {
+    (client as { on(event: string, listener: typeof note): unknown }).on(event, note);
+  }
+  logins.set(client, login);
+  return login;
+}

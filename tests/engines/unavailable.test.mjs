@@ -1,0 +1,216 @@
+/** `whenUnavailable: 'load'` and `connect` on real servers. tests/js/cluster has the races. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+
+import { Line } from '../../benches/js/links-line.mjs';
+import { CacheConnectionError } from '../../pkg/cluster.js';
+import { TTLCache } from '../../pkg/index.js';
+import { natsEngine } from '../../pkg/nats.js';
+import { redisEngine } from '../../pkg/redis.js';
+import { longer } from '../js/lib/random.mjs';
+import { until } from '../lib/wait.mjs';
+import { Native } from '../node/lib/native.mjs';
+import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
+import { newCache } from './lib/caches.mjs';
+import { freeze } from './lib/freeze.mjs';
+import { of, PATIENCE, startGateway } from './lib/gateway.mjs';
+import { NatsServers } from './lib/nats-servers.mjs';
+import { LIBRARIES } from './lib/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
+
+before(startServers);
+after(stopServers);
+
+const LOAD = { whenUnavailable: 'load', logger: { error() {} } };
+const HASTY = { ...LOAD, timeout: 300 };
+const KEYS = ['set', 'deleted', 'expired', 'tagged'];
+const resolves = (call) =>
+  call.then(
+    () => true,
+    () => false,
+  );
+
+/** Changes entries between `begin` and `end` of an outage; `other` is not affected by it. */
+async function rideOut(cache, other, begin, end) {
+  await other.setMany({ set: 1, deleted: 1, expired: 1, touched: 1 }, { staleIfError: '1h' });
+  await other.set('tagged', 1, { tags: ['t'] });
+  await other.namespace('n').set('k', 1);
+  await until('it is connected', () => resolves(cache.connect()));
+  await cache.getMany(KEYS);
+
+  await begin();
+  await assert.rejects(cache.connect(), CacheConnectionError);
+  const changes = [
+    cache.set('set', 2),
+    cache.delete('deleted'),
+    cache.expire('expired'),
+    cache.touch('touched'),
+    cache.invalidateTags('t'),
+    cache.namespace('n').clear(),
+  ];
+  assert.deepEqual(await Promise.all(changes), [false, false, false, false, 0, undefined]);
+  for (const key of KEYS) {
+    assert.equal(await cache.get(key), undefined);
+    assert.equal(await cache.getOrSet(key, () => 3), 3);
+  }
+  assert.equal(cache.getStats().debts, 5);
+
+  await end();
+  await until('all is paid', () => cache.getStats().debts === 0);
+  assert.deepEqual([...(await other.getMany(KEYS)).values()].filter(Boolean), []);
+  assert.deepEqual(
+    [await other.namespace('n').has('k'), await other.has('touched')],
+    [false, true],
+  );
+  await until('it is healthy', () => resolves(cache.connect()));
+}
+
+const FAULTS = {
+  reset: (line) => line.reset(),
+  ...longer({}, { silent: (line) => line.silence('up', 'down') }),
+};
+
+for (const [name, fault] of Object.entries(FAULTS)) {
+  describe(`no call fails while links are ${name}, and removals follow`, { concurrency: 4 }, () => {
+    for (const backend of longer(KINDS, [...new Set([...KINDS, ...BACKENDS])])) {
+      test(backend.name, async (t) => {
+        const { ports, open } = await backend.place(t);
+        const lines = await Promise.all(ports.map((port) => Line.before(port)));
+        const near = backend.hasNear && { near: new TTLCache(), consistency: 'one' };
+        const cache = open({ ...HASTY, ...near }, (port) => lines[ports.indexOf(port)].port);
+        const other = open({}, (port) => port);
+        try {
+          const mend = () => lines.forEach((line) => line.mend());
+          await rideOut(cache, other, () => lines.forEach(fault), mend);
+        } finally {
+          await Promise.all([cache.close(), other.close()]);
+          lines.forEach((line) => line.close());
+        }
+      });
+    }
+  });
+}
+
+/** Resolves with a server, and a function that returns a cache on it. */
+async function startRedis(t, library, lines) {
+  const servers = await RedisServers.start(PROGRAMS.redis, lines);
+  t.after(() => servers.stop());
+  const open = (options, clientOptions) => {
+    const { client, end } = LIBRARIES[library].single(servers.port, clientOptions);
+    const cache = newCache({ engine: redisEngine({ client }), ...options });
+    t.after(() => cache.close().finally(end));
+    return cache;
+  };
+  return { server: servers.servers[0], open };
+}
+
+/** Resolves when all kinds of calls reject, and checks that they owe nothing. */
+async function assertRefused(cache, words) {
+  const isRefused = (error) => words.test(error.message);
+  await until('it is refused', () => cache.get('k').then(() => false, isRefused));
+  const { debts } = cache.getStats();
+  const calls = [cache.getOrSet('k', () => 1), cache.set('k', 1), cache.invalidateTags('t')];
+  await Promise.all(calls.map((call) => assert.rejects(call, CacheConnectionError)));
+  assert.equal(cache.getStats().debts, debts);
+}
+
+for (const library of longer(['node-redis', 'ioredis'], Object.keys(LIBRARIES))) {
+  describe(library, { concurrency: true }, () => {
+    test('no call fails while Redis is paused', async (t) => {
+      const { server, open } = await startRedis(t, library);
+      const resume = () => server.child.kill('SIGCONT');
+      await rideOut(open(HASTY), open(), () => freeze(server.child), resume);
+    });
+
+    test('removals reach a Redis that returns with its snapshot', async (t) => {
+      const { server, open } = await startRedis(t, library);
+      const kill = () => server.ask('SAVE').then(() => server.stop());
+      const other = open();
+      const restart = async () => {
+        await server.start();
+        await until('the other is connected', () => resolves(other.connect()));
+      };
+      await rideOut(open(HASTY), other, kill, restart);
+    });
+
+    test('a wrong password is not hidden, nor one that has changed', async (t) => {
+      const { server, open } = await startRedis(t, library, ['requirepass first']);
+      await assertRefused(open(HASTY, { password: 'wrong' }), /WRONGPASS/);
+      const cache = open(HASTY, { password: 'first' });
+      await until('it is connected', () => resolves(cache.connect()));
+      await server.ask('-a', 'first', 'CONFIG', 'SET', 'requirepass', 'second');
+      await server.ask('-a', 'second', 'CLIENT', 'KILL', 'TYPE', 'normal');
+      await assertRefused(cache, /WRONGPASS|NOAUTH/);
+      await assert.rejects(cache.connect(), CacheConnectionError);
+    });
+  });
+}
+
+test('conditional writes reject in an outage, and follow the debts of their key', async (t) => {
+  const { server, open } = await startRedis(t, 'ioredis');
+  const [cache, other] = [open(HASTY), open()];
+  await other.set('k', 'old');
+  const { version } = await other.getEntry('k');
+  await until('it is connected', () => resolves(cache.connect()));
+  await server.ask('CLIENT', 'PAUSE', '3600000', 'WRITE');
+  const writes = [
+    cache.set('a', 1, { ifAbsent: true }),
+    cache.compareAndSet('k', version, 'old'),
+    cache.namespace('once', { ifAbsent: true }).setMany({ a: 1 }),
+  ];
+  await Promise.all(writes.map((write) => assert.rejects(write, CacheConnectionError)));
+  assert.equal(cache.getStats().debts, 0);
+  assert.equal(await cache.delete('k'), false);
+  assert.equal(await cache.get('k'), undefined);
+  await server.ask('CLIENT', 'UNPAUSE');
+  await until('all is paid', () => cache.getStats().debts === 0);
+  assert.equal(await other.set('k', 'new', { ifAbsent: true }), true);
+});
+
+test('a value of another program is a miss, and stays', async (t) => {
+  const { server, open } = await startRedis(t, 'ioredis');
+  const cache = open(LOAD);
+  await server.ask('SET', 'tidecache:text', 'foreign');
+  await server.ask('LPUSH', 'tidecache:list', 'foreign');
+  for (const key of ['text', 'list']) {
+    assert.deepEqual([await cache.get(key), await cache.getOrSet(key, () => 1)], [undefined, 1]);
+  }
+  assert.equal(await server.ask('GET', 'tidecache:text'), 'foreign');
+  assert.equal(await server.ask('LLEN', 'tidecache:list'), '1');
+});
+
+test('connect resolves for a user who may use only some keys', async (t) => {
+  const { open } = await startRedis(t, 'ioredis', ['user app on >secret ~tidecache:a* +@all']);
+  const cache = open(LOAD, { username: 'app', password: 'secret' });
+  await cache.connect();
+  await cache.connect();
+  await assert.rejects(cache.get('b'), /NOPERM/);
+});
+
+test('a wrong token of nodes, a gateway or NATS is not hidden', async (t) => {
+  const [node, redis, nats] = await Promise.all([
+    Native.start({ env: { ...PATIENCE, TIDECACHE_TOKENS: 'the-right-token-0123' } }),
+    RedisServers.start(PROGRAMS.redis),
+    NatsServers.start({ more: 'authorization { token: "right" }' }),
+  ]);
+  const gateway = await startGateway(of('redis', redis.ports), {
+    env: { TIDECACHE_TOKENS: 'the-right-token-0123' },
+  });
+  t.after(() => Promise.all([node.end(), gateway.end(), redis.stop(), nats.stop()]));
+  const token = 'wrong';
+  const backends = [
+    () => ({ nodes: [node.ws], token }),
+    () => ({ engine: redisEngine({ url: gateway.ws }), token }),
+    () => ({ engine: natsEngine({ servers: nats.servers[0].url, bucket: 'b', token }) }),
+  ];
+  for (const backend of backends) {
+    const [cache, plain] = [
+      newCache({ ...backend(), ...LOAD }),
+      newCache({ ...backend(), logger: LOAD.logger }),
+    ];
+    t.after(() => Promise.all([cache.close(), plain.close()]));
+    await assertRefused(cache, /token|Authorization/);
+    // A single load has always been able to ask for that.
+    assert.equal(await plain.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
+  }
+});
