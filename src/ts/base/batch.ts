@@ -97,12 +97,26 @@ export function notBeingLoaded(key: Key): TypeError {
   return wrongType(`${describe(key)} is not being loaded; give one of the loader's keys`);
 }
 
-/** Visits the values in a loader's result. Throws if it has none by key, such as a Response. */
+/** Whether `await` would do more than return a value. */
+export function isThenable(value: unknown): boolean {
+  try {
+    return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === 'function';
+  } catch {
+    // `await` turns this into the error of the value's key.
+    return true;
+  }
+}
+
+/**
+ * Visits the values in a loader's result. Throws if it has none by key, such as a Response.
+ * A Promise among them that nobody awaits, such as that of an extra key, may reject unnoticed.
+ */
 export function forEachFound<V>(
   given: Found<V>,
   visit: (value: V | undefined, key: Key) => void,
 ): void {
   if (isA(given, 'Map')) {
+    given.forEach(ignoreRejection);
     given.forEach((value, key) => {
       checkPair(key, null);
       visit(value as V, key as Key);
@@ -111,12 +125,25 @@ export function forEachFound<V>(
   }
   const isRecord = Object.prototype.toString.call(given) === '[object Object]';
   const isList = Symbol.iterator in Object(given);
-  for (const pair of isList ? (given as unknown[]) : isRecord ? Object.entries(given) : [given]) {
+  const pairs = isList ? (given as Iterable<unknown>) : isRecord ? Object.entries(given) : [given];
+  // An error below leaves the rest of an array unread.
+  for (const pair of Array.isArray(pairs) ? (pairs as unknown[]) : []) {
+    ignoreRejection(Array.isArray(pair) ? pair[1] : pair);
+  }
+  for (const pair of pairs) {
     if (!Array.isArray(pair) || pair.length !== 2) {
       throw wrongType(`the loader gave ${describe(pair)}; give values by key: a Map or an object`);
     }
+    ignoreRejection(pair[1]);
     checkPair(pair[0], null);
     visit(pair[1] as V, pair[0] as Key);
+  }
+}
+
+/** Handles only Promises: calling `then` of another thenable, such as a query, would run it. */
+function ignoreRejection(value: unknown): void {
+  if (isThenable(value) && Object.prototype.toString.call(value) === '[object Promise]') {
+    (value as Promise<unknown>).catch(() => undefined);
   }
 }
 

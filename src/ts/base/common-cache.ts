@@ -86,7 +86,7 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** {@link getOrSet} for several keys, with one call of `loader`. */
   getOrSetMany(
     keys: Iterable<Key>,
-    loader: BatchLoaderOf<V, CommonContext<V>>,
+    loader: BatchLoaderOf<V | PromiseLike<V | undefined>, CommonContext<V>>,
     options?: Loading<V>,
   ): Promise<Map<Key, V | undefined>>;
   /** Restarts the TTL of an entry; resolves with whether there is one. */

@@ -331,6 +331,9 @@ export async function batchesKeepTheirTypes(users: TTLCache<User>, untyped: TTLC
   is<Map<string, User | undefined>>()(await users.getOrSetMany(['ada'], byId, '1h'));
   is<Map<string, { name: string } | undefined>>()(await untyped.getOrSetMany(['ada'], byId));
   is<Map<string, number | undefined>>()(await untyped.getOrSetMany(['a'], () => ({ a: 1 })));
+  const each = (ids: string[]) => new Map(ids.map((id) => [id, Promise.resolve({ name: id })]));
+  is<Map<string, User | undefined>>()(await users.getOrSetMany(['ada'], each));
+  is<Map<string, { name: string } | undefined>>()(await untyped.getOrSetMany(['ada'], each));
   await users.getOrSetMany(['ada'], (ids, { of }) => ids.map((id) => [id, of(id).stale?.value]));
   // @ts-expect-error the cache holds users
   void users.getOrSetMany(['ada'], () => ({ ada: 7 }));

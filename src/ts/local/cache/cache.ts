@@ -80,7 +80,7 @@ export let scopeOf: <V>(cache: TTLCache<V>) => Scope<V>;
  * ```ts
  * const users = new TTLCache<User>({ defaultTtl: '5m', maxSize: 10_000 });
  * await users.set('ada', { name: 'Ada' });
- * await users.get('ada'); // { name: 'Ada' }
+ * await users.get('ada'); // => { name: 'Ada' }
  * ```
  *
  * A miss is `undefined`; `null` is a value like any other. Wrong keys are a {@link CacheKeyError},
@@ -429,17 +429,18 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    *
    * ```ts
    * const found = await users.getOrSetMany(['ada', 'alan'], (missing) => db.usersById(missing));
+   * [...found.keys()]; // => ['ada', 'alan']
    * ```
    */
   getOrSetMany<R extends V>(
     this: IfUnknown<V>,
     keys: Iterable<Key>,
-    loader: BatchLoader<V, R>,
+    loader: BatchLoader<V, R | PromiseLike<R | undefined>>,
     options?: LoadHow<R & {}>,
   ): Promise<Map<Key, R | undefined>>;
   getOrSetMany(
     keys: Iterable<Key>,
-    loader: BatchLoader<V>,
+    loader: BatchLoader<V, V | PromiseLike<V | undefined>>,
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>>;
   async getOrSetMany(
@@ -697,7 +698,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * Resolves when `persist` has stored all changes so far, those of all namespaces included;
    * without `persist`, at once.
    *
-   * ```ts
+   * ```ts no-run needs a page
    * await settings.set('language', 'de');
    * await settings.flush();
    * location.reload();

@@ -1,6 +1,7 @@
 /**
  * `getOrSetMany`. Each key follows the rules of `getOrSet`, with a load of its own that other calls
  * may join. The loads that one call starts share one call of its loader, one Promise and one timer.
+ * A key whose value is a Promise, or waits for a hook, ends later and keeps no other key waiting.
  */
 
 import { forEachFound, notBeingLoaded } from '../../base/batch.js';
@@ -9,7 +10,7 @@ import type { BatchLoader, LoaderContext } from '../../base/load-types.js';
 import type { Key } from '../../base/types.js';
 import { checkAborted, onAbort } from '../../base/waiting.js';
 import type { Store } from '../store/store.js';
-import { Call, plainHit, Waiter, type Batcher } from './loads.js';
+import { Call, plainHit, readOutcomes, Waiter, type Batcher } from './loads.js';
 import type { Scope } from './scope.js';
 import { withSignal, type Failure, type SharedLoad } from './shared-load.js';
 
@@ -89,10 +90,9 @@ class BatchCall<V> implements Batcher<V> {
   add(load: SharedLoad<V>): boolean {
     const isFirst = this.#batch === undefined;
     const batch = (this.#batch ??= new LoadBatch());
-    const done = (batch.done ??= this.#load(batch));
+    load.done = batch.done ??= this.#load(batch);
+    load.isInBatch = true;
     batch.loads.push(load);
-    // The hook of one key may wait for the load of another, so with hooks each ends on its own.
-    load.done = this.#ready === undefined ? done : done.then(() => batch.storing.get(load));
     return isFirst;
   }
 
@@ -115,8 +115,11 @@ class BatchCall<V> implements Batcher<V> {
   }
 
   /** Waits for a group and reads all its results. Rejects with the first error. */
-  async #collect(waiters: readonly Waiter<V>[]): Promise<void> {
-    await this.#call.wait(waiters);
+  #collect(waiters: readonly Waiter<V>[]): Promise<void> {
+    return readOutcomes(waiters, this.#call.wait(waiters), this.#read.bind(this));
+  }
+
+  #read(waiters: readonly Waiter<V>[]): void {
     let failure: Failure | undefined;
     for (const waiter of waiters) {
       try {
@@ -166,8 +169,6 @@ class LoadBatch<V> {
   loads: SharedLoad<V>[] = [];
   /** Resolves after {@link run}. */
   done: Promise<void> | undefined;
-  /** The loads whose values wait for a hook, and their ends. */
-  readonly storing = new Map<SharedLoad<V>, Promise<void>>();
   #byKey: Map<string, SharedLoad<V>> | undefined;
   #signal: AbortSignal | undefined;
 
@@ -181,7 +182,7 @@ class LoadBatch<V> {
     this.loads = keys.flatMap((key) => this.#find(key) ?? []);
   }
 
-  /** Calls the loader, and ends all loads but those in {@link storing}. Never rejects. */
+  /** Calls the loader, and ends all loads but those that get a `rest`. Never rejects. */
   async run(loader: BatchLoader<V>): Promise<void> {
     const { loads } = this;
     try {
@@ -204,10 +205,7 @@ class LoadBatch<V> {
       return;
     }
     for (const load of loads) {
-      const storing = load.finish();
-      if (storing !== undefined) {
-        this.storing.set(load, storing);
-      }
+      load.resume();
     }
   }
 

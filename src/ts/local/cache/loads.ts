@@ -145,16 +145,16 @@ export class Call<V> implements Starter<V> {
   wait(waiters: readonly Waiter<V>[]): Promise<unknown> {
     const { timeout, softTimeout, signal } = this.options;
     if (!waiters[0]!.isSoft) {
-      return waitWithin(waiters, signal, timeout, () => {
-        this.#timeOut(waiters);
+      return waitWithin(waiters, signal, timeout, (late) => {
+        this.#timeOut(late);
       });
     }
-    return waitWithin(waiters, signal, softTimeout, () => {
-      for (const waiter of waiters) {
+    return waitWithin(waiters, signal, softTimeout, (late) => {
+      for (const waiter of late) {
         waiter.isTooSlow = true;
       }
       try {
-        this.waitInBackground(waiters, timeout - softTimeout);
+        this.waitInBackground(late, timeout - softTimeout);
       } catch (error) {
         this.store.callbacks.report('waitUntil failed', error);
       }
@@ -163,10 +163,11 @@ export class Call<V> implements Starter<V> {
 
   /** Waits for loads that no caller needs: reports their errors, and calls `waitUntil`. */
   waitInBackground(waiters: readonly Waiter<V>[], ms = this.options.timeout): void {
-    const settled = waitWithin(waiters, undefined, ms, () => {
-      this.#timeOut(waiters);
-    }).then(() => {
-      for (const { failure, load } of waiters) {
+    const waiting = waitWithin(waiters, undefined, ms, (late) => {
+      this.#timeOut(late);
+    });
+    const settled = readOutcomes(waiters, waiting, (ended) => {
+      for (const { failure, load } of ended) {
         if (failure !== undefined) {
           this.store.callbacks.reportLoad(failure.error, load.storeKey);
         }
@@ -316,16 +317,41 @@ export class Call<V> implements Starter<V> {
 }
 
 /**
- * Resolves at the first of three events: the loads are done; `signal` aborts, and the waiters
- * leave; `ms` milliseconds pass, and `onTime` is called.
+ * Calls `read` for waiters as soon as they have an outcome: for a group at once, but separately for
+ * each whose load outlasts its batch. `waiting` is their {@link waitWithin}.
+ */
+export async function readOutcomes<V>(
+  waiters: readonly Waiter<V>[],
+  waiting: Promise<unknown>,
+  read: (ended: readonly Waiter<V>[]) => void,
+): Promise<void> {
+  const readAfter = async (end: Promise<unknown>, some: readonly Waiter<V>[]): Promise<void> => {
+    await Promise.race([waiting, end]);
+    read(some);
+  };
+  const { done } = waiters[0]!.load;
+  await Promise.race([waiting, done]);
+  const late = waiters.filter(({ load }) => load.rest !== undefined);
+  if (late.length === 0) {
+    read(waiters);
+    return;
+  }
+  const others = waiters.filter(({ load }) => load.rest === undefined);
+  await Promise.all([readAfter(done, others), ...late.map((w) => readAfter(w.load.rest!, [w]))]);
+}
+
+/**
+ * Resolves at the first of three events: the loads have ended; `signal` aborts, and the waiters of
+ * the loads that still run leave; `ms` milliseconds pass, and `onTime` gets those waiters.
  */
 function waitWithin<V>(
   waiters: readonly Waiter<V>[],
   signal: AbortSignal | undefined,
   ms: number,
-  onTime: () => void,
+  onTime: (late: readonly Waiter<V>[]) => void,
 ): Promise<unknown> {
-  const { done } = waiters[0]!.load;
+  const { load } = waiters[0]!;
+  const done = load.isInBatch ? load.done.then(() => restOf(waiters)) : load.done;
   if (signal === undefined && ms > DELAY_MAX_MS) {
     return done;
   }
@@ -337,13 +363,16 @@ function waitWithin<V>(
     };
     const abort = (): void => {
       end();
-      for (const waiter of waiters) {
+      for (const waiter of waiters.filter(isRunning)) {
         waiter.leave(reasonOf(signal!));
       }
     };
     const pass = (): void => {
+      const late = waiters.filter(isRunning);
       end();
-      onTime();
+      if (late.length !== 0) {
+        onTime(late);
+      }
     };
     const clearTimer = ms > DELAY_MAX_MS ? undefined : setTimer(pass, ms);
     const stopListening = signal && onAbort(signal, abort);
@@ -352,6 +381,14 @@ function waitWithin<V>(
     }
     void done.then(end);
   });
+}
+
+const isRunning = <V>({ load }: Waiter<V>): boolean => !load.isEnded;
+
+/** Resolves when the loads have ended that outlast their batch. */
+function restOf<V>(waiters: readonly Waiter<V>[]): Promise<unknown> {
+  const late = waiters.filter(({ load }) => load.rest !== undefined);
+  return Promise.all(late.map(({ load }) => load.rest!));
 }
 
 /** Returns a copy if the cache copies values, or the value itself if it cannot be copied. */

@@ -5,6 +5,7 @@
  * The outcome is in fields and not in a Promise, so that the loads of a batch can share one.
  */
 
+import { isThenable } from '../../base/batch.js';
 import { CacheLoadError } from '../../base/errors.js';
 import { asOptions, milliseconds } from '../../base/inputs.js';
 import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, type Lifetime } from '../../base/lifetime.js';
@@ -61,8 +62,14 @@ export interface Failure {
 export class SharedLoad<V> {
   readonly starter: Starter<V>;
   readonly key: string;
-  /** Resolves when {@link value} or {@link failure} is final. It never rejects. */
+  /** Resolves when {@link value} or {@link failure} is final, or {@link rest} is set. */
   done!: Promise<unknown>;
+  /** The end of a load that outlasts its batch, for a Promise or a hook. Neither ever rejects. */
+  rest: Promise<void> | undefined;
+  /** Whether it shares {@link done} with the other loads of a batch. */
+  isInBatch = false;
+  /** Whether it has its outcome, or no callers any more. */
+  isEnded = false;
   value: V | undefined;
   failure: Failure | undefined;
   /** How many callers have joined and not left. */
@@ -78,7 +85,6 @@ export class SharedLoad<V> {
   /** The starter's options for storing, with those of `setOptions`. */
   #storing: Pick<CheckedLoad<V>, 'lifetime' | 'ttl'>;
   #isSkipped = false;
-  #isEnded = false;
   #controller: AbortController | undefined;
 
   /** Takes the place of an earlier load of the key, whose callers still get its value. */
@@ -135,6 +141,12 @@ export class SharedLoad<V> {
       return;
     }
     return this.finish();
+  }
+
+  /** Goes on with the {@link value} that a batch's loader has given, which may be a Promise. */
+  resume(): void {
+    const { value } = this;
+    this.rest = isThenable(value) ? this.run(() => value!) : this.finish();
   }
 
   /** Returns an argument for the loader. Its members may be destructured or spread. */
@@ -252,8 +264,8 @@ export class SharedLoad<V> {
 
   #end(hasFailed: boolean): void {
     const { store } = this.starter;
-    if (!this.#isEnded) {
-      this.#isEnded = true;
+    if (!this.isEnded) {
+      this.isEnded = true;
       if (this.#watch.load === this) {
         this.#watch.load = undefined;
       }
