@@ -8,7 +8,7 @@ import { load } from '../lib/package.mjs';
 import { deferred } from '../lib/tools.mjs';
 import { virtualTest as test } from '../lib/virtual-time.mjs';
 
-const { createCache } = await load('tidecache/http');
+const { createCache, NetworkOnly } = await load('tidecache/http');
 
 const URL_A = 'http://origin.test/a';
 const FRESH = { headers: { 'cache-control': 'max-age=60' } };
@@ -111,4 +111,15 @@ test('what would change a closed cache is refused with a typed error', async (t)
   for (const [name, call] of Object.entries(calls)) {
     await assert.rejects(call, { name: 'CacheError', code: 'ERR_CACHE_CLOSED' }, name);
   }
+});
+
+test('close waits for a folder that is still being opened', async (t) => {
+  const { cache, state } = await start(t);
+  await cache.fetch(async () => new Response(null), new NetworkOnly())(URL_A);
+  await cache.close();
+  const [names] = await state();
+  assert.deepEqual(
+    names.map((name) => path.basename(name)),
+    ['tidecache%2Fdefault', 'bodies', 'journal.ndjson'],
+  );
 });

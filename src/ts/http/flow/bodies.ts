@@ -26,6 +26,9 @@ export class SplitBody {
   /** Called with the length of each chunk for the store, and without an argument at the end. */
   onStored: (bytes?: number) => void = () => undefined;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
+  /** How many more bytes make the body whole; NaN if only its end tells. */
+  #missing = NaN;
+  #onWhole: (() => void) | undefined;
   #caller: Controller | undefined;
   #store: Controller | undefined;
   #isAtStorePace: boolean;
@@ -55,6 +58,16 @@ export class SplitBody {
     }
   }
 
+  /**
+   * Calls `call` just before the caller can have the whole body: at its end, or after `length`
+   * bytes, since a client of a server does not wait for more. Call it before the first `await`.
+   */
+  whenWhole(length: number, call: () => void): void {
+    this.#missing = length;
+    this.#onWhole = call;
+    this.#count(0);
+  }
+
   /** Ends the store's stream with an error. The caller's stream continues. */
   giveUp(reason: unknown): void {
     this.#store?.error(reason);
@@ -82,6 +95,7 @@ export class SplitBody {
           await woken;
         }
         const { done, value } = await this.#reader.read();
+        this.#count(value?.byteLength);
         if (done) {
           this.#caller?.close();
           this.#store?.close();
@@ -99,6 +113,14 @@ export class SplitBody {
       this.#store?.error(error);
     } finally {
       this.onStored();
+    }
+  }
+
+  /** Counts the bytes of a chunk; without any, the body has ended. */
+  #count(bytes: number | undefined): void {
+    if (bytes === undefined || (this.#missing -= bytes) <= 0) {
+      this.#onWhole?.();
+      this.#onWhole = undefined;
     }
   }
 

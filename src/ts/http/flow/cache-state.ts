@@ -469,6 +469,8 @@ export class CacheState implements BucketHost {
     await within(SHORT_WAIT_MS, this.settled());
     await this.openBodies.close();
     await this.settled();
+    // Opening rewrites the journal and deletes unknown bodies, also those of the next cache.
+    await Promise.all(Array.from(this.buckets.values(), (bucket) => bucket.opened()));
     await this.#maintenance;
     await (this.#isMaintenanceScheduled && !this.isClosed && this.#maintain());
     this.isClosed = true;

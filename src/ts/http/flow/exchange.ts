@@ -9,7 +9,7 @@ import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
-import { keyOf, type StoredRecord } from '../storage/record.js';
+import { keyOf, nextOrder, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
@@ -202,10 +202,14 @@ export class Exchange {
     return result;
   }
 
-  /** Resolves with the stored response that matches, fresh or stale. */
+  /** Resolves with the stored response that matches, fresh or stale, after pending changes. */
   async lookup(): Promise<StoredRecord | undefined> {
     const { bucket } = this;
+    const changing = bucket.changes.wait(this.key);
     await (bucket.isReady || this.waitFor(bucket.ready()));
+    if (changing !== undefined) {
+      await this.waitFor(changing);
+    }
     const found = this.#choose();
     // Without the network, a store that has failed to open is worth another attempt.
     const isFinal = found !== undefined || bucket.isOpen || this.storageWaitMs < Infinity;
@@ -258,7 +262,7 @@ export class Exchange {
       this.emit('miss', conditional === '' ? ASKED : 'asked for a revalidation');
     }
     try {
-      const times = { requestedAt: this.now(), askedAt: requestTime() };
+      const times = { requestedAt: this.now(), askedAt: requestTime(), order: nextOrder() };
       const preloaded = await preload;
       const sending =
         preloaded instanceof Response

@@ -22,6 +22,8 @@ export interface Answer extends ResponseHead {
   readonly receivedAt: number;
   /** The time of the request on the clock that removals use, which ignores the option `clock`. */
   readonly askedAt: number;
+  /** The place of the request among all of this context. */
+  readonly order: number;
 }
 
 /** A `Content-Type` line of a body that is meant never to end. */
@@ -37,7 +39,7 @@ const pageDates = new Map<string, number>();
 /** Resolves with the answer for a response. With `isTimed` it waits for the first byte. */
 export async function answerOf(
   response: Response,
-  times: Pick<Answer, 'requestedAt' | 'receivedAt' | 'askedAt'>,
+  times: Pick<Answer, 'requestedAt' | 'receivedAt' | 'askedAt' | 'order'>,
   isTimed: boolean,
 ): Promise<Answer> {
   if (!isReadable(response)) {

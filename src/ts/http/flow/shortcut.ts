@@ -20,7 +20,7 @@ import {
 import type { FetchFunction, HttpCacheEvent } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
 import type { StrategyConfig } from '../storage/options.js';
-import { keyOf, urlOf } from '../storage/record.js';
+import { keyOf, nextOrder, urlOf } from '../storage/record.js';
 import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
 import type { CacheState } from './cache-state.js';
@@ -106,6 +106,7 @@ class AppExchange implements Miss {
   readonly #user: User;
   readonly #now: number;
   #askedAt = 0;
+  #order = 0;
   #turn: Turn | undefined;
   /** The last response that the rules have checked, and why they refuse it. */
   #checked: AppResponse | undefined;
@@ -130,6 +131,9 @@ class AppExchange implements Miss {
   /** Returns the result of {@link Shortcut.lookUp}. */
   begin(): Hit | Miss | undefined {
     const { state, bucket, key } = this;
+    if (bucket.changes.has(key)) {
+      return undefined;
+    }
     if (bucket.records.has(key)) {
       return this.#hit();
     }
@@ -142,6 +146,7 @@ class AppExchange implements Miss {
       this.#request.execution()?.waitUntil?.(this.#turn.ended);
     }
     this.#askedAt = requestTime();
+    this.#order = nextOrder();
     this.emit('miss', ASKED);
     return this;
   }
@@ -171,6 +176,7 @@ class AppExchange implements Miss {
     const times = {
       requestedAt: this.#now,
       askedAt: this.#askedAt,
+      order: this.#order,
       receivedAt: state.config.now(),
     };
     try {

@@ -9,8 +9,9 @@ import {
   type ResponseHead,
   type StoredHead,
 } from '../rules/rules.js';
+import { OVERTAKEN } from '../storage/bucket.js';
 import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
-import { newId, type StoredRecord } from '../storage/record.js';
+import { newId, ORDER, type StoredRecord } from '../storage/record.js';
 import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
@@ -27,19 +28,24 @@ import { passOn } from './serve.js';
 
 /**
  * Stores a response if that is allowed, and returns the one for the caller. The request's turn ends
- * when the response is stored or was refused.
+ * when the response is stored or was refused. Once the caller has all of it, lookups wait for that.
  */
 export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): Response {
   if (exchange.request.method === 'HEAD') {
     return passOn(exchange, answer, fwd);
   }
+  const { bucket, key } = exchange;
   const reason = refusal(exchange, answer);
   // Requests to an app do not wait for a response that each of them would have to revalidate.
   const isUseful =
     reason === '' && (!isOfApp(answer) || isReusable(exchange, headOf(exchange, answer)));
-  exchange.state.noteStorable(exchange.key, isUseful);
+  exchange.state.noteStorable(key, isUseful);
   if (reason !== '') {
-    exchange.background(refuse(exchange, answer, reason));
+    const removing = refuse(exchange, answer, reason);
+    if (!bucket.isReady || bucket.records.has(key) || bucket.changes.has(key)) {
+      bucket.changes.add(key, removing);
+    }
+    exchange.background(removing);
     exchange.endTurn();
     return passOn(exchange, answer, fwd);
   }
@@ -47,6 +53,10 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
   if (status === 0 || answer.body === null || NULL_BODY.includes(status)) {
     // The body of an opaque response is hidden, so a clone is stored.
     const writing = write(exchange, answer, status === 0 ? response.clone() : null);
+    // An opaque body may still be downloading, and its end cannot be seen.
+    if (status !== 0) {
+      bucket.changes.add(key, writing);
+    }
     exchange.turn?.limit();
     exchange.background(writing.finally(exchange.turn?.leave));
     return passOn(exchange, answer, fwd, answer);
@@ -63,6 +73,9 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
     original?.body?.cancel().catch(() => undefined);
     storing.delete(body);
     turn.leave();
+  });
+  body.whenWhole(lengthOf(response, answer.headers), () => {
+    bucket.changes.add(key, work);
   });
   exchange.background(work);
   return passOn(exchange, answer, fwd, { body: body.caller });
@@ -147,17 +160,18 @@ export async function storeQuietly(exchange: Exchange, answer: Answer, turn?: Tu
   original?.body?.cancel().catch(() => undefined);
 }
 
-/**
- * Reports that a response is not stored, and removes the stored one, which would be outdated. A
- * request with the mode `no-store` removes nothing.
- */
+/** Reports that a response is not stored, and removes the stored one, which would be outdated. */
 async function refuse(exchange: Exchange, answer: Answer, reason: string): Promise<void> {
   reportRefusal(exchange, reason, isOfApp(answer));
-  const isReplaced = answer.status === 200 && exchange.request.cache !== 'no-store';
-  if (isReplaced && !exchange.state.isClosed) {
+  if (replaces(exchange, answer)) {
     const outdated = await exchange.lookup();
     await (outdated && exchange.bucket.remove([outdated]));
   }
+}
+
+/** Whether a response that is not stored removes the stored one. */
+function replaces({ request, state }: Exchange, { status }: Answer): boolean {
+  return status === 200 && request.cache !== 'no-store' && !state.isClosed;
 }
 
 /** The parts of an exchange that decide on the response of an app. */
@@ -313,6 +327,7 @@ async function write(
   const record: StoredRecord = {
     ...head,
     id: newId(key, answer.askedAt),
+    [ORDER]: answer.order,
     key,
     variant: head.requestHeaders,
     statusText: answer.response.statusText,
@@ -335,9 +350,21 @@ async function write(
     exchange.state.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
   } else if (reason === '') {
     exchange.emit('stored', reason);
+  } else if (reason === OVERTAKEN) {
+    exchange.emit('refused', reason);
   } else {
     reportRefusal(exchange, reason, isInApp);
+    // As in `refuse`, but without a lookup, which would wait for this write.
+    const outdated = reason === TOO_LONG && replaces(exchange, answer) && whole();
+    await (outdated && bucket.remove([outdated]));
   }
+}
+
+/** Returns the length that a body has to have; NaN if it is unknown. */
+function lengthOf({ type }: Response, headers: string): number {
+  // For other origins it is unknown whether `Content-Length` is that of a compressed body.
+  const isEncoded = type === 'cors' || fieldOf(headers, 'content-encoding') !== undefined;
+  return isEncoded ? NaN : Number(fieldOf(headers, 'content-length'));
 }
 
 async function putStream(
@@ -346,10 +373,7 @@ async function putStream(
   { body, response, original }: Answer,
   turn: Turn | undefined,
 ): Promise<string> {
-  // For other origins it is unknown whether `Content-Length` is that of a compressed body.
-  const isEncoded =
-    response.type === 'cors' || fieldOf(record.headers, 'content-encoding') !== undefined;
-  const length = isEncoded ? 0 : Number(fieldOf(record.headers, 'content-length'));
+  const length = lengthOf(response, record.headers);
   let buffered: BufferedBody;
   try {
     // This throws if a plugin has read the body.

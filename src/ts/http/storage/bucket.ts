@@ -17,7 +17,8 @@ import { within } from '../../base/waiting.js';
 import { fieldOf } from '../rules/fields.js';
 import type { HttpCacheEvent } from '../rules/types.js';
 import { TOO_LONG, TooLong, type BufferedBody } from './buffered-body.js';
-import { isNewer, weightOf, type StoredRecord } from './record.js';
+import { PendingChanges } from './pending-changes.js';
+import { isNewer, isRequestedLater, weightOf, type StoredRecord } from './record.js';
 import { newestFirst, Records, type Limits, type VariantOf } from './records.js';
 import { isRemoved, matchesRemoval, removalOf, withRemoval, type Removal } from './removal.js';
 import {
@@ -35,6 +36,9 @@ import { STORAGE_WAIT_MS } from './timeouts.js';
 
 /** Name of the bucket with precached files. */
 export const PRECACHE = 'precache';
+
+/** Why a slow response is not stored. Unlike other reasons, it is no cause for a warning. */
+export const OVERTAKEN = 'the response to a later request is stored';
 
 const UNWRITTEN = 'its record was not written';
 const REMOVED = 'it was purged or outdated before it was stored';
@@ -76,6 +80,7 @@ export class Bucket {
   records: Records<StoredRecord>;
   /** Whether lookups need not wait for {@link ready}. */
   isReady = false;
+  readonly changes = new PendingChanges();
   readonly #host: BucketHost;
   /** Recent removals, which also apply to responses that are still being stored. */
   #removals: readonly Removal[] = [];
@@ -138,6 +143,11 @@ export class Bucket {
   /** Resolves when the store has opened, or memory has taken its place for now. */
   ready(): Promise<void> {
     return (this.#ready ??= this.#salvage());
+  }
+
+  /** Resolves when a running attempt to open the store has ended, or is late. */
+  async opened(): Promise<void> {
+    await (this.#opening && within(STORAGE_WAIT_MS, this.#opening));
   }
 
   /** Returns the valid records of a key, the newest first; see {@link Records.find}. */
@@ -341,7 +351,7 @@ export class Bucket {
 
   /** Waits for the store. If it fails or is late, uses the records that its bodies carry. */
   async #salvage(): Promise<void> {
-    await (this.#opening && within(STORAGE_WAIT_MS, this.#opening));
+    await this.opened();
     if (!this.isOpen && !isForeign(this.#failure?.error)) {
       const found = await this.#durable.scan?.().catch(() => undefined);
       if (found && !this.isOpen) {
@@ -439,6 +449,11 @@ export class Bucket {
     const wanted = [...batch.keys()].filter((record) => !refusals.has(record));
     const written = new Set(await this.#write(wanted, isNew, refusals));
     for (const [record, [, maxOpaque]] of batch) {
+      if (isNew && isRequestedLater(this.records.current(record), record)) {
+        refusals.set(record, OVERTAKEN);
+        gone.push(record.id);
+        continue;
+      }
       if (!written.has(record) || !this.#add(record, gone)) {
         const reason = written.has(record) ? 'the policy refused it, or it is too large' : REMOVED;
         refusals.set(record, refusals.get(record) ?? reason);

@@ -7,6 +7,9 @@ export const STORAGE_PREFIX = 'tidecache/';
 /** The header field of a body in Cache Storage that has its record. */
 export const META = 'x-tidecache-meta';
 
+/** The key of a record's place in the order of requests. JSON and clones leave a symbol out. */
+export const ORDER: unique symbol = /* @__PURE__ */ Symbol();
+
 /** The metadata of a stored response: plain data that can be cloned and written as JSON. */
 export interface StoredRecord extends StoredHead {
   /** Set by newer formats, if the record is stored with its body. */
@@ -31,6 +34,8 @@ export interface StoredRecord extends StoredHead {
   readonly digest?: number;
   /** Whether it is opaque, so that scripts cannot read it. */
   readonly isOpaque?: true;
+  /** The {@link nextOrder} of its request, if this context has sent it. */
+  readonly [ORDER]?: number;
 }
 
 const TEXTS = ['id', 'key', 'variant', 'url', 'method', 'headers', 'requestHeaders'] as const;
@@ -58,6 +63,16 @@ export function weightOf(record: StoredRecord): number {
 /** Whether `one` is newer than `other`. All contexts get the same result. */
 export function isNewer(one: StoredRecord, other: StoredRecord): boolean {
   return (one.receivedAt - other.receivedAt || (one.id > other.id ? 1 : -1)) > 0;
+}
+
+let requests = 0;
+
+/** Returns a number for a new request. Unlike a time, it differs for each and only grows. */
+export const nextOrder = (): number => ++requests;
+
+/** Whether this context has requested both, and `one` after `other`. */
+export function isRequestedLater(one: StoredRecord | undefined, other: StoredRecord): boolean {
+  return (one?.[ORDER] ?? 0) > (other[ORDER] ?? Infinity);
 }
 
 /** Returns the key of a URL in a partition. */
