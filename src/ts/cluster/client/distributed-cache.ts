@@ -78,11 +78,10 @@ class Parts<V> {
  * A cache that is replicated over several nodes, with quorum reads and writes.
  *
  * ```ts
- * await using users = new DistributedCache<User>({
- *   nodes: [['a.internal', 5000], ['b.internal', 5000], ['c.internal', 5000]],
- * });
+ * // `nodes` are addresses, such as ['ws://a:5000', 'ws://b:5000', 'ws://c:5000'].
+ * await using users = new DistributedCache<User>({ nodes });
  * await users.set('ada', { name: 'Ada' }, '10m');
- * await users.get('ada'); // { name: 'Ada' }
+ * await users.get('ada'); // => { name: 'Ada' }
  * ```
  *
  * A miss is `undefined`, and always possible. By default a failure of the nodes is never reported
@@ -506,12 +505,12 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   getOrSetMany<R extends V>(
     this: IfUnknown<V>,
     keys: Iterable<Key>,
-    loader: BatchLoader<V, R>,
+    loader: BatchLoader<V, R | PromiseLike<R | undefined>>,
     options?: LoadHow<R & {}>,
   ): Promise<Map<Key, R | undefined>>;
   getOrSetMany(
     keys: Iterable<Key>,
-    loader: BatchLoader<V>,
+    loader: BatchLoader<V, V | PromiseLike<V | undefined>>,
     options?: LoadHow<V>,
   ): Promise<Map<Key, V | undefined>>;
   async getOrSetMany(
