@@ -28,3 +28,5 @@ mod stale;
 mod support;
 #[path = "client/values.rs"]
 mod values;
+#[path = "client/waiting.rs"]
+mod waiting;

@@ -120,7 +120,7 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
                 "src/cluster/client/markers.rs",
                 Constants(&["ANY_TAG", "SPARE_MS", "RESERVED_PREFIX_BYTES_MAX"]),
             ),
-            ("src/cluster/client/refresh.rs", Constants(&["NOTE_TTL as NOTE_MS"])),
+            ("src/cluster/client/notes.rs", Constants(&["NOTE_TTL as NOTE_MS"])),
         ],
     ),
     (
@@ -128,9 +128,10 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
         &[
             ("src/cluster/engine/header.rs", Constants(&["HEADER_BYTES", "MARK"])),
             ("src/cluster/engine/mod.rs", Constants(&["GUARD_MS"])),
+            ("src/cluster/client/engine/lease.rs", Constants(&["LEASE_MS"])),
             (
-                "src/cluster/client/engine/lease.rs",
-                Constants(&["LEASE_MS", "POLL_MIN as POLL_MS_MIN", "POLL_MAX as POLL_MS_MAX"]),
+                "src/cluster/client/claims.rs",
+                Constants(&["POLL_MIN as POLL_MS_MIN", "POLL_MAX as POLL_MS_MAX"]),
             ),
         ],
     ),

@@ -34,6 +34,11 @@ pub(super) trait Backend: Send + Sync {
         timeout: Duration,
     ) -> Answer<'a, Option<Stored>>;
 
+    /// As a quorum read, which concurrent calls for the key may share.
+    fn get_shared<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Option<Stored>> {
+        self.get(key, Consistency::Quorum, timeout)
+    }
+
     /// As a quorum read, but with the deadline also of a value that is no envelope.
     fn get_with_deadline<'a>(
         &'a self,
@@ -71,9 +76,9 @@ pub(super) trait Backend: Send + Sync {
     /// Removes all entries.
     fn clear(&self, timeout: Duration) -> Answer<'_, ()>;
 
-    /// Returns the value of a key, or the lease to load it. Waits while another client loads it,
-    /// which may take longer than `timeout`.
-    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup>;
+    /// Asks for the lease of a key that was just found missing. It never waits for another client.
+    /// Unless the claim `is_first`, another load may just be ending, so it reads after the lease.
+    fn claim<'a>(&'a self, key: &'a str, is_first: bool, timeout: Duration) -> Answer<'a, Claim>;
 
     /// Takes the lease of a key that never has a value; `None` while another client holds it.
     fn try_lease<'a>(
@@ -107,7 +112,8 @@ pub(super) trait Backend: Send + Sync {
     /// Switches to another set of nodes.
     fn reconfigure(&self, nodes: Vec<NodeAddress>, epoch: u64) -> Result<(), ClientError>;
 
-    /// Closes the connections. Calls in progress and later ones fail with [`ClientError::Closed`].
+    /// Releases the leases and closes the connections. Calls in progress and later ones fail with
+    /// [`ClientError::Closed`].
     fn close(&self);
 
     /// Waits, after `close`, until the last messages have been sent, or for a short time.
@@ -132,12 +138,14 @@ pub(super) struct Held {
     pub(super) kind: ReplaceKind,
 }
 
-/// The result of [`Backend::load`].
-pub(super) enum Lookup {
-    /// The key has a value.
-    Found(Stored),
+/// The result of [`Backend::claim`].
+pub(super) enum Claim {
     /// The key has no value, and this client has the lease to load it.
-    Lease(Box<dyn Lease>),
+    Granted(Box<dyn Lease>),
+    /// Another client has the lease.
+    Taken,
+    /// The key has a value by now.
+    Found(Stored),
 }
 
 /// The right to load a key. It is renewed while the loader runs, and released when it is dropped.

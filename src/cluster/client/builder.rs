@@ -190,6 +190,10 @@ impl ClientBuilder {
     /// Sets whether `get_with` runs its loader when the cache cannot be reached, and returns the
     /// value without storing it. After three timeouts it loads without waiting, until the cache
     /// answers a probe. By default it fails, so that the origin is not flooded.
+    ///
+    /// With it, an entry that cannot be decoded, as after a change of the codec, is a miss for
+    /// `get_with`, and is left as it is. The first one causes a warning, and all count in
+    /// [`undecodable`](super::ClientStats::undecodable). `get` returns an error in both cases.
     pub const fn load_when_unavailable(mut self, loads: bool) -> Self {
         self.0.loads_when_unavailable = loads;
         self

@@ -1,7 +1,10 @@
 //! Single-flight: the calls of one client for a key are members of its *flight*.
 //!
 //! One member leads: it runs its loader and shares the result. If it is dropped, the others begin a
-//! new flight. The result may be too old for a member that joined late:
+//! new flight. While another client loads the key, a task leads (`claims.rs`). When it is time to
+//! load, the task *offers* the lead to the calls.
+//!
+//! The result may be too old for a member that joined late:
 //! 1. the leader's value is stored, and the acknowledgement is on its way;
 //! 2. another client's `delete` finishes;
 //! 3. a call begins, and joins the flight.
@@ -10,14 +13,18 @@
 //! have been current, and calls that began later start over.
 
 use core::any::Any;
-use core::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use core::future::poll_fn;
+use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
+use core::task::Poll;
 use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::Shared;
+use futures::task::AtomicWaker;
 use hashbrown::HashMap;
 
+use super::backend::{Held, Lease};
 use super::entry::Freshness;
 use super::value::Encoded;
 use super::{ClientError, lock};
@@ -29,35 +36,56 @@ pub(super) struct Flights {
     step: AtomicU64,
 }
 
-/// The flights that calls may join, with their numbers of members.
-type OpenFlights = HashMap<String, (Arc<Flight>, usize)>;
+/// The flights that calls may join.
+type OpenFlights = HashMap<String, Arc<Flight>>;
 
 struct Flight {
     key: String,
-    /// `None` once the member that loads has taken it.
-    sender: Mutex<Option<oneshot::Sender<FlightEnd>>>,
+    /// It changes under the lock of the open flights.
+    members: AtomicUsize,
+    /// Woken when one member is left.
+    alone: AtomicWaker,
+    /// `None` once a member has taken it.
+    lead: Mutex<Option<Lead>>,
+    offer: Mutex<Option<(Lead, Target)>>,
+    /// Resolves when the first leader has made an offer, or is gone.
+    offered: Shared<oneshot::Receiver<()>>,
     end: Shared<oneshot::Receiver<FlightEnd>>,
 }
 
-/// A call in a flight.
+/// The right to end a flight.
+struct Lead {
+    end: oneshot::Sender<FlightEnd>,
+    /// Dropping it resolves [`Flight::offered`].
+    offered: Option<oneshot::Sender<()>>,
+}
+
+/// A call or a task in a flight.
 pub(super) struct Member {
     open: Arc<Mutex<OpenFlights>>,
     flight: Arc<Flight>,
-    /// Only the member that loads has it.
-    sender: Option<oneshot::Sender<FlightEnd>>,
+    lead: Option<Lead>,
 }
 
 impl Flights {
     /// Joins the flight of a key, or begins one.
     pub(super) fn join(&self, key: &str) -> Member {
         let mut open = lock(&self.open);
-        let (flight, members) = open.entry_ref(key).or_insert_with(|| {
-            let (sender, receiver) = oneshot::channel();
-            let sender = Mutex::new(Some(sender));
-            (Arc::new(Flight { key: key.into(), sender, end: receiver.shared() }), 0)
+        let flight = open.entry_ref(key).or_insert_with(|| {
+            let ((end, has_ended), (offered, is_offered)) =
+                (oneshot::channel(), oneshot::channel());
+            Arc::new(Flight {
+                key: key.into(),
+                members: AtomicUsize::new(0),
+                alone: AtomicWaker::new(),
+                lead: Mutex::new(Some(Lead { end, offered: Some(offered) })),
+                offer: Mutex::new(None),
+                offered: is_offered.shared(),
+                end: has_ended.shared(),
+            })
         });
-        *members += 1;
-        Member { open: Arc::clone(&self.open), flight: Arc::clone(flight), sender: None }
+        flight.members.fetch_add(1, SeqCst);
+        Member { open: Arc::clone(&self.open), flight: Arc::clone(flight), lead: None }
     }
 
     /// Returns the step of a call that begins now.
@@ -86,45 +114,112 @@ impl Member {
         &self.flight.key
     }
 
-    /// Whether a member has begun to load.
-    pub(super) fn is_loading(&self) -> bool {
-        lock(&self.flight.sender).is_none()
+    /// Whether the flight has had a leader.
+    pub(super) fn is_led(&self) -> bool {
+        lock(&self.flight.lead).is_none()
     }
 
-    /// Makes this member the one that loads; returns false if there is another.
+    /// Makes this member the leader; returns false if there is another.
     pub(super) fn lead(&mut self) -> bool {
-        self.sender = self.sender.take().or_else(|| lock(&self.flight.sender).take());
-        self.sender.is_some()
+        self.lead = self.lead.take().or_else(|| lock(&self.flight.lead).take());
+        self.lead.is_some()
     }
 
-    /// Returns the result of the flight, or an error if the member that loads is dropped.
+    /// Returns a new member that leads in place of this one.
+    pub(super) fn delegate(&mut self) -> Self {
+        let _open = lock(&self.open);
+        self.flight.members.fetch_add(1, SeqCst);
+        let (open, flight) = (Arc::clone(&self.open), Arc::clone(&self.flight));
+        Self { open, flight, lead: self.lead.take() }
+    }
+
+    /// Leaves the lead and the right to load to the first member that takes them.
+    pub(super) fn offer(mut self, target: Target) {
+        let offered = self.lead.as_mut().and_then(|lead| lead.offered.take());
+        *lock(&self.flight.offer) = self.lead.take().map(|lead| (lead, target));
+        drop(offered);
+    }
+
+    /// Waits for an offer, and leads if it is the first to take it. `None` if it has to follow.
+    pub(super) async fn take_offer(&mut self) -> Option<Target> {
+        let _ = self.flight.offered.clone().await;
+        let (lead, target) = lock(&self.flight.offer).take()?;
+        self.lead = Some(lead);
+        Some(target)
+    }
+
+    pub(super) fn has_others(&self) -> bool {
+        self.flight.members.load(SeqCst) > 1
+    }
+
+    /// Returns a future that resolves when the flight has at most one member.
+    pub(super) fn alone(&self) -> impl Future<Output = ()> + Send + Unpin + use<> {
+        let flight = Arc::clone(&self.flight);
+        poll_fn(move |context| {
+            flight.alone.register(context.waker());
+            if flight.members.load(SeqCst) > 1 { Poll::Pending } else { Poll::Ready(()) }
+        })
+    }
+
+    /// Returns the result of the flight, or an error if its leader is dropped.
     pub(super) fn end(&self) -> Shared<oneshot::Receiver<FlightEnd>> {
         self.flight.end.clone()
     }
 
-    /// Gives the other members the result, after no further call can join.
-    pub(super) fn finish(mut self, end: FlightEnd) {
-        self.leave(true);
-        // It fails if no other call waits.
-        let _ = self.sender.take().map(|sender| sender.send(end));
+    /// Stops new calls from joining this flight.
+    pub(super) fn detach(&self) {
+        self.remove_from(&mut lock(&self.open));
     }
 
-    fn leave(&self, ends_flight: bool) {
-        let mut open = lock(&self.open);
-        if let Some((flight, members)) = open.get_mut(self.key())
-            && Arc::ptr_eq(flight, &self.flight)
-        {
-            *members -= 1;
-            if ends_flight || *members == 0 {
-                open.remove(self.key());
-            }
+    /// Gives the other members the result, after no further call can join.
+    pub(super) fn finish(mut self, end: FlightEnd) {
+        self.detach();
+        // It fails if no other call waits.
+        let _ = self.lead.take().map(|lead| lead.end.send(end));
+    }
+
+    fn remove_from(&self, open: &mut OpenFlights) {
+        if open.get(self.key()).is_some_and(|flight| Arc::ptr_eq(flight, &self.flight)) {
+            open.remove(self.key());
         }
     }
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.leave(self.sender.is_some());
+        let mut open = lock(&self.open);
+        let left = self.flight.members.fetch_sub(1, SeqCst) - 1;
+        if left == 0 || self.lead.is_some() {
+            self.remove_from(&mut open);
+        }
+        drop(open);
+        if left == 1 {
+            self.flight.alone.wake();
+        }
+    }
+}
+
+/// Where a loaded value may be stored.
+pub(super) enum Target {
+    /// Under a missing key.
+    Missing(Box<dyn Lease>),
+    /// Over an entry. It `has_fallback` if that could be served when the loader fails.
+    Stale { held: Held, has_fallback: bool, lease: Option<Box<dyn Lease>> },
+    /// Nowhere, since another client holds the lease, and waiting for it is of no use.
+    Freed { has_fallback: bool },
+    /// Nowhere, since the key has an entry that this client can neither use nor replace.
+    Occupied,
+    /// Nowhere, since the cache does not answer or takes no writes.
+    Unavailable,
+}
+
+impl Target {
+    pub(super) const fn has_lease(&self) -> bool {
+        matches!(self, Self::Missing(_) | Self::Stale { lease: Some(_), .. })
+    }
+
+    pub(super) const fn has_fallback(&self) -> bool {
+        matches!(self, Self::Stale { has_fallback: true, .. } | Self::Freed { has_fallback: true })
     }
 }
 

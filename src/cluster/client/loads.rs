@@ -1,31 +1,33 @@
 //! `get_with`: one load of a key in the cluster.
 //!
-//! Between clients, a lease decides which client loads: that of the key if it is missing, or that
-//! of `refresh.rs`. Within a client, the calls for a key share a flight (`flights.rs`). A call
-//! 1. looks the key up, so a hit never waits for another call (`find_or_lead`);
-//! 2. as the leader of the flight, gets the right to store and the tokens of its tags (`prepare`);
-//! 3. runs its loader (`run`), stores the value and shares it (`store`).
+//! Between clients, a lease decides which client loads (`claims.rs`). Within a client, the calls
+//! for a key share a flight (`flights.rs`). A call
+//! 1. reads the key, so a hit never waits for another call (`find_or_lead`);
+//! 2. as the leader of the flight, claims the right to load;
+//! 3. reads the tokens of its tags, runs its loader (`run`), stores the value and shares it.
 
 use core::any::Any;
 use core::convert::Infallible;
 use core::future::poll_fn;
 use core::mem;
-use core::pin::pin;
+use core::pin::{Pin, pin};
+use core::task::{Context, Poll};
 use std::sync::Arc;
 
 use futures::FutureExt;
-use futures::future::{Either, select};
+use futures::future::{Either, select, try_join};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::backend::{Backend, Lease, Lookup};
+use super::backend::Backend;
 use super::breaker::Breaker;
+use super::claims::{Turn, WAIT_MAX, Wait};
 use super::entry::{Entry, Freshness};
 use super::error::{ClientError, LoadError};
-use super::flights::{FlightEnd, Member, Served, UNSHARED};
+use super::flights::{FlightEnd, Member, Served, Target, UNSHARED};
 use super::markers::check_tags;
+use super::notes::{Ending, NOTE_EMPTY};
 use super::options::whole_ttl;
-use super::refresh::{REFRESH_MAX, Refresh, Turn};
 use super::value::{Codec, Encoded};
 use super::{Client, count, platform, value};
 use crate::cluster::Consistency;
@@ -65,8 +67,8 @@ impl Client {
     }
 
     /// As [`get_with`](Self::get_with), with a loader that may fail. Its error is not stored; the
-    /// calls of this client that waited get it, too, and other clients load for themselves. Within
-    /// a stale window, all of them get the stale value instead.
+    /// calls of this client that waited get it, too. Another client then loads, and after a second
+    /// failure all that waited load at once. Within a stale window, they get the stale value.
     ///
     /// # Errors
     /// [`LoadError::Loader`] with the error of the loader, or [`LoadError::Client`].
@@ -79,12 +81,19 @@ impl Client {
         T: Serialize + DeserializeOwned,
         E: Send + Sync + 'static,
     {
-        self.get_or_run(key, load, None).await
+        match self.begin(key, false).await? {
+            Begun::Value(value, _) => Ok(value),
+            Begun::Load(permit) => self.run(permit, load).await.map(|it| self.count_loaded(it)),
+        }
     }
 
     /// As [`get_with`](Self::get_with), with a loader that can outlive the call. Within
     /// [`stale_while_revalidate`](super::ClientBuilder::stale_while_revalidate) it returns the
     /// stale value at once, and runs `load` in a task, for a minute at most.
+    ///
+    /// If the call is dropped while other calls of this client wait for its `load`, that goes on in
+    /// a task until the last of them is dropped, also for a minute at most. So a timeout around the
+    /// call may not end a loader that hangs: put one inside.
     ///
     /// # Errors
     /// As [`get_with`](Self::get_with).
@@ -110,52 +119,53 @@ impl Client {
         T: Serialize + DeserializeOwned + MaybeSend + 'static,
         E: Send + Sync + 'static,
     {
-        let spawn = |client: Self, leader: Member, load| {
-            platform::spawn(async move {
-                let refresh = async {
-                    if let Ok(Turn::Load(permit)) =
-                        client.prepare(leader.key(), Need::Refresh).await
+        match self.begin(key, true).await? {
+            Begun::Value(value, None) => Ok(value),
+            Begun::Value(value, Some(leader)) => {
+                let client = self.clone();
+                in_background(async move {
+                    if let Ok(Turn::Load(target)) =
+                        client.claim(leader.key(), Wait::new(false)).await
                     {
-                        let _ = client.run(leader, permit, load, false).await;
+                        let _ =
+                            client.run(Permit { leader, target, was_misfit: false }, load).await;
                     }
-                };
-                // No caller can drop this loader, which would block its key for good if it hung.
-                let end = platform::now().instant + REFRESH_MAX;
-                let mut alarm = platform::Alarm::default();
-                select(pin!(refresh), poll_fn(|context| alarm.poll_until(end, context))).await;
-            })
-        };
-        self.get_or_run(key, load, Some(spawn)).await
+                })?;
+                Ok(value)
+            }
+            Begun::Load(permit) => {
+                let (client, alone) = (self.clone(), Some(permit.leader.alone()));
+                let run = Some(Box::pin(async move { client.run(permit, load).await }));
+                Handover { run, alone }.await.map(|it| self.count_loaded(it))
+            }
+        }
     }
 
-    /// Returns the value of a key, or runs `load`: with `spawn` if a stale value may be served.
-    async fn get_or_run<T, E, F>(
+    /// Returns the value of a key, or the permit to load it. With `can_spawn` a stale value comes
+    /// with the lead of its refresh.
+    async fn begin<T: DeserializeOwned, E: Send + Sync + 'static>(
         &self,
         key: &str,
-        load: F,
-        spawn: Option<Spawn<F>>,
-    ) -> Result<T, LoadError<E>>
-    where
-        T: Serialize + DeserializeOwned,
-        E: Send + Sync + 'static,
-        F: Future<Output = Result<T, E>>,
-    {
-        // Set after a value has failed to decode, so that a normal hit is decoded only once.
-        let mut is_outdated: Option<IsOutdated> = None;
-        let (leader, permit) = loop {
-            match self.find_or_lead(key, is_outdated, spawn.is_some()).await? {
-                Role::Reader(served, leader) => {
-                    let value = self.decode(key, &served.value);
-                    if value.is_ok() || !value::is_outdated::<T>(self.inner.codec, &served.value) {
-                        self.count_served(&served);
-                        if let (Ok(_), Some(spawn), Some(leader)) = (&value, spawn, leader) {
-                            spawn(self.clone(), leader, load)?;
-                        }
-                        return Ok(value?);
+        can_spawn: bool,
+    ) -> Result<Begun<T>, LoadError<E>> {
+        let began = self.inner.flights.step();
+        let mut call = Call { began, can_spawn, is_misfit: None, has_deleted: false };
+        loop {
+            match self.find_or_lead(key, &mut call).await? {
+                Role::Reader(served, leader) => match self.decode(key, &served.value) {
+                    Err(error) if self.loads_in_place_of(&served.value, &error) => {
+                        call.is_misfit = Some(value::is_misfit::<T>);
                     }
-                    is_outdated = Some(value::is_outdated::<T>);
+                    value => {
+                        self.count_served(&served);
+                        return Ok(Begun::Value(value?, leader));
+                    }
+                },
+                Role::Leader(leader, target) => {
+                    count(&self.inner.counts.misses);
+                    let was_misfit = call.is_misfit.is_some();
+                    return Ok(Begun::Load(Permit { leader, target, was_misfit }));
                 }
-                Role::Leader(leader, permit) => break (leader, permit),
                 // An error of another type cannot be returned, so this call loads for itself.
                 Role::Failed(error) => {
                     if let Ok(error) = error.downcast() {
@@ -163,13 +173,27 @@ impl Client {
                     }
                 }
             }
-        };
-        count(&self.inner.counts.misses);
-        let (value, is_stale) = self.run(leader, permit, load, is_outdated.is_some()).await?;
+        }
+    }
+
+    /// Whether a value that did not decode is a miss: it has another shape than the caller's type,
+    /// or the client has `load_when_unavailable`.
+    fn loads_in_place_of(&self, found: &Encoded, error: &ClientError) -> bool {
+        value::is_valid(self.inner.codec, found) || self.load_despite(error.clone(), false).is_ok()
+    }
+
+    /// Counts an entry that was taken for a miss, and warns of the first.
+    pub(super) fn report_undecodable(&self, error: &ClientError) {
+        if count(&self.inner.counts.undecodable) == 1 {
+            platform::warn(&format!("tidecache: {error}. {UNDECODABLE}"));
+        }
+    }
+
+    fn count_loaded<T>(&self, (value, is_stale): (T, bool)) -> T {
         if is_stale {
             count(&self.inner.counts.stale_hits);
         }
-        Ok(value)
+        value
     }
 
     fn count_served(&self, served: &Served) {
@@ -181,56 +205,55 @@ impl Client {
     }
 
     /// Returns the value of a key, or makes this call its loader.
-    async fn find_or_lead(
-        &self,
-        key: &str,
-        is_outdated: Option<IsOutdated>,
-        can_spawn: bool,
-    ) -> Result<Role, ClientError> {
+    async fn find_or_lead(&self, key: &str, call: &mut Call) -> Result<Role, ClientError> {
         self.check(key)?;
         check_tags(&self.tags)?;
         self.backend().check_ttl(whole_ttl(self.ttl)?)?;
-        let is_outdated = |found: &_| is_outdated.is_some_and(|is| is(self.inner.codec, found));
-        if let Some(value) = self.near_hit(key).await.filter(|value| !is_outdated(value)) {
+        if let Some(value) = self.near_hit(key).await.filter(|value| call.fits(self, value)) {
             return Ok(Role::Reader(Served::found(value, Freshness::Fresh, UNSHARED), None));
         }
-        let (began, mut consistency) = (self.inner.flights.step(), self.consistency);
+        let mut consistency = self.consistency;
         loop {
-            let mut member = self.inner.flights.join(key);
+            let (mut member, mut has_led) = (self.inner.flights.join(key), false);
             // A call starts over after a change, which a single replica may have missed.
             let consistency = mem::replace(&mut consistency, Consistency::Quorum);
-            let lookup = pin!(self.look_up(key, consistency, member.is_loading()));
+            let lookup = pin!(self.look_up(key, consistency, member.is_led()));
             if let Either::Right((found, _)) = select(member.end(), lookup).await {
                 let need = match found? {
-                    Found::Entry(entry) if is_outdated(&entry.value) => Need::Delete,
+                    Found::Entry(entry) if !call.fits(self, &entry.value) => {
+                        let is_outdated = value::is_valid(self.inner.codec, &entry.value);
+                        let deletes = is_outdated && !call.has_deleted;
+                        if deletes { Need::Delete } else { Need::Nothing(Target::Occupied) }
+                    }
                     Found::Entry(Entry { value, freshness, .. }) => {
                         let served = Served::found(value, freshness, UNSHARED);
                         let leads = served.is_stale && member.lead();
-                        if served.is_hit && (can_spawn || !leads) {
+                        if served.is_hit && (call.can_spawn || !leads) {
                             return Ok(Role::Reader(served, leads.then_some(member)));
                         }
                         Need::Refresh
                     }
-                    Found::Lease(lease) => Need::Nothing(Target::Missing(lease)),
-                    Found::Nothing => Need::Nothing(Target::Nowhere),
+                    Found::Missing => Need::Lease,
+                    Found::Nothing(target) => Need::Nothing(target),
                 };
-                if member.lead() {
-                    // Boxed, since this large future would otherwise enlarge that of every hit.
-                    match Box::pin(self.prepare(key, need)).await? {
-                        Turn::Load(permit) => return Ok(Role::Leader(member, permit)),
-                        Turn::Serve(served) if is_outdated(&served.value) => {
-                            return Ok(Role::Leader(member, Permit::default()));
-                        }
+                has_led = member.lead();
+                if has_led {
+                    call.has_deleted |= matches!(need, Need::Delete);
+                    match self.first_turn(key, need).await? {
+                        Turn::Load(target) => return Ok(Role::Leader(member, target)),
                         Turn::Serve(served) => {
                             member.finish(FlightEnd::Served(served.clone()));
                             return Ok(Role::Reader(served, None));
                         }
-                        Turn::Restart => continue,
+                        Turn::Wait(wait) => self.keep_claiming(member.delegate(), wait)?,
                     }
+                }
+                if let Some(target) = member.take_offer().await {
+                    return Ok(Role::Leader(member, target));
                 }
             }
             let role = match member.end().await {
-                Ok(FlightEnd::Served(served)) if began < served.step => Role::Reader(served, None),
+                Ok(FlightEnd::Served(it)) if call.began < it.step => Role::Reader(it, None),
                 Ok(FlightEnd::Served(_)) | Err(_) => continue,
                 Ok(FlightEnd::LoaderFailed(error)) => {
                     count(&self.inner.counts.misses);
@@ -238,12 +261,14 @@ impl Client {
                 }
                 Ok(FlightEnd::Failed(error)) => return Err(error),
             };
-            count(&self.inner.counts.coalesced);
+            if !has_led {
+                count(&self.inner.counts.coalesced);
+            }
             return Ok(role);
         }
     }
 
-    /// Returns the entry of a key, or the lease to load it. A call that `joins` a load only reads.
+    /// Reads the entry of a key. A call that `joins` a load needs no answer from the cache.
     async fn look_up(
         &self,
         key: &str,
@@ -252,28 +277,22 @@ impl Client {
     ) -> Result<Found, ClientError> {
         let (backend, breaker) = (self.backend(), self.inner.breaker.as_ref());
         if breaker.is_some_and(|breaker| breaker.is_open(|| self.probe(key))) {
-            return Ok(Found::Nothing);
+            return Ok(Found::Nothing(Target::Unavailable));
         }
-        let is_one = consistency == Consistency::One;
-        let consistency = if is_one { consistency } else { Consistency::Quorum };
         let lookup = async {
-            if (joins || is_one)
-                && let Some(entry) = self.read_entry(key, consistency).await?
-            {
-                return Ok(Found::Entry(entry));
-            }
-            if joins {
-                return Ok(Found::Nothing);
-            }
-            Ok(match backend.load(key, self.timeout).await? {
-                Lookup::Found(found) => Found::Entry(self.validate(key, found, consistency).await?),
-                Lookup::Lease(lease) => Found::Lease(lease),
-            })
+            let (read, consistency) = if consistency == Consistency::One {
+                (backend.get(key, consistency, self.timeout), consistency)
+            } else {
+                (backend.get_shared(key, self.timeout), Consistency::Quorum)
+            };
+            let Some(stored) = read.await? else { return Ok(Found::Missing) };
+            self.validate(key, stored, consistency).await.map(Found::Entry)
         };
         match Breaker::watch(breaker, lookup, self.timeout).await {
-            Err(error) if error.is_unavailable() && (joins || breaker.is_some()) => {
-                Ok(Found::Nothing)
+            Err(error) if joins && error.is_unavailable() => {
+                Ok(Found::Nothing(Target::Unavailable))
             }
+            Err(error) => self.load_despite(error, false).map(Found::Nothing),
             found => found,
         }
     }
@@ -288,57 +307,43 @@ impl Client {
         });
     }
 
-    /// Gets the right to store a value, and reads the tokens of its tags before it is computed.
-    async fn prepare(&self, key: &str, need: Need) -> Result<Turn<Permit>, ClientError> {
-        let backend = self.backend();
-        let turn = async {
-            let target = match need {
-                Need::Nothing(Target::Nowhere) => return Ok(Turn::Load(Permit::default())),
-                Need::Nothing(target) => target,
-                // Only a missing key gets a lease, which protects new writes.
-                Need::Delete if backend.delete(key, self.timeout).await.is_ok() => {
-                    match self.look_up(key, Consistency::Quorum, false).await? {
-                        Found::Entry(Entry { value, freshness: Freshness::Fresh, .. }) => {
-                            return Ok(Turn::Serve(Served::found(
-                                value,
-                                Freshness::Fresh,
-                                UNSHARED,
-                            )));
-                        }
-                        Found::Lease(lease) => Target::Missing(lease),
-                        Found::Entry(_) | Found::Nothing => Target::Nowhere,
-                    }
-                }
-                Need::Delete => Target::Nowhere,
-                Need::Refresh => match self.claim_refresh(key).await? {
-                    Turn::Load(refresh) => Target::Stale(refresh),
-                    Turn::Serve(served) => return Ok(Turn::Serve(served)),
-                    Turn::Restart => return Ok(Turn::Restart),
-                },
-            };
-            let tags = self.tokens(&self.tags, self.life(self.ttl)).await?;
-            Ok(Turn::Load(Permit { target, tags }))
+    /// Makes the first claim of a flight, if it needs one.
+    async fn first_turn(&self, key: &str, need: Need) -> Result<Turn, ClientError> {
+        let is_missing = match need {
+            Need::Nothing(target) => return Ok(Turn::Load(target)),
+            // Only a missing key gets a lease, which protects new writes.
+            Need::Delete if self.backend().delete(key, self.timeout).await.is_err() => {
+                return Ok(Turn::Load(Target::Unavailable));
+            }
+            Need::Delete | Need::Lease => true,
+            Need::Refresh => false,
         };
-        turn.await.or_else(|error: ClientError| {
-            let may_load = match &error {
-                // A cache that is full or read-only stores no marker, but has answered the lookup.
-                ClientError::Quorum(failure) if failure.is_write => true,
-                ClientError::Engine(_) => true,
-                _ => error.is_unavailable() && self.inner.breaker.is_some(),
-            };
-            if may_load { Ok(Turn::Load(Permit::default())) } else { Err(error) }
-        })
+        self.claim(key, Wait::new(is_missing)).await
+    }
+
+    /// Returns the tokens that the tags have before the loader. Without them nothing is stored.
+    async fn prepare(&self, leader: &Member, target: &mut Target) -> Result<Tokens, ClientError> {
+        match target {
+            Target::Missing(_) | Target::Stale { .. } => match self.tokens_for_load().await {
+                Ok(tags) => return Ok(tags),
+                Err(error) => *target = self.load_despite(error, true)?,
+            },
+            // A later call could not use the value, so it should not wait for it.
+            Target::Freed { .. } => leader.detach(),
+            Target::Occupied | Target::Unavailable => {}
+        }
+        Ok(Tokens::new())
     }
 
     /// Runs a loader and ends its flight. Returns the value, and whether it is a stale one.
     async fn run<T: Serialize + DeserializeOwned, E: Send + Sync + 'static>(
         &self,
-        leader: Member,
-        permit: Permit,
+        Permit { leader, mut target, was_misfit }: Permit,
         load: impl Future<Output = Result<T, E>>,
-        was_outdated: bool,
     ) -> Result<(T, bool), LoadError<E>> {
+        let tags = self.prepare(&leader, &mut target).await?;
         let (key, step) = (leader.key(), self.inner.flights.next_step());
+        let ending = self.ending(key, target.has_lease());
         count(&self.inner.counts.loads);
         let loaded = match select(pin!(load), self.inner.closed.clone()).await {
             Either::Left((loaded, _)) => loaded,
@@ -348,7 +353,7 @@ impl Client {
             Ok(value) => value,
             Err(error) => {
                 count(&self.inner.counts.load_errors);
-                if matches!(&permit.target, Target::Stale(refresh) if refresh.has_fallback)
+                if target.has_fallback()
                     && let Some(served) = Box::pin(self.fall_back(key)).await
                     && let Ok(value) = self.decode(key, &served.value)
                 {
@@ -363,10 +368,11 @@ impl Client {
         };
         let encoded = self.encode(key, &value).and_then(|encoded| {
             // A type that cannot read what it writes would otherwise be loaded by every call.
-            was_outdated.then(|| self.decode::<T>(key, &encoded)).transpose()?;
+            was_misfit.then(|| self.decode::<T>(key, &encoded)).transpose()?;
             Ok(encoded)
         });
-        self.store(leader, permit, encoded, step).await?;
+        // Boxed, since this large future would otherwise enlarge that of every hit.
+        Box::pin(self.store(leader, target, tags, encoded, step, ending)).await?;
         Ok((value, false))
     }
 
@@ -374,20 +380,28 @@ impl Client {
     async fn store(
         &self,
         leader: Member,
-        permit: Permit,
+        target: Target,
+        tags: Tokens,
         value: Result<Encoded, ClientError>,
         load_step: u64,
+        mut ending: Ending<'_>,
     ) -> Result<(), ClientError> {
         let value = match value {
             Ok(value) => Arc::new(value),
             Err(error) => {
+                ending.note = Some(NOTE_EMPTY);
                 leader.finish(FlightEnd::Failed(error.clone()));
                 return Err(error);
             }
         };
         let store_step = self.inner.flights.next_step();
-        let stored = self.fill(leader.key(), permit, &value).await;
-        if !matches!(stored, Ok(Some(true))) {
+        let stored = self.fill(leader.key(), target, tags, &value).await;
+        match &stored {
+            Ok(Some(true)) => ending.note = None,
+            Err(error) if !error.is_unavailable() => ending.note = Some(NOTE_EMPTY),
+            _ => {}
+        }
+        if ending.note.is_some() {
             count(&self.inner.counts.unstored);
         }
         // After other failures than a change, another load could not be stored either.
@@ -402,12 +416,13 @@ impl Client {
         }
     }
 
-    /// Writes a loaded value, and releases its lease. Returns `false` if the key or a tag has
-    /// changed during the load, and `None` if there is no right to write.
+    /// Writes a loaded value, and releases its lease. Returns `false` if the key or a tag may have
+    /// changed during the load, and `None` if the cache is unavailable.
     async fn fill(
         &self,
         key: &str,
-        Permit { target, tags }: Permit,
+        target: Target,
+        tags: Tokens,
         value: &Encoded,
     ) -> Result<Option<bool>, ClientError> {
         if !self.are_current(&tags, Consistency::Quorum).await? {
@@ -415,13 +430,58 @@ impl Client {
         }
         let (value, life) = self.wrap(value.clone(), whole_ttl(self.ttl)?, tags);
         let write = match &target {
-            Target::Nowhere => return Ok(None),
             Target::Missing(lease) => lease.fill(value, life, self.timeout),
-            Target::Stale(refresh) => {
-                self.backend().replace(key, refresh.held, value, life, self.timeout)
+            Target::Stale { held, .. } => {
+                self.backend().replace(key, *held, value, life, self.timeout)
             }
+            Target::Freed { .. } | Target::Occupied => return Ok(Some(false)),
+            Target::Unavailable => return Ok(None),
         };
-        write.await.map(Some)
+        // A value that the backend refuses at once, such as one that is too large, extends nothing.
+        let (is_stored, ()) = try_join(write, self.extend_markers(life).map(Ok)).await?;
+        Ok(Some(is_stored))
+    }
+}
+
+/// Runs a loader in a task. No caller can drop it, so it would block its key for good if it hung.
+fn in_background(load: impl Future + MaybeSend + 'static) -> Result<(), ClientError> {
+    platform::spawn(async move {
+        let (end, mut alarm) = (platform::now().instant + WAIT_MAX, platform::Alarm::default());
+        select(pin!(load), poll_fn(|context| alarm.poll_until(end, context))).await;
+    })
+}
+
+/// A load that its caller polls. If the caller is dropped, a task goes on with it until it is
+/// `alone` in its flight.
+struct Handover<R, A>
+where
+    R: Future + MaybeSend + 'static,
+    A: Future + Send + Unpin + 'static,
+{
+    run: Option<Pin<Box<R>>>,
+    alone: Option<A>,
+}
+
+impl<R: Future + MaybeSend, A: Future + Send + Unpin> Future for Handover<R, A> {
+    type Output = R::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<R::Output> {
+        // It is taken out, so that a load that has ended or panicked is not handed over.
+        let Some(mut run) = self.run.take() else { return Poll::Pending };
+        let poll = run.as_mut().poll(context);
+        self.run = poll.is_pending().then_some(run);
+        poll
+    }
+}
+
+impl<R: Future + MaybeSend, A: Future + Send + Unpin> Drop for Handover<R, A> {
+    fn drop(&mut self) {
+        if let (Some(run), Some(mut alone)) = (self.run.take(), self.alone.take())
+            && (&mut alone).now_or_never().is_none()
+        {
+            // Without a runtime the load is dropped, and a waiting call loads.
+            let _ = in_background(select(alone, run));
+        }
     }
 }
 
@@ -432,18 +492,48 @@ fn client_error(error: LoadError<Infallible>) -> ClientError {
     }
 }
 
-/// Returns whether a stored value has another shape than the caller's type.
-type IsOutdated = fn(Codec, &Encoded) -> bool;
+/// What a call knows across its attempts.
+struct Call {
+    /// The step at which it began.
+    began: u64,
+    /// Whether its loader can run in the background.
+    can_spawn: bool,
+    /// Set after a value has failed to decode, so that a normal hit is decoded only once.
+    is_misfit: Option<fn(Codec, &Encoded) -> bool>,
+    /// It deletes only once, since clients with the old type may store theirs again and again.
+    has_deleted: bool,
+}
 
-/// Runs a loader in the background, as the leader of its flight.
-type Spawn<F> = fn(Client, Member, F) -> Result<(), ClientError>;
+impl Call {
+    /// Whether a value is worth decoding.
+    fn fits(&self, client: &Client, value: &Encoded) -> bool {
+        let codec = client.inner.codec;
+        let is_miss = || client.inner.breaker.is_some() || value::is_valid(codec, value);
+        !self.is_misfit.is_some_and(|is_misfit| is_misfit(codec, value) && is_miss())
+    }
+}
+
+/// How a call goes on after it has waited for others.
+enum Begun<T> {
+    /// Return this value. With a leader, refresh it in the background.
+    Value(T, Option<Member>),
+    Load(Permit),
+}
+
+/// The right to run a loader.
+struct Permit {
+    leader: Member,
+    target: Target,
+    /// Whether the call has found a value that did not decode.
+    was_misfit: bool,
+}
 
 /// The result of a lookup.
 enum Found {
     Entry(Entry),
-    Lease(Box<dyn Lease>),
-    /// The cache is unavailable, or the call joins a load.
-    Nothing,
+    Missing,
+    /// The read has failed, and the call goes on all the same.
+    Nothing(Target),
 }
 
 /// The next step of a call after the lookup.
@@ -451,7 +541,7 @@ enum Role {
     /// Decode this value. With a leader, refresh it in the background.
     Reader(Served, Option<Member>),
     /// Run its loader.
-    Leader(Member, Permit),
+    Leader(Member, Target),
     /// Return this error of another call's loader.
     Failed(Arc<dyn Any + Send + Sync>),
 }
@@ -459,23 +549,16 @@ enum Role {
 /// What a leader has to do to get a [`Target`].
 enum Need {
     Nothing(Target),
-    /// Delete an entry of another shape.
+    /// Claim a missing key.
+    Lease,
+    /// Delete an entry of another shape, and claim the key.
     Delete,
     /// Claim the refresh of a stale or invalidated entry.
     Refresh,
 }
 
-/// Where a loaded value may be stored, and the tokens that its tags had before the load.
-#[derive(Default)]
-struct Permit {
-    target: Target,
-    tags: Vec<(String, u64)>,
-}
+/// The names of markers, and their tokens.
+type Tokens = Vec<(String, u64)>;
 
-#[derive(Default)]
-enum Target {
-    #[default]
-    Nowhere,
-    Missing(Box<dyn Lease>),
-    Stale(Refresh),
-}
+const UNDECODABLE: &str =
+    "With load_when_unavailable such entries are misses; stats().undecodable counts them";

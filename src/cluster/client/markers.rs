@@ -5,10 +5,12 @@
 //! never brings a value back.
 
 use core::future::poll_fn;
+use core::mem;
 use core::task::Poll;
 use core::time::Duration;
 
-use super::backend::{Answer, Backend, Held, Lookup, Stored};
+use super::backend::{Answer, Backend, Claim, Held, Stored};
+use super::claims::Wait;
 use super::entry::millis;
 use super::envelope::{NAME_BYTES_MAX, TAGS_MAX};
 use super::flights::{FlightEnd, Member};
@@ -95,15 +97,34 @@ impl Client {
         names: &[String],
         life: Duration,
     ) -> Result<Vec<(String, u64)>, ClientError> {
+        Ok(names.iter().cloned().zip(self.tokens_of(names, millis(life), true).await?).collect())
+    }
+
+    /// Returns the tokens of this client's tags before a loader. The load may store nothing, so no
+    /// marker gets more than [`NEW_MARKER_MS_MAX`] yet.
+    pub(super) async fn tokens_for_load(&self) -> Result<Vec<(String, u64)>, ClientError> {
+        self.tokens(&self.tags, self.life(self.ttl).min(LOAD_LIFE_MAX)).await
+    }
+
+    /// Extends the markers of this client's tags for a loaded entry, if it needs more than
+    /// [`tokens_for_load`](Self::tokens_for_load) gave. If that fails, the entry only ends early.
+    pub(super) async fn extend_markers(&self, life: Duration) {
+        if life > LOAD_LIFE_MAX {
+            let _ = self.tokens_of(&self.tags, millis(life), false).await;
+        }
+    }
+
+    /// The future is boxed, so that a page has its code once.
+    fn tokens_of(&self, names: &[String], life_ms: f64, creates: bool) -> Answer<'_, Vec<u64>> {
         let mut reads: Vec<Answer<'_, u64>> = Vec::new();
         for name in names {
-            reads.push(Box::pin(self.token(self.reserved(name), millis(life))));
+            reads.push(Box::pin(self.token(self.reserved(name), life_ms, creates)));
         }
-        Ok(names.iter().cloned().zip(all_tokens(reads).await?).collect())
+        Box::pin(all_tokens(reads))
     }
 
     /// Returns the token of a marker; [`VOID`] if the backend does not keep it.
-    async fn token(&self, key: String, life_ms: f64) -> Result<u64, ClientError> {
+    async fn token(&self, key: String, life_ms: f64, creates: bool) -> Result<u64, ClientError> {
         let (backend, mut writes, mut token) = (self.backend(), 0, VOID);
         for _ in 0..READS_MAX {
             let read_at = platform::now();
@@ -112,7 +133,8 @@ impl Client {
             let ttl = Duration::from_millis((2.0 * life_ms + SPARE_MS) as u64).min(self.life_max());
             let needed_ms = (life_ms + SPARE_MS / 2.0).min(millis(ttl) * 15.0 / 16.0);
             let end_ms = backend.now_ms().saturating_add(needed_ms as u64);
-            if writes == WRITES_MAX || marker.as_ref().is_some_and(|it| it.deadline_ms >= end_ms) {
+            let is_done = marker.as_ref().map_or(!creates, |it| it.deadline_ms >= end_ms);
+            if is_done || writes == WRITES_MAX {
                 break;
             }
             if writes > 0 && marker.is_none() {
@@ -144,14 +166,25 @@ impl Client {
         let failure = if let Some((held, token)) = held {
             backend.replace(key, held, token, ttl, timeout).await.err()
         } else {
-            let token = Encoded { bytes: platform::random().to_be_bytes().into(), flags: 0 };
-            match backend.load(key, timeout).await {
-                Ok(Lookup::Lease(lease)) => lease.fill(token, ttl, timeout).await.err(),
-                other => other.err(),
-            }
+            self.create_marker(key, ttl).await.err()
         };
         if let Some(error) = failure {
             leader.finish(FlightEnd::Failed(error));
+        }
+    }
+
+    /// Stores a new token, unless another client does.
+    async fn create_marker(&self, key: &str, ttl: Duration) -> Result<(), ClientError> {
+        let (wait, mut is_first) = (Wait::new(true), true);
+        let token = Encoded { bytes: platform::random().to_be_bytes().into(), flags: 0 };
+        loop {
+            match self.backend().claim(key, mem::take(&mut is_first), self.timeout).await? {
+                Claim::Granted(lease) => {
+                    return lease.fill(token, ttl, self.timeout).await.map(drop);
+                }
+                Claim::Taken if !wait.is_over() => platform::pause(wait.pause()).await?,
+                Claim::Taken | Claim::Found(_) => return Ok(()),
+            }
         }
     }
 }
@@ -208,6 +241,10 @@ const VOID: u64 = 0;
 
 /// A marker lives twice as long as its entry, plus this.
 const SPARE_MS: f64 = 60_000.0;
+/// The longest TTL that a marker gets before the value of a load is stored.
+const NEW_MARKER_MS_MAX: f64 = 3_600_000.0;
+/// The life of an entry whose markers get that TTL.
+const LOAD_LIFE_MAX: Duration = Duration::from_millis((NEW_MARKER_MS_MAX - SPARE_MS) as u64 / 2);
 /// How often a call tries to create or extend a marker.
 const WRITES_MAX: u32 = 3;
 /// How often it reads one. Each write of another call, which it waits for, doubles the lifetime.

@@ -2,7 +2,8 @@
 //!
 //! A call passes through these steps:
 //! 1. [`Client`] checks the arguments, and `value/` encodes or decodes the value.
-//! 2. In `loads.rs`, the calls of `get_with` for one key share a load.
+//! 2. In `loads.rs`, the calls of `get_with` for one key share a load; `claims.rs` and `notes.rs`
+//!    decide which client runs it.
 //! 3. `entry.rs` and `markers.rs` decide whether an entry is fresh, stale or invalidated.
 //! 4. A [`Backend`] reads or writes the entry: `nodes/` with the coordinator and a task for each
 //!    connection, or `engine/` in Redis, Valkey or NATS.
@@ -13,6 +14,7 @@ mod backend;
 mod base64;
 mod breaker;
 mod builder;
+mod claims;
 #[cfg(all(
     any(feature = "redis", feature = "nats"),
     not(all(target_arch = "wasm32", target_os = "unknown"))
@@ -25,9 +27,9 @@ mod flights;
 mod loads;
 mod markers;
 mod nodes;
+mod notes;
 mod options;
 mod platform;
-mod refresh;
 mod value;
 
 use core::fmt;
@@ -133,6 +135,7 @@ struct Counts {
     loads: AtomicU64,
     load_errors: AtomicU64,
     unstored: AtomicU64,
+    undecodable: AtomicU64,
 }
 
 impl Client {
@@ -300,6 +303,7 @@ impl Client {
             loads: counts.loads.load(Relaxed),
             load_errors: counts.load_errors.load(Relaxed),
             unstored: counts.unstored.load(Relaxed),
+            undecodable: counts.undecodable.load(Relaxed),
             ..ClientStats::default()
         };
         self.backend().count(&mut stats);
@@ -327,7 +331,7 @@ impl Client {
     }
 
     /// Closes this client and its clones: calls in progress and later ones fail with
-    /// [`ClientError::Closed`].
+    /// [`ClientError::Closed`]. It releases the leases of its loads, so other clients load at once.
     ///
     /// It waits up to a quarter of a second for messages that are on their way, such as a write to
     /// the last replica. Call it before the runtime ends, which would drop those.
@@ -460,6 +464,9 @@ pub struct ClientStats {
     pub load_errors: u64,
     /// Loaded values that were returned but not stored.
     pub unstored: u64,
+    /// Reads of `get_with` that took an entry for a miss because it could not be decoded; see
+    /// [`load_when_unavailable`](ClientBuilder::load_when_unavailable).
+    pub undecodable: u64,
     /// Records sent to replicas with an older version.
     pub repairs: u64,
     /// Writes kept for a replica that missed them.

@@ -16,9 +16,6 @@
 //! A client that gets the lease after a denial reads once more before the load: the value may have
 //! been stored, and the lease released, since the last read.
 //!
-//! A client that loads a batch of keys must not wait for one lease while it holds others. A denied
-//! lease ends such a load with a miss, and the client retries. So these loads always read again.
-//!
 //! A *claim* is for a client that has just read a miss itself. It skips the first read and never
 //! waits. It still reads once, to learn the versions that its own must exceed: after the lease, or
 //! in the same round trip.
@@ -35,12 +32,13 @@ use super::read::Read;
 
 /// When a [`Load`] reads, and whether it waits while another client has the lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(not(feature = "js-client"), expect(dead_code, reason = "only JavaScript claims"))]
+#[cfg_attr(
+    not(any(feature = "client", feature = "js-client")),
+    expect(dead_code, reason = "only clients claim")
+)]
 pub(super) enum LoadMode {
     /// Reads first, and waits.
     Wait,
-    /// Reads before and after the lease.
-    Try,
     /// Reads after the lease.
     Claim,
     /// Reads beside the request for the lease, so it may overlook a load that ends just then.
@@ -96,7 +94,7 @@ impl Load {
         let now = exchange.now.instant;
         if matches!(event, Event::Start) && self.asked == 0 {
             match self.mode {
-                LoadMode::Wait | LoadMode::Try => {}
+                LoadMode::Wait => {}
                 LoadMode::Claim => return self.ask(exchange, 0),
                 LoadMode::QuickClaim => {
                     self.beside = self.send(exchange, 0).map(|replica| (replica, now, None));
@@ -162,7 +160,7 @@ impl Load {
     fn after_grant(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let is_read = match self.mode {
             LoadMode::Wait => self.denied.is_none(),
-            LoadMode::Try | LoadMode::Claim => false,
+            LoadMode::Claim => false,
             LoadMode::QuickClaim => true,
         };
         self.is_granted = true;
@@ -245,7 +243,7 @@ impl Load {
     }
 }
 
-#[cfg(feature = "js-client")]
+#[cfg(any(feature = "client", feature = "js-client"))]
 impl super::Coordinator {
     /// Starts the request `id`: a claim, which ends with the lease, with the value, or with a miss
     /// if another client has the lease.
@@ -265,6 +263,7 @@ impl super::Coordinator {
 
     /// Starts the request `id`: one quorum read that ends with `Outcome::Touched(true)` if no
     /// acknowledged set, delete or clear has superseded `lease`.
+    #[cfg(feature = "js-client")]
     pub(crate) fn check_lease(
         &mut self,
         now: super::Now,

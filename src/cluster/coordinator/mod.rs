@@ -102,12 +102,6 @@ impl Coordinator {
 
     /// Handles one event. O(log n), except for a lost connection, which is O(messages in flight).
     pub fn handle(&mut self, now: Now, input: Input) {
-        self.handle_as(now, input, true);
-    }
-
-    /// As [`handle`](Self::handle). Without `waits`, a load is a miss if another client has the
-    /// lease.
-    pub(crate) fn handle_as(&mut self, now: Now, input: Input, waits: bool) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
         // A program that blocks its event loop can still make requests.
@@ -116,9 +110,7 @@ impl Coordinator {
             self.notice_stall();
         }
         match input {
-            Input::Request(request) => {
-                self.open(request, if waits { LoadMode::Wait } else { LoadMode::Try }, None);
-            }
+            Input::Request(request) => self.open(request, LoadMode::Wait, None),
             Input::Reply { node, id, reply } => self.settle(node, id, Ok(reply)),
             Input::Failed { node, id } => self.settle(node, id, Err(Cause::Down)),
             Input::Push { node, push } => self.handle_push(node, &push),

@@ -112,6 +112,8 @@ async fn keeps_the_guarantees(mut backend: Backend) {
     a_value_of_an_older_shape_is_loaded_anew(&cache).await;
     crate::stale::keeps_the_rules(&backend.options).await;
     crate::languages::share_envelopes(&mut backend.peer, &backend.options).await;
+    crate::waiting::nobody_queues(&backend.options).await;
+    crate::languages::free_each_other(&mut backend.peer, &backend.options).await;
     clear_leaves_another_cache_alone(&backend, &cache).await;
     a_load_undoes_no_change(&mut backend).await;
     entries_are_stored_and_removed(&cache, &backend.client().await).await;

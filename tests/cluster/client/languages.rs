@@ -1,12 +1,16 @@
-//! Rust and JavaScript share tags, stale values and refreshes. `guarantees.rs` runs this on every
-//! backend.
+//! Rust and JavaScript share tags, stale values, refreshes and notes. `guarantees.rs` runs this on
+//! every backend.
 
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+use futures::future::{join, join_all};
 use serde_json::json;
 use tidecache::cluster::{Client, ClientBuilder};
 
 use crate::engines::peer::Peer;
 use crate::stale::{HOUR, failing, number, set_stale};
-use crate::support::{connected, until};
+use crate::support::{connected, let_time_pass, until};
+use crate::waiting::rounds;
 
 pub(crate) async fn share_envelopes(peer: &mut Peer, options: &ClientBuilder) {
     let cache = connected(options.clone().stale_while_revalidate(HOUR)).await;
@@ -85,6 +89,45 @@ async fn expire_leaves_a_stale_value_and_defeats_a_refresh(peer: &mut Peer, cach
     assert_eq!(cache.get_with("expired", load).await, Ok(2));
     assert_eq!(number(cache, "expired").await, None);
     assert_eq!(failing(cache, "expired", async {}).await, Some(1));
+}
+
+/// A load in one language stores nothing, and two clients in the other then load at the same time.
+pub(crate) async fn free_each_other(peer: &mut Peer, options: &ClientBuilder) {
+    let clients = [connected(options.clone()).await, connected(options.clone()).await];
+    let too_large = async {
+        peer.run(
+            "const caches = [peer.cache, (peer.second = await peer.openCache())];
+             const load = () => new Promise((end) => peer.ends.push(end));
+             peer.ends = [];
+             peer.waiting = Promise.all(caches.map((cache) => cache.getOrSet('frees js', load)));
+             for (const cache of caches) for (let at = 0; at < 20; at++) await cache.get('round');",
+        );
+        let_time_pass(30).await;
+        "x".repeat(2 << 20)
+    };
+    clients[0].get_with("frees js", too_large).await.unwrap();
+    until("both load in JavaScript", async || peer.run("return peer.ends.length") == 2).await;
+    assert_eq!(peer.run("peer.ends.forEach((end) => end(1)); return peer.waiting"), json!([1, 1]));
+
+    peer.run(
+        "await peer.second.close();
+         await new Promise((begun) => {
+           peer.cache.getOrSet('frees rust', () => new Promise((end) => begun((peer.end = end))));
+         })",
+    );
+    let loads = AtomicU32::new(0);
+    let load = async || {
+        loads.fetch_add(1, SeqCst);
+        until("both load in Rust", async || loads.load(SeqCst) == 2).await;
+        2
+    };
+    let end = async {
+        join_all(clients.iter().map(rounds)).await;
+        let_time_pass(30).await;
+        peer.run("peer.end(undefined)");
+    };
+    let calls = join_all(clients.iter().map(|cache| cache.get_with("frees rust", load())));
+    assert_eq!(join(calls, end).await.0, [Ok(2), Ok(2)]);
 }
 
 fn set_expired(peer: &mut Peer, key: &str) {

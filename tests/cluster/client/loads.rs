@@ -8,9 +8,10 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, join, join_all, select, try_join_all};
-use tidecache::cluster::{Client, ClientError, Consistency, LoadError};
+use tidecache::cluster::{Client, ClientError, Codec, Consistency, LoadError};
 
 use crate::engines::copy_becomes;
+use crate::engines::peer::Peer;
 use crate::relay::Relay;
 use crate::support::{Node, TIMEOUT, connected, let_time_pass, options, three_nodes, until};
 
@@ -108,6 +109,43 @@ async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
     let calls = (1..4).map(|call| lenient.get_with("k", async move { call }));
     assert_eq!(join_all(calls).await, [Ok(1), Ok(1), Ok(1)]);
     assert_eq!(lenient.stats().unstored, 1);
+}
+
+#[tokio::test]
+async fn an_entry_of_another_codec_is_a_miss_only_if_the_options_say_so_and_is_left_alone() {
+    let nodes = [Node::start(&[])];
+    let old = connected(options(&nodes)).await;
+    old.set("price", "2.50").await.unwrap();
+    let new = options(&nodes).codec(Codec::Json).near_cache(10);
+    let strict = connected(new.clone()).await.get_with("price", async { 250 }).await;
+    assert!(matches!(strict, Err(ClientError::Value { .. })), "{strict:?}");
+    let lenient = connected(new.load_when_unavailable(true)).await;
+    let load = async |call: u32| {
+        let_time_pass(10).await;
+        call
+    };
+    let calls = (1..4).map(|call| lenient.get_or_load("price", load(call)));
+    let prices = try_join_all(calls).await.unwrap();
+    assert_eq!(prices, [prices[0]; 3]);
+    let stats = lenient.stats();
+    assert_eq!((stats.hits, stats.misses, stats.loads, stats.unstored), (0, 3, 1, 1));
+    assert!(stats.undecodable > 0);
+    for price in [4, 5] {
+        let near = lenient.with_consistency(Consistency::One);
+        assert_eq!(near.get_with("price", load(price)).await, Ok(price));
+    }
+    assert_eq!(lenient.stats().undecodable, stats.undecodable + 2);
+    assert!(matches!(lenient.get::<u32>("price").await, Err(ClientError::Value { .. })));
+    assert_eq!(old.get::<String>("price").await, Ok(Some("2.50".into())));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_load_when_unavailable_the_data_of_another_program_is_a_miss_and_is_left_alone() {
+    let mut peer = Peer::start("redis", &[]);
+    peer.run("await peer.server.ask('SET', 'tidecache:k', 'foreign')");
+    let cache = peer.builder().load_when_unavailable(true).build().unwrap();
+    assert_eq!((cache.get_with("k", async { 1 }).await, cache.stats().undecodable), (Ok(1), 1));
+    assert_eq!(peer.run("return peer.server.ask('GET', 'tidecache:k')"), "foreign");
 }
 
 #[tokio::test]

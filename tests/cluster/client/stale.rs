@@ -207,6 +207,28 @@ async fn only_tags_make_markers_and_those_outlive_their_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_marker_lives_an_hour_at_most_until_a_loaded_value_is_stored() {
+    let mut peer = Peer::start("redis", &[]);
+    let cache = peer.builder().stale_if_error(HOUR * 24).build().unwrap();
+    let mut life = |tag: &str| -> i64 {
+        let name = format!("tidecache:\u{ffff}tidecache:t{tag}");
+        let answer = peer.run(&format!("return peer.server.ask('TTL', '{name}')"));
+        answer.as_str().unwrap().parse().unwrap()
+    };
+    for (tag, cache) in [("day", cache.clone()), ("ever", cache.with_ttl(Duration::MAX))] {
+        let tagged = cache.with_tags([tag]);
+        assert_eq!(failing(&tagged, tag, async {}).await, None);
+        tagged.get_with(tag, async { "x".repeat(2 << 20) }).await.unwrap();
+        assert!((1..=3600).contains(&life(tag)));
+        tagged.get_with(tag, cache.invalidate_tag(tag).map(Result::unwrap)).await.unwrap();
+        assert_eq!(life(tag), -2, "the store makes no marker");
+        assert_eq!(tagged.get_with(tag, async { 1 }).await, Ok(1));
+        assert_eq!(number(&cache, tag).await, Some(1));
+    }
+    assert!(life("day") > 25 * 3600 && life("ever") == -1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_redis_serves_stale_values_lets_calls_load_and_invalidates() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.builder().stale_if_error(HOUR).build().unwrap().with_tags(["old"]);

@@ -270,3 +270,36 @@ async fn javascript_copies_json_far_dates_and_every_typed_array_for_rust() {
     let each = cache.get_many((0..10).map(|at| at.to_string())).await;
     assert_eq!(each, Ok(arrays.map(Some).to_vec()));
 }
+
+#[tokio::test]
+async fn a_value_with_a_type_of_javascript_is_an_error_and_is_not_deleted() {
+    /// It would fit every example that is an object, since it ignores all fields.
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Empty {}
+    let nodes = [Node::start(&[])];
+    let with_cache = |script: &str| {
+        format!(
+            "const {{ EXAMPLES, TYPES: types }} = await import('./tests/js/lib/value-types.mjs');
+            const cache = new DistributedCache({{ nodes: urls, WebSocket, timeout: '1m', types }});
+            for (const {{ about, value }} of EXAMPLES) {script};
+            await cache.close();"
+        )
+    };
+    let write = with_cache("await cache.set(about, value), console.log(about)");
+    let (keys, cache) = (javascript(&nodes, &write).await, connected(options(&nodes)).await);
+    let lenient = connected(options(&nodes).load_when_unavailable(true)).await;
+    for key in keys.lines() {
+        for error in [
+            cache.get::<Value>(key).await.unwrap_err(),
+            cache.get::<String>(key).await.unwrap_err(),
+            cache.get::<Empty>(key).await.unwrap_err(),
+            cache.get_with(key, async { Empty {} }).await.unwrap_err(),
+        ] {
+            assert_eq!(error.code(), "ERR_CACHE_SERIALIZATION");
+            assert!(error.to_string().contains("the option `types`"), "{error}");
+        }
+        assert_eq!(lenient.get_with(key, async { 1 }).await, Ok(1));
+    }
+    assert!(lenient.stats().undecodable >= 4);
+    javascript(&nodes, &with_cache("assert.deepEqual(await cache.get(about), value)")).await;
+}

@@ -8,7 +8,9 @@ mod values;
 use std::cell::Cell;
 use std::time::Duration;
 
-use futures::future::join;
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::{join, join_all, select};
 use gloo_timers::future::TimeoutFuture;
 use js_sys::JSON;
 use nodes::{Nodes, until};
@@ -45,6 +47,34 @@ async fn two_clients_load_a_key_once_with_loaders_that_are_not_send() {
     };
     assert_eq!(join(one.get_with("k", load()), other.get_with("k", load())).await, (Ok(7), Ok(7)));
     assert_eq!(loads.get(), 1);
+}
+
+#[wasm_bindgen_test]
+async fn clients_whose_loads_fail_do_not_all_load_in_turn() {
+    let (nodes, running, most) = (Nodes::new(), Cell::new(0), Cell::new(0));
+    let clients = [(); 7].map(|()| nodes.client());
+    let load = || async {
+        running.set(running.get() + 1);
+        most.set(most.get().max(running.get()));
+        TimeoutFuture::new(200).await;
+        running.set(running.get() - 1);
+        Err::<u8, _>("no such row")
+    };
+    join_all(clients.iter().map(|client| client.try_get_with("k", load()))).await;
+    assert!(most.get() > 1);
+}
+
+#[wasm_bindgen_test]
+async fn the_load_of_a_dropped_call_goes_on_for_one_that_waits() {
+    let (nodes, (end, ended)) = (Nodes::new(), oneshot::channel());
+    let client = nodes.client();
+    let mut first = Box::pin(client.get_or_load("k", ended.map(|value| value.unwrap_or(0))));
+    select(&mut first, Box::pin(until(|| client.stats().loads == 1))).await;
+    let leave = async {
+        drop(first);
+        end.send(1).expect("the loader is alive");
+    };
+    assert_eq!(join(client.get_or_load("k", async { 2 }), leave).await.0, Ok(1));
 }
 
 #[wasm_bindgen_test]

@@ -13,49 +13,39 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::EngineBackend;
 use crate::cluster::client::ClientError;
-use crate::cluster::client::backend::{Answer, Lease, Lookup};
+use crate::cluster::client::backend::{Answer, Claim, Lease};
 use crate::cluster::client::platform::random;
 use crate::cluster::client::value::Encoded;
-use crate::cluster::engine::{Shared, WriteCondition};
+use crate::cluster::engine::{EntryStore, Shared, WriteCondition};
 
 impl EngineBackend {
-    /// Returns the value of a key, or the lease to load it. Polls while another client loads it.
-    pub(super) async fn look_up(
+    /// Takes the lease of a missing key, and guards the key.
+    pub(super) async fn lease_and_guard(
         self: &Arc<Self>,
         key: &str,
         limit: Duration,
-    ) -> Result<Lookup, ClientError> {
-        let start = Instant::now();
-        loop {
-            if let Some(found) = self.read(key, limit).await? {
-                return Ok(Lookup::Found(found));
-            }
-            let mut load = Load::new(self, key);
-            let (may_load, may_store) = match load.claim(limit).await {
-                // An engine that is full or read-only still has values, but no leases.
-                Err(ClientError::Engine(_)) => (true, false),
-                is_granted => (is_granted? || start.elapsed() > LOAD_MAX, true),
-            };
-            if may_load {
-                let guard = OptionFuture::from(may_store.then(|| load.guard(limit)));
-                // Between the read and the lease another client may have stored a value.
-                let found = join(self.read(key, limit), guard).await.0?;
-                return Ok(found.map_or_else(|| Lookup::Lease(Box::new(load)), Lookup::Found));
-            }
-            // The polling interval grows with the time already waited.
-            let jitter = 0.5 + (random() % 1024) as f64 / 1024.0;
-            let pause = (start.elapsed() / 8).clamp(POLL_MIN, POLL_MAX).mul_f64(jitter);
-            self.unless_closed(pin!(sleep_until(Instant::now() + pause))).await?;
-        }
+    ) -> Result<Claim, ClientError> {
+        let mut load = Load::new(self, key)?;
+        let may_store = match load.claim(limit).await {
+            Ok(true) => true,
+            Ok(false) => return Ok(Claim::Taken),
+            // An engine that is full or read-only still has values, but no leases.
+            Err(ClientError::Engine(_)) => false,
+            Err(error) => return Err(error),
+        };
+        let guard = OptionFuture::from(may_store.then(|| load.guard(limit)));
+        // Between the read and the lease another client may have stored a value.
+        let found = join(self.read(key, limit), guard).await.0?;
+        Ok(found.map_or_else(|| Claim::Granted(Box::new(load)), Claim::Found))
     }
 
     /// Takes a lease without a guard; `None` while another client holds it.
-    pub(super) async fn claim(
+    pub(super) async fn lease(
         self: &Arc<Self>,
         key: &str,
         limit: Duration,
     ) -> Result<Option<Box<dyn Lease>>, ClientError> {
-        let mut load = Load::new(self, key);
+        let mut load = Load::new(self, key)?;
         match load.claim(limit).await {
             // An engine that is full or read-only grants no leases, so each client loads.
             Ok(true) | Err(ClientError::Engine(_)) => Ok(Some(Box::new(load))),
@@ -68,11 +58,11 @@ impl EngineBackend {
 #[derive(Default)]
 pub(super) struct Loads {
     by_key: Shared<HashMap<String, Vec<VoidFlag>>>,
-    /// Each lease that is being returned holds a receiver.
+    /// Each load holds a receiver until its lease is returned.
     returns: watch::Sender<()>,
 }
 
-/// Set when this client writes the key during a load.
+/// Set when this client writes the key during a load, or is closed.
 type VoidFlag = Arc<SetOnce<()>>;
 
 impl Loads {
@@ -86,7 +76,7 @@ impl Loads {
         }
     }
 
-    /// Waits until the leases that were dropped have been returned, or for a short time.
+    /// Waits until all leases have been returned, or for a short time.
     pub(super) async fn returned(&self) {
         if Handle::try_current().is_ok() {
             let _ = timeout(RETURN_TIMEOUT, self.returns.closed()).await;
@@ -99,6 +89,9 @@ struct Load {
     key: String,
     is_void: VoidFlag,
     backend: Arc<EngineBackend>,
+    /// It outlasts `close`, so that the lease can be returned.
+    store: Arc<EntryStore>,
+    returning: watch::Receiver<()>,
     token: String,
     /// Whether the engine may have granted the lease, even if no answer has come.
     may_hold: bool,
@@ -108,18 +101,20 @@ struct Load {
 }
 
 impl Load {
-    fn new(backend: &Arc<EngineBackend>, key: &str) -> Self {
-        let is_void = VoidFlag::default();
+    fn new(backend: &Arc<EngineBackend>, key: &str) -> Result<Self, ClientError> {
+        let (store, is_void) = (backend.store()?, VoidFlag::default());
         backend.loads.by_key.lock().entry(key.into()).or_default().push(Arc::clone(&is_void));
-        Self {
+        Ok(Self {
             key: key.into(),
             is_void,
             backend: Arc::clone(backend),
+            store,
+            returning: backend.loads.returns.subscribe(),
             token: format!("{:016x}{:016x}", random(), random()),
             may_hold: false,
             renewing: None,
             ticket: Shared::default(),
-        }
+        })
     }
 
     /// Takes the lease and keeps renewing it; returns `false` while another client holds it.
@@ -131,7 +126,7 @@ impl Load {
         if self.may_hold {
             let (key, token) = (self.key.clone(), self.token.clone());
             let (backend, is_void) = (Arc::clone(&self.backend), Arc::clone(&self.is_void));
-            self.renewing = Some(tokio::spawn(renew(backend, key, token, is_void)));
+            self.renewing = Some(tokio::spawn(renew(backend, store, key, token, is_void)));
         }
         Ok(self.may_hold)
     }
@@ -175,11 +170,11 @@ impl Drop for Load {
         // A lease or guard that cannot be released expires.
         let ticket = self.ticket.get();
         if (self.may_hold || ticket.is_some())
-            && let Ok(store) = self.backend.store()
+            && let Ok(runtime) = Handle::try_current()
         {
             let (key, token) = (std::mem::take(&mut self.key), std::mem::take(&mut self.token));
-            let returning = self.backend.loads.returns.subscribe();
-            tokio::spawn(async move {
+            let (store, returning) = (Arc::clone(&self.store), self.returning.clone());
+            runtime.spawn(async move {
                 // Unguards first, or the next load could share a guard about to be removed.
                 if let Some(ticket) = ticket {
                     let _ = timeout(LEASE, store.unguard(key.as_bytes(), &ticket)).await;
@@ -191,14 +186,19 @@ impl Drop for Load {
     }
 }
 
-/// Renews a lease until it is lost, the client is closed, or [`LOAD_MAX`] has passed. If the key is
-/// written, the lease is released, so that the next load does not wait for it.
-async fn renew(backend: Arc<EngineBackend>, key: String, token: String, is_void: VoidFlag) {
+/// Renews a lease until it is lost or [`LOAD_MAX`] has passed. If the key is written or the client
+/// is closed, the lease is released, so that the next load does not wait for it.
+async fn renew(
+    backend: Arc<EngineBackend>,
+    store: Arc<EntryStore>,
+    key: String,
+    token: String,
+    is_void: VoidFlag,
+) {
     let start = Instant::now();
     while start.elapsed() + LEASE < LOAD_MAX {
         let due = pin!(sleep_until(Instant::now() + LEASE / 4));
         let is_void = matches!(select(pin!(is_void.wait()), due).await, Either::Left(_));
-        let Ok(store) = backend.store() else { return };
         if is_void {
             let _ = timeout(LEASE, store.release(key.as_bytes(), token.as_bytes())).await;
             return;
@@ -215,8 +215,5 @@ const LEASE_MS: u64 = 2000;
 const LEASE: Duration = Duration::from_millis(LEASE_MS);
 /// The longest time to renew a lease, and to wait for another client's load.
 const LOAD_MAX: Duration = Duration::from_secs(60);
-/// While another client loads a key, its value is polled at growing intervals.
-const POLL_MIN: Duration = Duration::from_millis(25);
-const POLL_MAX: Duration = Duration::from_millis(250);
 /// How long `close` waits for leases to be returned.
 const RETURN_TIMEOUT: Duration = Duration::from_millis(250);

@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::backend::{Answer, Backend, Held, Lease, Lookup, Stored};
+use super::backend::{Answer, Backend, Claim, Held, Lease, Stored};
 use super::envelope::ENVELOPE;
 use super::options::{Options, Token};
 use super::value::{Encoded, ValueError};
@@ -185,8 +185,8 @@ impl Backend for Arc<EngineBackend> {
         })
     }
 
-    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
-        Box::pin(self.look_up(key, timeout))
+    fn claim<'a>(&'a self, key: &'a str, _is_first: bool, timeout: Duration) -> Answer<'a, Claim> {
+        Box::pin(self.lease_and_guard(key, timeout))
     }
 
     fn try_lease<'a>(
@@ -194,7 +194,7 @@ impl Backend for Arc<EngineBackend> {
         key: &'a str,
         timeout: Duration,
     ) -> Answer<'a, Option<Box<dyn Lease>>> {
-        Box::pin(self.claim(key, timeout))
+        Box::pin(self.lease(key, timeout))
     }
 
     /// Engines report the time that is left, so the monotonic clock will do.
@@ -236,6 +236,7 @@ impl Backend for Arc<EngineBackend> {
 
     fn close(&self) {
         self.store.set(None);
+        self.loads.void(None);
         // It may be closed already.
         let _ = self.closed.set(());
     }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::*;
-use crate::cluster::client::refresh::digest;
+use crate::cluster::client::notes::digest;
 use crate::cluster::client::value::tests::Random;
 
 fn examples(group: &str) -> Vec<Value> {

@@ -216,10 +216,10 @@ impl Connects {
 /// A key and the timeout of its calls.
 pub(super) type LookupKey = (Vec<u8>, Duration);
 
-/// The requests of [`Action::Load`](crate::cluster::Action::Load) in progress.
+/// The reads of `get_with` in progress.
 ///
-/// While another client loads the key, a request polls it, so calls share a request to limit the
-/// traffic. But the outcome may be stale for a call that began after the request:
+/// Calls for one key share a request, so that a crowd costs little traffic. But the outcome may be
+/// stale for a call that began after the request:
 /// 1. the request's read is answered with version 1;
 /// 2. another client writes version 2, which is acknowledged;
 /// 3. a call begins, while the answer is still on its way.

@@ -15,7 +15,7 @@ use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
 use super::address::NodeAddress;
-use super::backend::{Answer, Backend, Held, Lease, Lookup, Stored};
+use super::backend::{Answer, Backend, Claim, Held, Lease, Stored};
 use super::error::ClientError;
 use super::options::Options;
 use super::platform::Connector;
@@ -44,14 +44,11 @@ impl Backend for Arc<Nodes> {
         consistency: Consistency,
         timeout: Duration,
     ) -> Answer<'a, Option<Stored>> {
-        Box::pin(async move {
-            let action = Action::Get { key: key.into(), consistency };
-            Ok(match self.request(action, timeout).await? {
-                Outcome::Hit(hit) => Some(hit.into()),
-                Outcome::Miss => None,
-                _ => unreachable!("a read ends with a value, a miss or a failure"),
-            })
-        })
+        self.read(CallKind::Request(Action::Get { key: key.into(), consistency }), timeout)
+    }
+
+    fn get_shared<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Option<Stored>> {
+        self.read(CallKind::Lookup(key.into()), timeout)
     }
 
     fn put<'a>(
@@ -103,15 +100,15 @@ impl Backend for Arc<Nodes> {
         Box::pin(async move { self.request(action, timeout).await.map(drop) })
     }
 
-    fn load<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, Lookup> {
+    fn claim<'a>(&'a self, key: &'a str, is_first: bool, timeout: Duration) -> Answer<'a, Claim> {
         Box::pin(async move {
-            let action = Action::Load { key: key.into() };
-            Ok(match self.request(action, timeout).await? {
-                Outcome::Hit(hit) => Lookup::Found(hit.into()),
+            let claim = CallKind::Claim { key: key.into(), is_quick: is_first };
+            Ok(match self.call(claim, timeout).await? {
+                Outcome::Hit(hit) => Claim::Found(hit.into()),
                 Outcome::Load(lease) => {
-                    Lookup::Lease(Box::new(NodeLease { nodes: Arc::clone(self), lease }))
+                    Claim::Granted(Box::new(NodeLease { nodes: Arc::clone(self), lease }))
                 }
-                _ => unreachable!("a load ends with a value, a lease or a failure"),
+                _ => Claim::Taken,
             })
         })
     }
@@ -122,9 +119,10 @@ impl Backend for Arc<Nodes> {
         timeout: Duration,
     ) -> Answer<'a, Option<Box<dyn Lease>>> {
         Box::pin(async move {
-            let outcome = self.call(CallKind::Lease(key.into()), timeout);
-            let Outcome::Load(lease) = outcome.await? else { return Ok(None) };
-            Ok(Some(Box::new(NodeLease { nodes: Arc::clone(self), lease }) as Box<dyn Lease>))
+            let Claim::Granted(lease) = self.claim(key, true, timeout).await? else {
+                return Ok(None);
+            };
+            Ok(Some(lease))
         })
     }
 
@@ -189,6 +187,16 @@ impl Nodes {
         drop(state);
         woken.into_iter().for_each(Waker::wake);
         result
+    }
+
+    fn read(self: &Arc<Self>, kind: CallKind, timeout: Duration) -> Answer<'_, Option<Stored>> {
+        Box::pin(async move {
+            Ok(match self.call(kind, timeout).await? {
+                Outcome::Hit(hit) => Some(hit.into()),
+                Outcome::Miss => None,
+                _ => unreachable!("a read ends with a value, a miss or a failure"),
+            })
+        })
     }
 
     /// Sends a request, and waits for its outcome.

@@ -18,8 +18,8 @@ use crate::cluster::coordinator::link::{
 };
 use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request};
 use crate::cluster::{
-    Action, Cause, ClientRequest, Config, Coordinator, Error, Input, Missing, NodeState, Now,
-    Outcome, Output, Purpose, QuorumError,
+    Action, Cause, ClientRequest, Config, Consistency, Coordinator, Error, Input, Missing,
+    NodeState, Now, Outcome, Output, Purpose, QuorumError,
 };
 use crate::time::Instant;
 
@@ -66,8 +66,10 @@ pub(super) enum CallKind {
     Connect,
     /// The outcome of a request.
     Request(Action),
+    /// A quorum read of this key, which calls share.
+    Lookup(Vec<u8>),
     /// The lease of this key, or a miss while another client has it.
-    Lease(Vec<u8>),
+    Claim { key: Vec<u8>, is_quick: bool },
 }
 
 /// The next steps of the main task.
@@ -114,43 +116,35 @@ impl State {
         waker: &Waker,
     ) -> Result<u64, ClientError> {
         self.admit(waker)?;
-        if let CallKind::Request(action) = kind {
-            return Ok(self.begin_request(action, timeout, waker));
-        }
-        let id = self.calls.add(waker, None, Duration::ZERO);
-        if let CallKind::Lease(key) = kind {
-            let request = ClientRequest { id, timeout, action: Action::Load { key } };
-            self.coordinator.handle_as(self.now, Input::Request(request), false);
-        } else {
-            self.connects.add(id, self.now.instant, timeout);
-            self.dial(u32::MAX);
-        }
-        Ok(id)
-    }
-
-    fn begin_request(&mut self, action: Action, timeout: Duration, waker: &Waker) -> u64 {
-        let (near_key, ttl) = match action {
-            Action::Get { ref key, .. } | Action::Load { ref key } => {
+        let (near_key, ttl) = match kind {
+            CallKind::Request(Action::Get { ref key, .. }) | CallKind::Lookup(ref key) => {
                 ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
             }
-            Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. } => {
-                (None, ttl)
+            CallKind::Request(
+                Action::Put { ttl, .. } | Action::Touch { ttl, .. } | Action::Fill { ttl, .. },
+            ) => (None, ttl),
+            CallKind::Request(_) | CallKind::Claim { .. } | CallKind::Connect => {
+                (None, Duration::ZERO)
             }
-            Action::Delete { .. }
-            | Action::Clear { .. }
-            | Action::Release { .. }
-            | Action::Renew { .. } => (None, Duration::ZERO),
         };
         let id = self.calls.add(waker, near_key, ttl);
-        if let Action::Load { key } = action {
-            let lookup = (key, timeout);
-            if !self.lookups.join(&lookup, id) {
-                self.look_up(lookup, vec![id]);
+        match kind {
+            CallKind::Request(action) => self.submit(id, action, timeout),
+            CallKind::Lookup(key) => {
+                let lookup = (key, timeout);
+                if !self.lookups.join(&lookup, id) {
+                    self.look_up(lookup, vec![id]);
+                }
             }
-        } else {
-            self.submit(id, action, timeout);
+            CallKind::Claim { key, is_quick } => {
+                self.coordinator.claim(self.now, id, timeout, key, is_quick);
+            }
+            CallKind::Connect => {
+                self.connects.add(id, self.now.instant, timeout);
+                self.dial(u32::MAX);
+            }
         }
-        id
+        Ok(id)
     }
 
     /// Fails if the client is closed. Wakes the call if it has to restart the tasks.
@@ -165,7 +159,8 @@ impl State {
 
     fn look_up(&mut self, lookup: LookupKey, calls: Vec<u64>) {
         let id = self.calls.new_id();
-        self.submit(id, Action::Load { key: lookup.0.clone() }, lookup.1);
+        let action = Action::Get { key: lookup.0.clone(), consistency: Consistency::Quorum };
+        self.submit(id, action, lookup.1);
         self.lookups.begin(id, lookup, calls);
     }
 
@@ -359,7 +354,6 @@ impl State {
         if matches!(outcome, Outcome::Failed(_)) {
             calls.append(&mut late);
         }
-        // If all calls were dropped, `finish` releases the lease.
         calls.retain(|&call| self.calls.waiting(call).is_some());
         let last = calls.pop().unwrap_or(NO_CALL);
         for call in calls {

@@ -34,13 +34,10 @@ pub(super) fn parse(text: &str) -> Result<(Graph<'static>, Id), ValueError> {
     let constants = graph.parts.len() as Id;
     graph.parts.extend(CONSTANTS);
     let entries = if let Part::Array(span) = graph.part(top) { span } else { Span::default() };
-    let mut linker = Linker { graph, entries, constants, views: Vec::new(), has_regexp: false };
+    let mut linker = Linker { graph, entries, constants, views: Vec::new(), refusal: None };
     match linker.link_all(top) {
         Some(root) => Ok((linker.graph, root)),
-        None if linker.has_regexp => {
-            Err(ValueError::reading("it holds a regular expression, which no client reads", DELETE))
-        }
-        None => Err(ValueError::damaged()),
+        None => Err(linker.refusal.unwrap_or_else(ValueError::damaged)),
     }
 }
 
@@ -52,7 +49,8 @@ struct Linker {
     constants: Id,
     /// Typed arrays and their arguments, which wait until all buffers are decoded.
     views: Vec<(Id, Binary, Span)>,
-    has_regexp: bool,
+    /// Why a value that is not damaged cannot be read.
+    refusal: Option<ValueError>,
 }
 
 impl Linker {
@@ -124,7 +122,8 @@ impl Linker {
                 Some(Part::Binary(Binary::BUFFER, self.graph.add_binary(&bytes)))
             }
             "RegExp" => {
-                self.has_regexp = true;
+                let reason = "it holds a regular expression, which no client reads";
+                self.refusal = Some(ValueError::reading(reason, DELETE));
                 None
             }
             name => {
@@ -132,7 +131,11 @@ impl Linker {
                     self.views.push((id, class, arguments));
                     return Some(Part::Undefined);
                 }
-                let class = TEXT_CLASSES.iter().position(|&class| class == name)?;
+                let Some(class) = TEXT_CLASSES.iter().position(|&class| class == name) else {
+                    let reason = "it holds a class that needs the option `types` of JavaScript";
+                    self.refusal = Some(ValueError::reading(reason, "store plain data for Rust"));
+                    return None;
+                };
                 Some(Part::Textual(class as u8, text(first?)?))
             }
         }

@@ -59,10 +59,15 @@ pub(super) fn decode<T: DeserializeOwned>(
     T::deserialize(Reader::new(&Source { graph, budget, is_json: codec == Codec::Json }, root))
 }
 
-/// Whether a value is valid in the codec but does not decode as `T`. Other unreadable values are
-/// not outdated: they may come from a newer version or from a client with another codec.
-pub(super) fn is_outdated<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) -> bool {
-    decode::<T>(codec, encoded).is_err() && read(codec, encoded).is_ok()
+/// Whether a value does not decode as `T`.
+pub(super) fn is_misfit<T: DeserializeOwned>(codec: Codec, encoded: &Encoded) -> bool {
+    decode::<T>(codec, encoded).is_err()
+}
+
+/// Whether a value is valid in the codec. Others are never deleted: they may come from a newer
+/// version, or from a client with another codec or with types of its own.
+pub(super) fn is_valid(codec: Codec, encoded: &Encoded) -> bool {
+    read(codec, encoded).is_ok()
 }
 
 /// The flags of stored values: of bytes, of a string, and of text of `devalue`.

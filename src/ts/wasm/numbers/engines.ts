@@ -1,7 +1,8 @@
 // Written by `cargo xtask numbers`.
 // Change src/cluster/engine/header.rs,
 // src/cluster/engine/mod.rs,
-// src/cluster/client/engine/lease.rs.
+// src/cluster/client/engine/lease.rs,
+// src/cluster/client/claims.rs.
 
 /** The length of the header. */
 export const HEADER_BYTES = 20;
@@ -12,6 +13,7 @@ export const GUARD_MS = 3600000;
 
 /** How long the lease of a crashed client lasts, as on nodes. */
 export const LEASE_MS = 2000;
-/** While another client loads a key, its value is polled at growing intervals. */
+
+/** The limits of the pause between two claims, before its jitter. */
 export const POLL_MS_MIN = 25;
 export const POLL_MS_MAX = 250;

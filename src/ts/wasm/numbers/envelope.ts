@@ -1,7 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/cluster/client/envelope/mod.rs,
 // src/cluster/client/markers.rs,
-// src/cluster/client/refresh.rs.
+// src/cluster/client/notes.rs.
 
 /** The codec flags of an envelope. Clients before 0.3.0 refuse them. */
 export const ENVELOPE = 64;
@@ -20,5 +20,5 @@ export const ANY_TAG = '*';
 /** A marker lives twice as long as its entry, plus this. */
 export const SPARE_MS = 60000;
 
-/** How long the note of a failed refresh lives. Waiting clients read it several times a second. */
+/** How long a note lives. Waiting clients read it several times a second. */
 export const NOTE_MS = 2000;

@@ -65,7 +65,14 @@ const peer = {
   },
 
   /** Connects `peer.cache` to the engine, its gateway or nodes, with the defaults of the package. */
-  async connect({ gateway, nodes } = {}) {
+  async connect(backend = {}) {
+    this.backend = backend;
+    this.cache = await this.openCache();
+  },
+
+  /** Resolves with one more client of the same backend. */
+  async openCache() {
+    const { gateway, nodes } = this.backend;
     let engine;
     if (gateway !== undefined) {
       const { redisEngine } = await import('../../../../pkg/redis.js');
@@ -80,11 +87,12 @@ const peer = {
       const client = this.kind === 'cluster' ? new Cluster([at]) : new Redis(at);
       engine = redisEngine({ client: client.on('error', () => {}) });
     }
-    this.cache = new DistributedCache({
+    const cache = new DistributedCache({
       ...(nodes ? { nodes } : { engine }),
       timeout: LONG_TIMEOUT_MS,
     });
-    await this.cache.connect();
+    await cache.connect();
+    return cache;
   },
 
   /**

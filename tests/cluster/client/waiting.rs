@@ -1,0 +1,203 @@
+//! Calls that wait for a load. `guarantees.rs` runs [`nobody_queues`] on every backend.
+
+use std::future::pending;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::{Either, join, join_all, select};
+use tidecache::cluster::{Client, ClientBuilder, ClientError};
+use tokio::sync::SetOnce;
+
+use crate::engines::peer::Peer;
+use crate::stale::{HOUR, number};
+use crate::support::{Node, connected, let_time_pass, options, until};
+
+pub(crate) async fn nobody_queues(options: &ClientBuilder) {
+    let clients = join_all((0..7).map(|_| connected(options.clone()))).await;
+    clients[0].with_tags(["gone"]).set("invalidated", &0).await.unwrap();
+    clients[0].invalidate_tag("gone").await.unwrap();
+    join_all(["missing", "invalidated"].map(|key| two_failures_free_the_rest(&clients, key))).await;
+    a_value_that_is_not_for_storing_frees_all(&clients[..3]).await;
+}
+
+/// Lets the calls of this client that are polled meanwhile get as far as their waiting.
+pub(crate) async fn rounds(cache: &Client) {
+    for _ in 0..20 {
+        number(cache, "round").await;
+    }
+}
+
+/// Polls a call until it waits.
+async fn advance(cache: &Client, call: &mut Pin<Box<impl Future>>) {
+    let first = select(call, Box::pin(rounds(cache))).await;
+    assert!(matches!(first, Either::Right(_)), "the call has ended");
+}
+
+async fn two_failures_free_the_rest(clients: &[Client], key: &str) {
+    let (begun, ended, most) = (AtomicU32::new(0), AtomicU32::new(0), AtomicU32::new(0));
+    let load = async || {
+        let (number, ended_before) = (begun.fetch_add(1, SeqCst), ended.load(SeqCst));
+        assert!(ended_before >= number.min(2), "the first two loaders run alone");
+        most.fetch_max(number + 1 - ended_before, SeqCst);
+        let_time_pass(200).await;
+        ended.fetch_add(1, SeqCst);
+        Err::<u8, _>("no such row")
+    };
+    let results = join_all(clients.iter().map(|cache| cache.try_get_with(key, load()))).await;
+    assert!(results.iter().all(Result::is_err));
+    assert!(most.load(SeqCst) > 1, "{key}: the loaders have run one after the other");
+}
+
+async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client]) {
+    let (key, others) = ("too large", &clients[1..]);
+    let (loads, may_end) = (AtomicU32::new(0), SetOnce::new());
+    let load = async |value: u8| {
+        loads.fetch_add(1, SeqCst);
+        may_end.wait().await;
+        value
+    };
+    let waiting = join_all(others.iter().map(|cache| cache.get_with(key, load(1))));
+    let mut waiting = Box::pin(waiting);
+    let too_large = async {
+        for cache in others {
+            advance(cache, &mut waiting).await;
+        }
+        let_time_pass(30).await;
+        "x".repeat(2 << 20)
+    };
+    clients[0].get_with(key, too_large).await.unwrap();
+    // The freed client cannot tell whether its load is current, so no later call may share it.
+    let later = async {
+        until("both load", async || loads.load(SeqCst) == 2).await;
+        clients[0].delete(key).await.unwrap();
+        let calls = join_all(others.iter().map(|cache| cache.get_with(key, load(2))));
+        let end = async {
+            join_all(others.iter().map(rounds)).await;
+            may_end.set(()).unwrap();
+        };
+        join(calls, end).await.0
+    };
+    assert_eq!(join(waiting, later).await, (vec![Ok(1); 2], vec![Ok(2); 2]));
+}
+
+/// Returns how often Redis has run a command.
+fn calls_of(peer: &mut Peer, command: &str) -> u32 {
+    let stats = peer.run("return peer.server.ask('INFO', 'commandstats')");
+    let count = stats.as_str().unwrap().split_once(&format!("cmdstat_{command}:calls="));
+    count.map_or(0, |(_, rest)| rest.split(',').next().unwrap().parse().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_polled() {
+    let mut peer = Peer::start("redis", &[]);
+    let (cache, other) = (peer.client(), peer.client());
+    let call = || Box::pin(cache.get_with("k", async { 2 }));
+    let (mut dropped, mut held) = (call(), call());
+    let mut crowd = Box::pin(join_all((0..500).map(|_| call())));
+    let load = async {
+        advance(&cache, &mut dropped).await;
+        advance(&cache, &mut held).await;
+        advance(&cache, &mut crowd).await;
+        until("all have read", async || {
+            assert!(crowd.as_mut().now_or_never().is_none());
+            calls_of(&mut peer, "get") > 500
+        })
+        .await;
+        drop(dropped);
+        1
+    };
+    assert_eq!(other.get_with("k", load).await, Ok(1));
+    assert_eq!(crowd.await, vec![Ok(1); 500]);
+    let (reads, claims) = (calls_of(&mut peer, "get"), calls_of(&mut peer, "set"));
+    assert!(reads < 1000 && claims < 250, "{reads} reads, and {claims} claims");
+}
+
+#[tokio::test]
+async fn a_call_that_is_not_polled_while_it_waits_leaves_the_lease_to_another() {
+    let nodes = [Node::start(&[])];
+    let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    let mut holder = Box::pin(other.get_with("k", pending::<u8>()));
+    advance(&other, &mut holder).await;
+    let mut held = Box::pin(cache.get_with("k", async { 1 }));
+    advance(&cache, &mut held).await;
+    drop(holder);
+    assert_eq!(cache.get_with("k", async { 2 }).await, Ok(2));
+    assert_eq!(held.await, Ok(2));
+}
+
+#[tokio::test]
+async fn the_load_of_a_dropped_call_goes_on_while_another_call_waits() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    for (key, result) in [("succeeds", Ok(1)), ("fails", Err("down"))] {
+        let (end, ended) = oneshot::channel();
+        let mut first = Box::pin(cache.try_get_or_load(key, ended.map(Result::unwrap)));
+        advance(&cache, &mut first).await;
+        let mut second = Box::pin(cache.try_get_with(key, async { Ok::<_, &str>(2) }));
+        advance(&cache, &mut second).await;
+        drop(first);
+        end.send(result).expect("the loader is alive");
+        assert_eq!(second.await.ok(), result.ok());
+        assert_eq!(number(&cache, key).await, result.ok());
+    }
+    assert_eq!(cache.stats().loads, 2);
+}
+
+#[tokio::test]
+async fn a_load_is_dropped_with_the_last_call_that_waits_for_it() {
+    let nodes = [Node::start(&[])];
+    let cache = connected(options(&nodes)).await;
+    let (end, ended) = oneshot::channel::<u8>();
+    let mut only = Box::pin(cache.get_or_load("alone", ended.map(Result::unwrap)));
+    advance(&cache, &mut only).await;
+    drop(only);
+    assert!(end.is_canceled());
+
+    let (mut end, ended) = oneshot::channel::<u8>();
+    let mut first = Box::pin(cache.get_or_load("k", ended.map(Result::unwrap)));
+    advance(&cache, &mut first).await;
+    let mut second = Box::pin(cache.get_or_load("k", pending::<u8>()));
+    advance(&cache, &mut second).await;
+    drop(first);
+    rounds(&cache).await;
+    assert!(!end.is_canceled());
+    drop(second);
+    // After a minute it would be dropped anyway, which only the time tells from this.
+    tokio::time::timeout(HOUR / 120, end.cancellation()).await.unwrap();
+    assert_eq!(cache.get_or_load("k", async { 3 }).await, Ok(3));
+}
+
+#[tokio::test]
+async fn after_the_panic_of_a_loader_a_waiting_call_loads() {
+    let nodes = [Node::start(&[])];
+    let (cache, may_end) = (connected(options(&nodes)).await, Arc::new(SetOnce::new()));
+    let (clone, ends) = (cache.clone(), Arc::clone(&may_end));
+    let load = async move { if *ends.wait().await { panic!("of the loader") } else { 1 } };
+    let first = tokio::spawn(async move { clone.get_or_load("k", load).await });
+    until("the load runs", async || cache.stats().loads == 1).await;
+    let mut second = Box::pin(cache.get_or_load("k", async { 2 }));
+    advance(&cache, &mut second).await;
+    may_end.set(true).unwrap();
+    assert!(first.await.unwrap_err().is_panic());
+    assert_eq!(second.await, Ok(2));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn close_returns_the_leases_in_redis_and_ends_the_waiting_for_others() {
+    let mut peer = Peer::start("redis", &[]);
+    let (cache, other) = (peer.client(), peer.client());
+    let call = |key| Box::pin(cache.get_with(key, pending::<u8>()));
+    let (mut polled, mut held, mut waiting) = (call("polled"), call("held"), call("of other"));
+    let mut holder = Box::pin(other.get_with("of other", pending::<u8>()));
+    advance(&other, &mut holder).await;
+    for call in [&mut polled, &mut held, &mut waiting] {
+        advance(&cache, call).await;
+    }
+    let (results, ()) = join(join_all([polled, waiting]), cache.close()).await;
+    assert_eq!(results, vec![Err(ClientError::Closed); 2]);
+    // A lease that expires is not deleted.
+    until("two leases and a guard are deleted", async || calls_of(&mut peer, "del") == 3).await;
+}
