@@ -11,7 +11,6 @@
 
 mod address;
 mod backend;
-mod base64;
 mod breaker;
 mod builder;
 mod claims;

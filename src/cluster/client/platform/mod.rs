@@ -23,6 +23,7 @@ use core::future::poll_fn;
 use core::task::{Context, Poll};
 use core::time::Duration;
 
+use data_encoding::BASE64URL_NOPAD;
 use futures::channel::oneshot;
 
 #[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
@@ -128,5 +129,5 @@ pub(super) const LOCKED_OUT: &str =
 /// Returns the subprotocol that carries a token. A browser's socket has no headers, and a URL would
 /// end up in logs.
 pub(super) fn bearer_protocol(token: &str) -> String {
-    format!("bearer.{}", super::base64::for_urls(token.as_bytes()))
+    format!("bearer.{}", BASE64URL_NOPAD.encode(token.as_bytes()))
 }

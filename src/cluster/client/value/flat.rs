@@ -8,7 +8,6 @@ use data_encoding::BASE64;
 use super::error::{DELETE, ValueError};
 use super::graph::{Binary, Graph, Id, PROTO, Part, Span, TEXT_CLASSES};
 use super::json::{self, LongIntegers, close, write_integer, write_string};
-use crate::cluster::client::base64;
 
 /// The values of the references -1 to -6.
 const CONSTANTS: [Part; 6] = [
@@ -241,7 +240,7 @@ impl Writer<'_> {
                 self.with_text(TEXT_CLASSES[class as usize], graph.text(span));
             }
             Part::Binary(Binary::BUFFER, span) => {
-                self.with_text("ArrayBuffer", &base64::padded(graph.binary(span)));
+                self.with_text("ArrayBuffer", &BASE64.encode(graph.binary(span)));
             }
             Part::Binary(class, span) => {
                 self.with_entry(class.name(), id, Part::Binary(Binary::BUFFER, span));
