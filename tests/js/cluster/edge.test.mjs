@@ -66,6 +66,24 @@ test('nodes that are up are not reported as down while requests run', async (t) 
   assert.equal(stateOf(cache), 'up');
 });
 
+test('later calls pay the debts, since a timer would end with its request', async (t) => {
+  const node = startNode(t, 'a');
+  const background = [];
+  const waitUntil = (work) => background.push(work);
+  const cache = await connect(t, [node], { whenUnavailable: 'load', waitUntil });
+  const other = await connect(t, [node]);
+  cache.on('error', () => {});
+  await cache.set('k', 'old');
+  node.isDown = true;
+  assert.equal(await cache.delete('k'), false);
+  node.isDown = false;
+  await elapse(10_000);
+  assert.equal(await other.get('k'), 'old');
+  assert.equal(await cache.get('k'), undefined);
+  await Promise.all(background);
+  assert.deepEqual([await other.get('k'), cache.getStats().debts], [undefined, 0]);
+});
+
 test('a call that asks no node says nothing about them', async (t) => {
   const node = startNode(t, 'a');
   const cache = await connect(t, [node]);

@@ -151,6 +151,46 @@ test('mistakes, aborts, connect and a closed cache reject in an outage', async (
   }
 });
 
+test(
+  "the backend does not use up a load's timeout",
+  async ({ open }) => {
+    const how = { timeout: 300, tags: ['new'] };
+    const loads = [
+      (users, key) => users.getOrSet(key, slow(20, 'v'), how),
+      async (users, key) => {
+        const loader = async () => ({ [key]: await slow(20, 'v')() });
+        return (await users.getOrSetMany([key], loader, how)).get(key);
+      },
+    ];
+    for (const [kind, load] of loads.entries()) {
+      // The outage begins at each of the load's requests in turn.
+      for (let frames = 0, isCut = true; isCut; frames++) {
+        const network = await open();
+        await network.cache.invalidateTags('new');
+        network.pauseAt = network.frames + frames;
+        assert.equal(await load(network.cache.namespace('users'), `${kind} ${frames}`), 'v');
+        isCut = network.frames > network.pauseAt;
+        network.pauseAt = Infinity;
+        network.resume();
+        await elapse(3000);
+        await network.cache.close();
+      }
+    }
+  },
+  ['a'],
+);
+
+test('a listener of errors may remove the key', async ({ open }) => {
+  const network = await open();
+  const { cache } = network;
+  await cutOff(network);
+  let events = 0;
+  cache.on('error', ({ key }) => events++ < 10 && cache.delete(key));
+  await cache.get('k');
+  await elapse(1);
+  assert.deepEqual([events, cache.getStats().owed], [1, 1]);
+});
+
 test("a load that joins one with 'fail' does not fail with it", async ({ open }) => {
   const { cache } = await open();
   const instance = new (class Row {})();

@@ -7,6 +7,8 @@ import { virtualTest } from './virtual-time.mjs';
 export class Network {
   /** How many frames the client has sent. */
   frames = 0;
+  /** The number of frames after which it pauses by itself. */
+  pauseAt = Infinity;
   #cluster;
   #held = [];
   #blocked = new Set();
@@ -40,6 +42,7 @@ export class Network {
     const pass = (direction, to) => (data) => {
       const deliver = () => generation === this.#generation && to.postMessage(data);
       this.frames += direction === 'up' ? 1 : 0;
+      if (this.frames > this.pauseAt) this.pause();
       if (this.#blocked.has(direction)) this.#held.push(deliver);
       else deliver();
     };

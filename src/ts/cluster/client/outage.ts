@@ -101,6 +101,8 @@ export class Outage<V> {
     if (!call.loadsWhenUnavailable) {
       return abortable(request(), call.signal);
     }
+    // The failure of a listener's own call must not call that listener again, without end.
+    const isOfListener = subject.scope.root.isReporting;
     const watched = async (): Promise<T> => {
       this.checkBreaker(subject.stored);
       const answer = request();
@@ -119,7 +121,11 @@ export class Outage<V> {
         this.#startTimer();
       }
       const what = removals === undefined ? 'a call goes on as a miss' : 'a removal is owed';
-      subject.scope.reportFailure(what, error, subject.key);
+      if (isOfListener) {
+        subject.scope.count('failed');
+      } else {
+        subject.scope.reportFailure(what, error, subject.key);
+      }
       return undefined;
     });
   }

@@ -75,6 +75,8 @@ export class Scope<V> {
   readonly #logs: Map<string, LogLimiter>;
   readonly #path: readonly string[];
   readonly #listeners: Map<CallEvent, Set<Listener>>;
+  /** Of the whole cache: whether the listeners of a hidden failure are being called. */
+  isReporting = false;
   #forMetrics: object | undefined;
 
   constructor(settings: Inherited<V>, root?: Scope<V>, path: readonly string[] = []) {
@@ -206,7 +208,9 @@ export class Scope<V> {
   /** Makes no error that nobody gets: during an outage each call comes here. */
   #report(kind: string, what: string, cause: CacheError, key?: Key): void {
     const errorOf = (suffix?: string) => this.#errorOf(what, cause, key, suffix, cause.code);
+    this.root.isReporting = true;
     const isEmitted = this.#listeners.has('error') && this.#emitError(errorOf(), key);
+    this.root.isReporting = false;
     const suffix = isEmitted ? undefined : this.#admit(kind);
     if (suffix !== undefined && this.settings.logger !== undefined) {
       this.#log(errorOf(suffix));

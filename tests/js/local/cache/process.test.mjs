@@ -32,6 +32,10 @@ test('a process with clients whose nodes are not there ends by itself', async ()
   assert.ok(longestMs < 1_000, `a timer of ${longestMs} ms has held it`);
 });
 
+test('a process that owes removals to a silent node ends by itself', async () => {
+  assert.deepEqual(await run('owing-client.mjs'), { debts: 3 });
+});
+
 test('a client that is dropped without a close closes its links', async () => {
   const { before, after } = await run('collected-client.mjs');
   assert.ok(before >= 1 && after === 0, `${after} of ${before} connections are left`);

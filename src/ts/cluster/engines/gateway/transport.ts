@@ -59,7 +59,10 @@ export function errorOf({ text }: ErrorReply, key?: string): CacheError {
     case 'WRONGPASS':
       return new CacheConnectionError('ERR_CACHE_AUTH', WRONG_TOKEN, about);
     case 'NOPERM':
-      return new CacheConnectionError('ERR_CACHE_AUTH', NOT_ALLOWED, about);
+      return new CacheConnectionError('ERR_CACHE_AUTH', NOT_ALLOWED, {
+        ...about,
+        cause: new Error(text),
+      });
     case 'UNSUPPORTED':
       return new CacheError('ERR_CACHE_UNSUPPORTED', message);
     case 'BUSY':

@@ -1,0 +1,21 @@
+/** Owes removals to a node that never answers, and comes to its end without a `close`. */
+import { letTimePass } from '../../lib/wait.mjs';
+import { load } from '../lib/package.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+
+// Unlike a real port, it does not keep the process alive by itself.
+const silent = Object.assign(new EventTarget(), { postMessage() {} });
+const cache = new DistributedCache({
+  nodes: [{ id: 'a', address: silent }],
+  timeout: 300,
+  whenUnavailable: 'load',
+  logger: { error() {} },
+});
+await cache.deleteMany(['a', 'b', 'c']);
+await letTimePass(100);
+// Its probe is under way when the first payments begin.
+await cache.get('a');
+process.on('exit', () => {
+  console.log(JSON.stringify({ debts: cache.getStats().debts }));
+});
