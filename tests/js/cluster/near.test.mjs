@@ -4,14 +4,26 @@ import assert from 'node:assert/strict';
 import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
+import { loadSource } from '../lib/source.mjs';
+import { turn } from '../lib/tools.mjs';
 import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
+
+const { NearCopies } = await loadSource('cluster/client/near.ts');
 
 const ONE = { consistency: 'one' };
 
 const readUntilCopied = (cache, near) =>
   until('a copy is kept', async () => (await cache.get('k', undefined, ONE), near.size === 1));
+
+async function isNearHit(cache, key) {
+  const { nearHits } = cache.getStats();
+  await cache.get(key, undefined, ONE);
+  return cache.getStats().nearHits > nearHits;
+}
+
+const readUntilHit = (cache, key) => until('a copy answers', () => isNearHit(cache, key));
 
 /** Returns a client with a near cache that holds a copy of `k`. */
 async function withCopy(cluster, value = 'v') {
@@ -125,6 +137,75 @@ test(
     }
   }),
 );
+
+for (const [what, nearOf] of Object.entries({
+  'a cache': (local) => local,
+  'a namespace': (local) => local.namespace('copies'),
+})) {
+  test(`${what} is the near cache of one open client, and a second keeps no copies`, (t) =>
+    withCluster({}, async (cluster) => {
+      const warnings = t.mock.method(console, 'warn', () => {}).mock;
+      const local = new TTLCache({ maxSize: 10 });
+      const [first, second] = [0, 1].map(() => cluster.client({ near: nearOf(local) }));
+      await cluster.warm();
+      await first.set('k', 'v');
+      await readUntilCopied(first, local);
+      for (let count = 0; count < 3; count++) assert.equal(await second.get('k', 0, ONE), 'v');
+      assert.equal(second.getStats().nearHits, 0);
+      await second.close();
+      assert.equal(local.size, 1);
+
+      await readUntilHit(cluster.client({ near: local.namespace('others') }), 'k');
+      await first.close();
+      await readUntilHit(cluster.client({ near: nearOf(local) }), 'k');
+      // A process gives each warning once.
+      const expected = what === 'a cache' ? [true] : [];
+      const isNamed = ({ arguments: [text] }) => /near is in use.*its own TTLCache/.test(text);
+      assert.deepEqual(warnings.calls.map(isNamed), expected);
+    })());
+}
+
+test(
+  'copies in use stay while the tables forget those that the near cache has evicted',
+  withCluster({ ids: ['a'] }, async (cluster) => {
+    const near = new TTLCache({ maxSize: 3 });
+    const [cache, other] = [cluster.client({ near }), cluster.client()];
+    await cluster.warm();
+    const tagsOf = (key) => Array.from({ length: 20 }, (_, at) => `${key} ${at}`);
+    const keys = Array.from({ length: 20 }, (_, at) => `${at}`);
+    for (const key of ['hot', ...keys]) await other.set(key, key, { tags: tagsOf(key) });
+    await readUntilHit(cache, 'hot');
+    for (const key of keys) {
+      assert.equal(await cache.get(key, undefined, ONE), key);
+      assert.ok(await isNearHit(cache, 'hot'), `after ${key}`);
+    }
+    await other.invalidateTags('hot 7');
+    await until('it is invalid', async () => (await cache.get('hot', 0, ONE)) === 0);
+  }),
+);
+
+test('the tables beside a near cache grow with its size, not with the reads', async () => {
+  const near = NearCopies.over(new TTLCache({ maxSize: 100 }), 'stem:');
+  for (let at = 0; at < 3_000; at++) {
+    const tokens = new Map(['tall', `t${at}`].map((name) => [name, 1n]));
+    near.keep(`${at}`, 'v', { hasEnvelope: true, created: 0, fresh: Infinity, tokens }, 60_000);
+    near.keepMarker({ key: `stem:t${at}`, token: 1n, until: Infinity });
+    near.keepUnstored(`outage ${at}`, 'v', ['tall'], 60_000);
+    await turn();
+    assert.ok(near.envelopes.size + near.markers.size + near.unstored.size < 600);
+  }
+  assert.ok(near.envelopes.has('2960') && near.markers.has('stem:t2960'));
+});
+
+test('a client that is closed keeps nothing in a near cache that another has taken', async () => {
+  const store = new TTLCache({ maxSize: 10 });
+  const first = NearCopies.over(store, '');
+  first.close();
+  NearCopies.over(store, '').keepUnstored('k', 'of the second', [], 60_000);
+  first.keepUnstored('k', 'of the first', [], 60_000);
+  first.drop();
+  assert.equal(await store.get('k'), 'of the second');
+});
 
 /** Sockets may tell of all that came in one piece before any Promise goes on. */
 test(
