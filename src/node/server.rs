@@ -168,7 +168,7 @@ async fn serve(
     }
     if let Some(engine) = &worker.engine {
         spawn_local(Rc::clone(engine).poll_health(worker.log));
-        spawn_local(Rc::clone(engine).watch());
+        spawn_local(Rc::clone(engine).watch(worker.log));
     }
     worker.run_on_all(|worker| drop(spawn_local(Rc::clone(worker).sweep())));
     log_start(&worker);

@@ -19,11 +19,13 @@ pub(crate) struct ChangeFeed<P> {
     publish: P,
     /// Whether every change is reported.
     state: watch::Sender<bool>,
+    /// The remedy while the engine refuses to report changes.
+    refusal: watch::Sender<Option<&'static str>>,
 }
 
 impl<P: OnChange> ChangeFeed<P> {
     pub(crate) fn new(publish: P) -> Self {
-        Self { publish, state: watch::channel(false).0 }
+        Self { publish, state: watch::channel(false).0, refusal: watch::channel(None).0 }
     }
 
     /// Runs `watching`, which reports to this feed, forever.
@@ -42,6 +44,20 @@ impl<P: OnChange> ChangeFeed<P> {
         let _ = self.state.subscribe().wait_for(|is_complete| *is_complete).await;
     }
 
+    /// Waits until the engine refuses to report changes, and returns the remedy.
+    #[cfg(feature = "node")]
+    pub(crate) async fn refused(&self) -> &'static str {
+        let mut refusal = self.refusal.subscribe();
+        refusal.wait_for(Option::is_some).await.ok().and_then(|remedy| *remedy).unwrap_or_default()
+    }
+
+    /// Notes that the engine has refused to report changes. Returns when to ask it again.
+    pub(crate) fn set_refused(&self, remedy: &'static str) -> Instant {
+        self.set_incomplete();
+        self.refusal.send_replace(Some(remedy));
+        Instant::now() + REFUSED_INTERVAL
+    }
+
     /// Reports the key of a changed entry, or `None` if any entry may have changed.
     pub(crate) fn publish(&self, key: Option<&[u8]>) {
         (self.publish)(key);
@@ -51,6 +67,7 @@ impl<P: OnChange> ChangeFeed<P> {
     pub(crate) fn set_complete(&self) {
         if !self.is_complete() {
             self.publish(None);
+            self.refusal.send_replace(None);
             self.state.send_replace(true);
         }
     }
@@ -75,3 +92,5 @@ impl<P: OnChange> ChangeFeed<P> {
 
 /// How often an incomplete feed reports that any entry may have changed.
 pub(crate) const INCOMPLETE_INTERVAL: Duration = Duration::from_millis(250);
+/// The pause after an engine has refused to report changes.
+const REFUSED_INTERVAL: Duration = Duration::from_secs(30);

@@ -12,10 +12,11 @@ mod locks;
 mod replies;
 
 use std::cell::{Cell, RefCell};
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{Either, join, join_all, select};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
@@ -97,10 +98,14 @@ impl Engine {
         answer
     }
 
-    /// Watches changes from the first subscription on, forever.
-    pub(crate) async fn watch(self: Rc<Self>) {
+    /// Watches changes from the first subscription on, forever. Logs the first refusal.
+    pub(crate) async fn watch(self: Rc<Self>, log: Log) {
         self.subscribed.notified().await;
-        self.changes.run(self.store.watch(&self.changes)).await;
+        let warn = async {
+            let remedy = self.changes.refused().await;
+            log.line(Level::Warn, "no_changes", &[("remedy", remedy.into())]);
+        };
+        join(self.changes.run(self.store.watch(&self.changes)), warn).await;
     }
 
     /// Checks the engine's health forever, and logs changes.
@@ -238,11 +243,21 @@ impl Engine {
             }
             EngineCommand::Watch { .. } => {
                 self.subscribed.notify_one();
-                self.changes.completed().await;
+                self.wait_for_changes().await?;
                 out.ok();
             }
         }
         Ok(())
+    }
+
+    /// Waits until every change is reported. Clients recognize the start of the error's text.
+    async fn wait_for_changes(&self) -> EngineResult<()> {
+        match select(pin!(self.changes.completed()), pin!(self.changes.refused())).await {
+            Either::Left(_) => Ok(()),
+            Either::Right((remedy, _)) => {
+                Err(EngineError::failure(format!("it does not report changes; {remedy}")))
+            }
+        }
     }
 
     /// Runs a command such as `INCR`. Commands that only read also work on a read-only engine.
@@ -297,9 +312,12 @@ impl Engine {
                     out.error(EngineError::of(&found.stored).text.as_bytes());
                 }
                 Some(found) => {
-                    out.array(2);
+                    out.array(2 + usize::from(found.is_old));
                     out.bulk(&found.stored);
                     out.integer(found.ttl_left_ms);
+                    if found.is_old {
+                        out.integer(1);
+                    }
                 }
             }
         }

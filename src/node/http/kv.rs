@@ -326,7 +326,7 @@ impl EngineEntry {
             Some(Value::Array(parts)) => parts,
             _ => return Err(unavailable()),
         };
-        let [Value::Bulk(stored), Value::Integer(ttl_ms)] = &parts[..] else {
+        let [Value::Bulk(stored), Value::Integer(ttl_ms), ..] = &parts[..] else {
             return Err(unavailable());
         };
         let entry = decode(stored).ok_or_else(unavailable)?;

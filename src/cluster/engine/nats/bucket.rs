@@ -25,6 +25,10 @@ pub(crate) struct OpenBucket {
     subjects: Subjects,
     /// The bucket's limit on the age of messages; 0 for none.
     age_ms_max: u64,
+    /// The limit of its size, above which the oldest messages are dropped.
+    bytes_max: Option<u64>,
+    /// Messages before this sequence are old, and how many bytes were published since.
+    progress: Shared<(u64, u64)>,
     direct: DirectReads,
     clock: Shared<ServerClock>,
     /// Whether the bucket was missing in the last reply.
@@ -69,7 +73,18 @@ impl OpenBucket {
         let clock = clock.ok_or_else(|| EngineError::failure("NATS has sent no time"))?;
         let (clock, is_gone) = (Shared::new(clock), Shared::new(false));
         let direct = DirectReads::new(&subjects.stream, found["cluster"].take());
-        Ok(Arc::new(Self { jetstream, subjects, age_ms_max, direct, clock, is_gone }))
+        let bytes_max = found["config"]["max_bytes"].as_u64().filter(|bytes| *bytes > 0);
+        let progress = Shared::default();
+        Ok(Arc::new(Self {
+            jetstream,
+            subjects,
+            age_ms_max,
+            bytes_max,
+            progress,
+            direct,
+            clock,
+            is_gone,
+        }))
     }
 
     /// Returns `false` if the bucket was deleted, or lost by a server that kept it in memory, and
@@ -100,6 +115,25 @@ impl OpenBucket {
     pub(crate) fn now_ms(&self) -> u64 {
         let clock = self.clock.get();
         clock.server_ms + clock.at.elapsed().as_millis() as u64
+    }
+
+    /// Whether the bucket has a limit, and may be about to drop a message: it is a second old, or
+    /// this client has filled a quarter of the bucket. More frequent renewals could defeat each
+    /// attempt of a distant client to remove the key.
+    pub(crate) fn is_old(&self, message: &BucketMessage) -> bool {
+        self.bytes_max.is_some()
+            && (self.now_ms() > message.stored_ms + OLD_MS
+                || message.sequence < self.progress.get().0)
+    }
+
+    /// Counts a message that was published.
+    fn note_published(&self, sequence: u64, bytes: u64) {
+        let Some(bytes_max) = self.bytes_max else { return };
+        let mut progress = self.progress.lock();
+        progress.1 += bytes;
+        if progress.1 > bytes_max / OLD_PART {
+            *progress = (sequence, 0);
+        }
     }
 
     /// Returns the keys with a prefix, including some that were removed lately.
@@ -156,7 +190,9 @@ impl OpenBucket {
         loop {
             let answer = self.jetstream.send(&request).await?;
             let Some(code) = code_of(&answer) else {
-                return Ok(Some(answer["seq"].as_u64().unwrap_or(0)));
+                let sequence = answer["seq"].as_u64().unwrap_or(0);
+                self.note_published(sequence, bytes);
+                return Ok(Some(sequence));
             };
             if after.is_some() && WRONG_SEQUENCE.contains(&code) {
                 return Ok(None);
@@ -236,18 +272,21 @@ pub(crate) fn check_answer(answer: &Value, what: &str) -> EngineResult<()> {
 }
 
 /// Returns the error code of a reply.
-fn code_of(answer: &Value) -> Option<u64> {
+pub(super) fn code_of(answer: &Value) -> Option<u64> {
     let error = answer.get("error")?;
     Some(error["err_code"].as_u64().unwrap_or_default())
 }
 
 /// Error codes of `JetStream`.
 const NO_MESSAGE: u64 = 10037;
-const NO_STREAM: u64 = 10059;
+pub(super) const NO_STREAM: u64 = 10059;
 const NAME_IN_USE: u64 = 10058;
 const WRONG_SEQUENCE: [u64; 2] = [10071, 10164];
 /// An upper bound on the bytes of a message's headers and server metadata.
 const OVERHEAD_BYTES: u64 = 256;
+/// In a bucket with a limit, a message is old after this time, or after writes of this part.
+const OLD_MS: u64 = 1000;
+const OLD_PART: u64 = 4;
 /// Making room frees a sixteenth of the bucket, so that the next writes fit too.
 const FREED_PART: u64 = 16;
 /// After this time a measurement is replaced even by a less exact one.

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use async_nats::{Client, Message, StatusCode, Subscriber};
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::{Either, select};
+use futures::{FutureExt, StreamExt};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Nats;
-use super::bucket::check_answer;
+use super::bucket::{NO_STREAM, check_answer, code_of};
 use super::message::header;
-use super::requests::JetStream;
+use super::requests::{CONSUME, JetStream};
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
 use crate::cluster::engine::{EngineError, EngineResult, PING_TIMEOUT};
 
@@ -25,18 +25,26 @@ impl Nats {
     /// Watches changes forever.
     pub(crate) async fn watch(&self, changes: &ChangeFeed<impl OnChange>) {
         loop {
-            if let Ok(bucket) = self.bucket().await {
-                self.consume(&bucket.jetstream, changes).await;
-            }
-            sleep_until(Instant::now() + RETRY_DELAY).await;
+            let is_refused = match self.bucket().await {
+                Ok(bucket) => self.consume(&bucket.jetstream, changes).await.is_err(),
+                Err(_) => false,
+            };
+            let retry = Instant::now() + RETRY_DELAY;
+            sleep_until(if is_refused { changes.set_refused(REMEDY) } else { retry }).await;
         }
     }
 
     /// Creates a consumer, and reports its changes until a message or the connection is lost.
-    async fn consume(&self, jetstream: &JetStream, changes: &ChangeFeed<impl OnChange>) {
+    async fn consume(
+        &self,
+        jetstream: &JetStream,
+        changes: &ChangeFeed<impl OnChange>,
+    ) -> Result<(), Refused> {
         let mut losses = jetstream.losses();
-        let created = timeout(PING_TIMEOUT, self.create_consumer(jetstream)).await;
-        let Ok(Ok((name, messages))) = created else { return };
+        let (name, messages) = match timeout(PING_TIMEOUT, self.create_consumer(jetstream)).await {
+            Ok(Ok(created)) => created?,
+            _ => return jetstream.denied(CONSUME).now_or_never().map_or(Ok(()), |()| Err(Refused)),
+        };
         changes.set_complete();
         let forwarding = pin!(self.forward(&jetstream.client, messages, changes));
         let is_connected =
@@ -47,10 +55,14 @@ impl Nats {
             let subject = format!("$JS.API.CONSUMER.DELETE.{}.{name}", self.subjects.stream);
             let _ = jetstream.client.publish(subject, Bytes::new()).await;
         }
+        Ok(())
     }
 
     /// Returns the name of a new consumer, and its messages.
-    async fn create_consumer(&self, jetstream: &JetStream) -> EngineResult<(String, Subscriber)> {
+    async fn create_consumer(
+        &self,
+        jetstream: &JetStream,
+    ) -> EngineResult<Result<(String, Subscriber), Refused>> {
         let inbox = jetstream.client.new_inbox();
         let messages =
             jetstream.client.subscribe(inbox.clone()).await.map_err(EngineError::failure)?;
@@ -71,8 +83,12 @@ impl Nats {
         });
         let name = format!("CONSUMER.CREATE.{}", self.subjects.stream);
         let made = jetstream.api(&name, &request).await?;
+        // A lost bucket is created again.
+        if code_of(&made).is_some_and(|code| code != NO_STREAM) {
+            return Ok(Err(Refused));
+        }
         check_answer(&made, "to report changes")?;
-        Ok((made["name"].as_str().unwrap_or_default().into(), messages))
+        Ok(Ok((made["name"].as_str().unwrap_or_default().into(), messages)))
     }
 
     /// Reports changes until a message is missing.
@@ -108,6 +124,11 @@ impl Nats {
         }
     }
 }
+
+/// The server does not allow a consumer.
+struct Refused;
+
+const REMEDY: &str = "allow a consumer of the bucket in NATS";
 
 /// Returns the number of a delivery. Longer forms of the subject also contain domain and account.
 fn number_of(message: &Message) -> Option<u64> {

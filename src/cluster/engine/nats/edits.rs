@@ -26,15 +26,16 @@ pub(crate) struct Draft {
     pub(crate) now_ms: u64,
     /// The stored value and its deadline.
     pub(crate) entry: Option<(Bytes, Option<u64>)>,
-    /// Whether the key holds the guard of a load, which a removal replaces too.
-    is_guard: bool,
+    /// Whether the last message is a removal. Any other is replaced by one, and so is none at all:
+    /// a full bucket drops entries without telling watchers, which may have copies.
+    is_removed: bool,
     is_changed: bool,
 }
 
 impl Draft {
     /// Replaces or removes the entry; returns whether there was one.
     pub(crate) fn set(&mut self, entry: Option<(Bytes, Option<u64>)>) -> bool {
-        self.is_changed |= entry.is_some() || self.entry.is_some() || self.is_guard;
+        self.is_changed |= entry.is_some() || !self.is_removed;
         std::mem::replace(&mut self.entry, entry).is_some()
     }
 
@@ -121,14 +122,17 @@ async fn attempt(
     let message = while_awaited(batch, for_call(first, bucket.last_message(subject))).await?;
     let (now_ms, after) = (bucket.now_ms(), message.as_ref().map_or(0, |it| it.sequence));
     let is_guard = message.as_ref().is_some_and(|it| it.is_guard);
+    let is_removed = message.as_ref().is_some_and(|it| !it.is_entry && !is_guard);
     let live = message.filter(|it| it.is_live(now_ms));
     let former_deadline_ms = live.as_ref().and_then(|it| it.deadline_ms);
     let entry = live.map(|it| (it.stored.into(), it.deadline_ms));
-    let mut draft = Draft { now_ms, entry, is_guard, is_changed: false };
+    let was_empty = entry.is_none() && !is_guard;
+    let mut draft = Draft { now_ms, entry, is_removed, is_changed: false };
     batch.retain(|edit| !edit.done.is_closed());
     for edit in &*batch {
         (edit.apply)(&mut draft);
     }
+    let stays_empty = was_empty && draft.entry.is_none();
     let (payload, headers) = match draft.entry {
         _ if !draft.is_changed => return Ok(true),
         None => (Bytes::new(), removal_headers()),
@@ -141,7 +145,11 @@ async fn attempt(
         }
     };
     let publish = for_call(second, bucket.publish(subject, payload, headers, Some(after)));
-    Ok(while_awaited(batch, publish).await?.is_some())
+    match while_awaited(batch, publish).await {
+        // A full account refuses every message, but there is nothing to remove.
+        Err(error) if stays_empty && error.text.contains("refused to store") => Ok(true),
+        published => Ok(published?.is_some()),
+    }
 }
 
 /// Runs a request until all callers have given up.

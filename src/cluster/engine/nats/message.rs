@@ -23,6 +23,8 @@ pub(crate) struct BucketMessage {
     pub(crate) is_guard: bool,
     /// The header of 20 bytes and the value.
     pub(crate) stored: Vec<u8>,
+    /// When it was stored, by the server's clock.
+    pub(crate) stored_ms: u64,
     /// The deadline by the server's clock, in milliseconds; `None` without an end.
     pub(crate) deadline_ms: Option<u64>,
 }
@@ -71,6 +73,7 @@ impl BucketMessage {
             is_entry: is_marker == [None, None],
             is_guard: field(headers, GUARD).is_some(),
             stored,
+            stored_ms,
             deadline_ms: kept_ms.or(ttl_ms.map(|ttl_ms| stored_ms.saturating_add(ttl_ms))),
         }
     }

@@ -62,7 +62,11 @@ impl Nats {
         let message = bucket.last_message(&self.subjects.of_key(key)).await?;
         Ok(message.and_then(|message| {
             let ttl_left_ms = message.ttl_left_ms(bucket.now_ms())?;
-            Some(StoredEntry { stored: message.stored, ttl_left_ms })
+            Some(StoredEntry {
+                is_old: bucket.is_old(&message),
+                stored: message.stored,
+                ttl_left_ms,
+            })
         }))
     }
 

@@ -41,7 +41,7 @@ pub(crate) struct JetStream {
     last_number: AtomicU64,
     /// How often the connection was lost.
     losses: watch::Receiver<u64>,
-    /// The requests, [`UPDATE`] or [`DIRECT_GET`], for which the server has denied permission.
+    /// The requests, such as [`UPDATE`], for which the server has denied permission.
     denials: watch::Receiver<Vec<&'static str>>,
     probe: JetStreamRequest,
     /// The number of the last probe, which late requests share, and when it was sent.
@@ -99,6 +99,7 @@ enum NoReply {
 /// Parts of the subjects of requests that a user may lack the permission for.
 pub(crate) const UPDATE: &str = ".STREAM.UPDATE.";
 pub(crate) const DIRECT_GET: &str = ".DIRECT.GET.";
+pub(crate) const CONSUME: &str = ".CONSUMER.CREATE.";
 
 impl JetStream {
     /// Connects to any of the servers. `probe` is a request with a short reply.
@@ -118,7 +119,8 @@ impl JetStream {
                     let text = error.to_string().to_uppercase();
                     denied.send_modify(|all| {
                         let is_denied = |name: &&str| all.contains(name) || text.contains(name);
-                        *all = [UPDATE, DIRECT_GET].into_iter().filter(is_denied).collect();
+                        *all =
+                            [UPDATE, DIRECT_GET, CONSUME].into_iter().filter(is_denied).collect();
                     });
                 }
                 ready(())
@@ -173,8 +175,7 @@ impl JetStream {
         losses
     }
 
-    /// Resolves when the server has denied [`UPDATE`] or [`DIRECT_GET`]. Such a request gets no
-    /// reply.
+    /// Resolves when the server has denied a request such as [`UPDATE`], which then gets no reply.
     pub(crate) async fn denied(&self, name: &'static str) {
         let _ = self.denials.clone().wait_for(|all| all.contains(&name)).await;
     }

@@ -55,7 +55,11 @@ impl Redis {
         let answer = match retry_if_lost(|| self.client.read(&name)).await {
             // An empty value has no header, so it counts as another program's.
             Err(failure) if failure.is_wrong_type() => {
-                return Ok(Some(StoredEntry { stored: Vec::new(), ttl_left_ms: -1 }));
+                return Ok(Some(StoredEntry {
+                    stored: Vec::new(),
+                    ttl_left_ms: -1,
+                    is_old: false,
+                }));
             }
             answer => answer?,
         };
@@ -64,7 +68,7 @@ impl Redis {
             // An entry without remaining lifetime has expired.
             Ok([_, Value::Int(0)]) => Ok(None),
             Ok([Value::BulkString(stored), Value::Int(ttl_left_ms)]) => {
-                Ok(Some(StoredEntry { stored, ttl_left_ms: ttl_left_ms.max(-1) }))
+                Ok(Some(StoredEntry { stored, ttl_left_ms: ttl_left_ms.max(-1), is_old: false }))
             }
             _ => Ok(None),
         }

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Redis;
-use super::link::{RedisResult, Server};
+use super::link::{RedisFailure, RedisResult, Server};
 use crate::cluster::engine::PING_TIMEOUT;
 use crate::cluster::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
 
@@ -23,13 +23,18 @@ impl Redis {
         let (sender, mut pushes) = unbounded_channel();
         let mut connections = Connections::new();
         loop {
-            let next_check = if self.track_masters(&mut connections, &sender, changes).await.is_ok()
-            {
-                changes.set_complete();
-                Instant::now() + CHECK_INTERVAL
-            } else {
-                changes.set_incomplete();
-                Instant::now() + INCOMPLETE_INTERVAL
+            let next_check = match self.track_masters(&mut connections, &sender, changes).await {
+                Ok(()) => {
+                    changes.set_complete();
+                    Instant::now() + CHECK_INTERVAL
+                }
+                Err(failure) if is_refusal(&failure) => {
+                    changes.set_refused("allow HELLO 3 and CLIENT TRACKING in Redis")
+                }
+                Err(_) => {
+                    changes.set_incomplete();
+                    Instant::now() + INCOMPLETE_INTERVAL
+                }
             };
             while let Ok(Some((number, push))) = timeout_at(next_check, pushes.recv()).await {
                 if push.kind == PushKind::Invalidate {
@@ -100,6 +105,12 @@ impl Redis {
             }
         }
     }
+}
+
+/// Whether the server forbids a command or lacks it.
+fn is_refusal(failure: &RedisFailure) -> bool {
+    ["NOPERM", "NOPROTO", "ERR"].iter().any(|code| failure.has_code(code))
+        && !failure.text.contains("max number of clients")
 }
 
 /// Passes on a push with the number of its connection.

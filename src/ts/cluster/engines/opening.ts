@@ -99,6 +99,19 @@ export function asCacheError(error: unknown, message: string): CacheError {
   return error instanceof CacheError ? error : connectionError(message, error);
 }
 
+const refusals = /* @__PURE__ */ new WeakMap<object, string>();
+
+/** Marks an error as the server's refusal to report changes, which `remedy` ends. Returns it. */
+export function watchRefused<E extends Error>(error: E, remedy: string): E {
+  refusals.set(error, remedy);
+  return error;
+}
+
+/** Returns the remedy for an error from {@link watchRefused}; `undefined` for any other. */
+export function remedyOf(error: unknown): string | undefined {
+  return refusals.get(error as object);
+}
+
 /** Returns the moving average of round trips, in which the new one has a weight of 1/8. */
 export function meanOf(beforeMs: number, tookMs: number): number {
   return beforeMs + (tookMs - beforeMs) * (beforeMs === 0 ? 1 : 0.125);

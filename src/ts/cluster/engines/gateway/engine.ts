@@ -21,6 +21,7 @@ import {
   type ChangeListener,
   type EngineStore,
   type PutOptions,
+  type RefusalListener,
   type StoreGuard,
   type StoreLease,
 } from '../store.js';
@@ -107,8 +108,9 @@ class GatewayStore implements EngineStore {
     if (found instanceof ErrorReply) {
       throw errorOf(found, key);
     }
-    const [stored, leftMs] = (found ?? []) as readonly [Uint8Array?, number?];
-    return stored && unwrapValue(stored, key, leftMs!);
+    const [stored, leftMs, isOld] = (found ?? []) as readonly [Uint8Array?, number?, 1?];
+    const entry = stored && unwrapValue(stored, key, leftMs!);
+    return entry && isOld === 1 ? { ...entry, isOld: true } : entry;
   }
 
   async put(key: string, bytes: Uint8Array, how: PutOptions, signal: CallSignal): Promise<boolean> {
@@ -172,9 +174,9 @@ class GatewayStore implements EngineStore {
     return { fill, isHeld, release };
   }
 
-  async watch(listener: ChangeListener): Promise<void> {
+  async watch(listener: ChangeListener, onRefusal?: RefusalListener): Promise<void> {
     let last = 0;
-    await this.#link.watch!(([name, key, , number = 0]) => {
+    const onPush = ([name, key, , number = 0]: readonly Reply[]): void => {
       // Pushes are numbered; after a gap the gateway has dropped some.
       const isNext = Number(number) === last + 1;
       last = Number(number);
@@ -184,7 +186,8 @@ class GatewayStore implements EngineStore {
       } else if (text.startsWith(this.#prefix)) {
         listener(text.slice(this.#prefix.length));
       }
-    });
+    };
+    await this.#link.watch!(onPush, onRefusal);
   }
 
   servers(): readonly NodeHealth[] {

@@ -27,9 +27,9 @@ import {
   type CloseReason,
   type Token,
 } from '../../links/wire.js';
-import { asCacheError, engineClosed, meanOf } from '../opening.js';
+import { asCacheError, engineClosed, meanOf, remedyOf, watchRefused } from '../opening.js';
 import { decodeAll, encodeCommand, ErrorReply, Push, type Argument, type Reply } from '../resp.js';
-import type { CallSignal } from '../store.js';
+import type { CallSignal, RefusalListener } from '../store.js';
 import {
   busy,
   checkEngine,
@@ -54,6 +54,12 @@ const REPLY_MS = 5000;
 /** How many bytes may wait in the socket. */
 const BUFFERED_MAX = 2 ** 26;
 
+/** The replies to `TC.WATCH` for a token without the right, and for an engine that refuses. */
+const WATCH_REFUSED = /^(?:NOPERM |ENGINE it does not report changes)/;
+const WATCH_REMEDY =
+  "give it a token that may read, and allow the gateway's CLIENT TRACKING in Redis or " +
+  'its consumers in NATS';
+
 const LOST = 'the connection to the gateway was lost';
 const SILENT = 'the gateway does not answer';
 
@@ -77,6 +83,7 @@ export class SocketLink implements GatewayTransport {
   #clearTimer: (() => void) | undefined;
   /** Set while changes are watched. */
   #onPush: ((parts: readonly Reply[]) => void) | undefined;
+  #onRefusal: RefusalListener | undefined;
 
   constructor(addresses: readonly GatewayAddress[], WebSocket: WebSocketConstructor, token: Token) {
     this.#addresses = addresses;
@@ -97,8 +104,12 @@ export class SocketLink implements GatewayTransport {
     return this.#connection ?? this.#openAnother();
   }
 
-  async watch(onPush: (parts: readonly Reply[]) => void): Promise<void> {
+  async watch(
+    onPush: (parts: readonly Reply[]) => void,
+    onRefusal?: RefusalListener,
+  ): Promise<void> {
     this.#onPush = onPush;
+    this.#onRefusal = onRefusal;
     try {
       await this.#startWatch(await this.open());
     } catch (error) {
@@ -242,7 +253,8 @@ export class SocketLink implements GatewayTransport {
     connection.onPush = (parts) => this.#onPush?.(parts);
     const reply = await connection.ask(['TC.WATCH', 'ON']);
     if (reply instanceof ErrorReply) {
-      throw errorOf(reply);
+      const error = errorOf(reply);
+      throw WATCH_REFUSED.test(reply.text) ? watchRefused(error, WATCH_REMEDY) : error;
     }
     // Changes from before the watch were not reported.
     this.#onPush?.([]);
@@ -272,7 +284,11 @@ export class SocketLink implements GatewayTransport {
     this.#clearTimer = setIdleTimer(() => {
       this.open()
         .then((connection) => this.#startWatch(connection))
-        .catch(() => {
+        .catch((error: unknown) => {
+          if (remedyOf(error) !== undefined) {
+            this.#onPush = undefined;
+            this.#onRefusal?.(error);
+          }
           this.#watchAgain();
         });
     }, PAUSE_MIN_MS);

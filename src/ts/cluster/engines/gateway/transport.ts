@@ -5,7 +5,7 @@ import { CacheConnectionError, connectionError, statusText } from '../../links/e
 import type { NodeHealth } from '../../links/types.js';
 import type { Token } from '../../links/wire.js';
 import { ErrorReply, type Argument, type Reply } from '../resp.js';
-import type { CallSignal } from '../store.js';
+import type { CallSignal, RefusalListener } from '../store.js';
 
 /** Asks a gateway which engine it has, in version 1 of the commands. */
 export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
@@ -27,7 +27,7 @@ export interface GatewayTransport {
   /** Sends a command; also resolves with an error reply. */
   ask(args: readonly Argument[], signal: CallSignal): Promise<Reply>;
   /** Reports pushes until {@link close}. An empty push means that some may have been lost. */
-  watch?(onPush: (parts: readonly Reply[]) => void): Promise<void>;
+  watch?(onPush: (parts: readonly Reply[]) => void, onRefusal?: RefusalListener): Promise<void>;
   /** Returns the last known state of the gateway in use. */
   server(): NodeHealth;
   close(): void;

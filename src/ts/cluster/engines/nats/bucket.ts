@@ -21,6 +21,8 @@ export interface BucketOptions {
 export interface Bucket {
   /** The longest TTL of messages that expire, in milliseconds; 0 for no limit. */
   readonly maxAgeMs: number;
+  /** The limit of its size, above which the oldest messages are dropped; `Infinity` for none. */
+  readonly maxBytes: number;
   /** The server's clock minus `performance.now()`. */
   readonly clockMs: number;
   /** The maximum error of `clockMs`. */
@@ -101,7 +103,8 @@ export async function openBucket(
   const { config, clockMs, clockErrorMs, cluster } = found;
   checkVersion(config.metadata?.['_nats.ver'] ?? info?.version ?? '0');
   checkBucket(config, subjects, options);
-  return { maxAgeMs: config.max_age / 1e6, clockMs, clockErrorMs, cluster };
+  const maxBytes = config.max_bytes > 0 ? config.max_bytes : Infinity;
+  return { maxAgeMs: config.max_age / 1e6, maxBytes, clockMs, clockErrorMs, cluster };
 }
 
 /** Returns the settings and the state of the bucket. */

@@ -75,6 +75,8 @@ export interface StoredMessage {
   readonly isGuard: boolean;
   /** The header of 20 bytes and the value. */
   readonly payload: Uint8Array;
+  /** When it was stored, on the server's clock. */
+  readonly storedMs: number;
   /** Its deadline on the server's clock, in milliseconds; `Infinity` if it never expires. */
   readonly deadlineMs: number;
 }
@@ -120,12 +122,14 @@ export function storedMessage(
 ): StoredMessage {
   // The bucket's limit applies unless the TTL is `never`.
   const isLimited = maxAgeMs > 0 && fieldOf(headers, TTL_FIELD) !== 'never';
+  const storedMs = timeOf(time);
   return {
     sequence,
+    storedMs,
     isEntry: !/^(?:KV-Operation|Nats-Marker-Reason):/im.test(headers),
     isGuard: headers.includes(`${GUARD}:`),
     payload,
-    deadlineMs: timeOf(time) + Math.min(ttlOf(headers), isLimited ? maxAgeMs : Infinity),
+    deadlineMs: storedMs + Math.min(ttlOf(headers), isLimited ? maxAgeMs : Infinity),
   };
 }
 

@@ -7,6 +7,9 @@
  *
  * A load writes a *guard* marker first, and stores its value only if that is still the key's last
  * message. So a write or purge during the load prevents the loaded value from being stored.
+ *
+ * A full bucket drops its oldest messages, and tells no watcher. So a key without a message may
+ * still have near copies, and reads say which entries are old, so that those of tags are renewed.
  */
 
 import type { FoundEntry } from '../../client/backend.js';
@@ -20,6 +23,7 @@ import {
   type ChangeListener,
   type EngineStore,
   type PutOptions,
+  type RefusalListener,
   type StoreGuard,
   type StoreLease,
 } from '../store.js';
@@ -43,8 +47,11 @@ import { NO_MESSAGE, NO_STREAM, OVERHEAD_BYTES, MIN_TTL_MS } from '../../../wasm
 
 /** The TTL of a marker. It exceeds the lag of any connected watcher. */
 const MARKER_TTL = '60s';
+const REMOVED = /* @__PURE__ */ removalHeaders(MARKER_TTL);
 /** Replaces a lease or guard, because buckets made by standard tools deny deleting messages. */
 const RELEASED = /* @__PURE__ */ removalHeaders('1s');
+
+const TO_STORE = 'to store';
 
 /** Opens the session of a store. */
 export interface SessionSource {
@@ -80,7 +87,8 @@ export class NatsStore implements EngineStore {
     return this.#opening.within(signal, async (session) => {
       const message = await session.last(session.subjects.ofKey(key), signal);
       const remainingMs = session.remainingMs(message);
-      return remainingMs > 0 ? unwrapValue(message!.payload, key, remainingMs) : undefined;
+      const found = remainingMs > 0 ? unwrapValue(message!.payload, key, remainingMs) : undefined;
+      return found && session.isOld(message!) ? { ...found, isOld: true } : found;
     });
   }
 
@@ -109,13 +117,10 @@ export class NatsStore implements EngineStore {
     return written !== undefined;
   }
 
-  async delete(key: string, signal: AbortSignal): Promise<boolean> {
-    const removed = await this.#opening.within(signal, (session) =>
-      replace(session, session.subjects.ofKey(key), signal, ({ isGuard }, isLive) =>
-        isLive || isGuard ? [NOTHING, removalHeaders(MARKER_TTL)] : undefined,
-      ),
+  delete(key: string, signal: AbortSignal): Promise<boolean> {
+    return this.#opening.within(signal, (session) =>
+      remove(session, session.subjects.ofKey(key), signal),
     );
-    return removed?.isEntry === true;
   }
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
@@ -202,8 +207,8 @@ export class NatsStore implements EngineStore {
     }
   }
 
-  async watch(listener: ChangeListener): Promise<void> {
-    await (await this.#opening.get()).watch.begin(listener);
+  async watch(listener: ChangeListener, onRefusal?: RefusalListener): Promise<void> {
+    await (await this.#opening.get()).watch.begin(listener, onRefusal);
   }
 
   servers(): readonly NodeHealth[] {
@@ -223,6 +228,33 @@ export class NatsStore implements EngineStore {
       session.end();
     });
     await this.#source.close();
+  }
+}
+
+/** Makes a removal the last message, unless it is one; resolves with whether an entry was live. */
+async function remove(
+  session: NatsSession,
+  subject: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (;;) {
+    const held = await session.last(subject, signal);
+    if (held !== undefined && !held.isEntry && !held.isGuard) {
+      return false;
+    }
+    const isLive = session.remainingMs(held) > 0;
+    try {
+      const after = held?.sequence ?? 0;
+      if ((await session.publish(subject, NOTHING, REMOVED, signal, after)) !== undefined) {
+        return isLive;
+      }
+    } catch (error) {
+      // A full account refuses every message, but there is nothing to remove.
+      if (!isLive && held?.isGuard !== true && String(error).includes(`refused ${TO_STORE}`)) {
+        return false;
+      }
+      throw error;
+    }
   }
 }
 
@@ -273,6 +305,8 @@ async function putIfAbsent(
   }
 }
 
+/** In a bucket with a limit, a message is old after this time, or after writes of this part. */
+const [OLD_MS, OLD_PART] = [1000, 4];
 /** How often the server's clock is measured. */
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
@@ -287,6 +321,9 @@ export class NatsSession {
   readonly watch: NatsWatch;
   #bucket: Bucket;
   #measuredAt = performance.now();
+  /** Messages before this sequence are old, and how many bytes were published since. */
+  #oldBefore = 0;
+  #publishedBytes = 0;
 
   private constructor(link: NatsLink, options: BucketOptions, bucket: Bucket) {
     this.link = link;
@@ -318,6 +355,17 @@ export class NatsSession {
       void this.#measure();
     }
     return message?.isEntry === true ? message.deadlineMs - (now + this.#bucket.clockMs) : 0;
+  }
+
+  /**
+   * Whether the bucket has a limit, and may be about to drop a message: it is a second old, or this
+   * client has filled a quarter of the bucket. More frequent renewals could defeat each attempt of
+   * a distant client to remove the key.
+   */
+  isOld({ sequence, storedMs }: StoredMessage): boolean {
+    const { maxBytes, clockMs } = this.#bucket;
+    const ageMs = performance.now() + clockMs - storedMs;
+    return maxBytes !== Infinity && (ageMs > OLD_MS || sequence < this.#oldBefore);
   }
 
   /** Returns the newest message of a subject, which may be a marker. */
@@ -356,6 +404,10 @@ export class NatsSession {
     for (;;) {
       const answer = await this.link.ask<ApiReply & { seq: number }>(subject, request, signal);
       if (answer.error === undefined) {
+        this.#publishedBytes += bytes;
+        if (this.#publishedBytes > this.#bucket.maxBytes / OLD_PART) {
+          [this.#oldBefore, this.#publishedBytes] = [answer.seq, 0];
+        }
         return answer.seq;
       }
       if (after !== undefined && WRONG_SEQUENCE.includes(answer.error.err_code)) {
@@ -363,7 +415,7 @@ export class NatsSession {
       }
       const isFull = answer.error.description.includes('maximum bytes exceeded');
       if (!(isFull && (await makeRoom(this.link, bytes, signal)))) {
-        throw refusal('to store', answer);
+        throw refusal(TO_STORE, answer);
       }
     }
   }

@@ -9,9 +9,9 @@
 import { createInbox } from '@nats-io/nats-core';
 
 import { pause } from '../../../base/waiting.js';
-import { HEARTBEAT_MS, INACTIVE_MS } from '../../../wasm/numbers/nats.js';
-import { engineClosed } from '../opening.js';
-import type { ChangeListener } from '../store.js';
+import { HEARTBEAT_MS, INACTIVE_MS, NO_STREAM } from '../../../wasm/numbers/nats.js';
+import { engineClosed, remedyOf, watchRefused } from '../opening.js';
+import type { ChangeListener, RefusalListener } from '../store.js';
 import type { NatsMessage } from './client.js';
 import { refusal, type NatsLink } from './link.js';
 
@@ -19,6 +19,8 @@ const NANOSECONDS = 1e6;
 
 /** The status of heartbeats and of flow control. */
 const STATUS = 100;
+
+const REMEDY = 'let its NATS user create a consumer of the bucket, within the limit of consumers';
 
 /** Reports changes from when {@link NatsWatch.begin} resolves until {@link NatsWatch.end}. */
 export class NatsWatch {
@@ -29,6 +31,7 @@ export class NatsWatch {
   #delivered = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #listener: ChangeListener | undefined;
+  #onRefusal: RefusalListener | undefined;
   /** Whether a consumer is delivering; `false` while one is being created. */
   #isRunning = false;
 
@@ -54,7 +57,15 @@ export class NatsWatch {
       this.#isRunning = false;
       this.invalidateAll();
       while (this.#listener !== undefined && !this.#isRunning) {
-        await this.begin(this.#listener).catch(() => pause(1000 * Math.random()));
+        try {
+          await this.begin(this.#listener, this.#onRefusal);
+        } catch (error) {
+          if (remedyOf(error) !== undefined) {
+            this.#onRefusal?.(error);
+            break;
+          }
+          await pause(1000 * Math.random());
+        }
       }
       // Changes in between were not reported.
       this.invalidateAll();
@@ -62,11 +73,12 @@ export class NatsWatch {
   }
 
   /** Creates the consumer; rejects if the server refuses. */
-  async begin(listener: ChangeListener): Promise<void> {
+  async begin(listener: ChangeListener, onRefusal?: RefusalListener): Promise<void> {
     const { signal } = this.#ended;
     signal.throwIfAborted();
     this.#deleteConsumer();
     this.#listener = listener;
+    this.#onRefusal = onRefusal;
     const { stream, keys } = this.#link.subjects;
     const inbox = createInbox();
     this.#delivered = 0;
@@ -90,9 +102,15 @@ export class NatsWatch {
       num_replicas: 1,
     };
     const body = { stream_name: stream, config };
-    const made = await this.#link.api<{ name: string }>(`CONSUMER.CREATE.${stream}`, body, signal);
+    const made = await this.#link
+      .api<{ name: string }>(`CONSUMER.CREATE.${stream}`, body, signal)
+      .catch((error: unknown) => {
+        throw isDenied(error) ? watchRefused(error as Error, REMEDY) : error;
+      });
     if (made.error !== undefined) {
-      throw refusal(`to report changes of ${stream}`, made);
+      const error = refusal(`to report changes of ${stream}`, made);
+      // A lost bucket is created again.
+      throw made.error.err_code === NO_STREAM ? error : watchRefused(error, REMEDY);
     }
     this.#consumer = made.name;
     this.#isRunning = true;
@@ -146,6 +164,11 @@ export class NatsWatch {
       void this.restart();
     }
   }
+}
+
+/** Whether a request has failed for lack of a permission. */
+function isDenied(error: unknown): boolean {
+  return /permissions violation/i.test(String(error));
 }
 
 /** Returns a message's consumer sequence. Longer reply subjects add a domain and an account. */

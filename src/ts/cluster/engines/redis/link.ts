@@ -83,10 +83,15 @@ export function messageOf(error: unknown): string {
   return String((error as Error | undefined)?.message);
 }
 
+/** Whether an error says that the server forbids a command or lacks it. */
+export function isRefusal(error: unknown): boolean {
+  return /^(?:NOPERM|ERR) (?!max number of clients)/.test(messageOf(error));
+}
+
 /** Resolves with a reply; with `undefined` if the server forbids the command or lacks it. */
 export function unlessRefused(reply: Promise<unknown>): Promise<unknown> {
   return reply.catch((error: unknown) => {
-    if (!/^(?:NOPERM|ERR) (?!max number of clients)/.test(messageOf(error))) {
+    if (!isRefusal(error)) {
       throw error;
     }
   });

@@ -9,9 +9,10 @@
 import { unref } from '../../../base/clock.js';
 import { connectionError } from '../../links/errors.js';
 import { utf8 } from '../../links/wire.js';
-import type { ChangeListener } from '../store.js';
+import { watchRefused } from '../opening.js';
+import type { ChangeListener, RefusalListener } from '../store.js';
 import { RESERVED } from './keys.js';
-import type { OwnConnection, RedisLink, RedisMaster } from './link.js';
+import { isRefusal, type OwnConnection, type RedisLink, type RedisMaster } from './link.js';
 
 /** How often the list of servers is checked. */
 const REFRESH_MS = 250;
@@ -19,12 +20,16 @@ const REFRESH_MS = 250;
 const PING_MS = 15_000;
 const PONG_MS = 5_000;
 
+const REMEDY =
+  'let its Redis user run CLIENT ID, CLIENT TRACKING and SUBSCRIBE __redis__:invalidate';
+
 /** The subscriptions of one cache. */
 export class RedisWatch {
   readonly #link: RedisLink;
   readonly #prefix: string;
   readonly #subscriptions = new Map<string, OwnConnection>();
   #onChange: ChangeListener = () => undefined;
+  #onRefusal: RefusalListener | undefined;
   #timers: ReturnType<typeof setInterval>[] = [];
   #isRefreshing = false;
   #isSubscribing = false;
@@ -36,13 +41,14 @@ export class RedisWatch {
   }
 
   /** Resolves when all servers report changes. */
-  async begin(onChange: ChangeListener): Promise<void> {
+  async begin(onChange: ChangeListener, onRefusal?: RefusalListener): Promise<void> {
     this.#onChange = onChange;
+    this.#onRefusal = onRefusal;
     try {
       await this.#subscribeAll();
     } catch (error) {
-      this.#unsubscribeAll();
-      throw connectionError('cannot subscribe to changes on Redis', error);
+      this.#stop();
+      throw failureOf(error);
     }
     if (!this.#isOver) {
       this.#timers = [
@@ -56,11 +62,11 @@ export class RedisWatch {
   /** Closes the connections. */
   end(): void {
     this.#isOver = true;
-    this.#timers.forEach(clearInterval);
-    this.#unsubscribeAll();
+    this.#stop();
   }
 
-  #unsubscribeAll(): void {
+  #stop(): void {
+    this.#timers.forEach(clearInterval);
     for (const subscription of this.#subscriptions.values()) {
       subscription.close();
     }
@@ -94,8 +100,12 @@ export class RedisWatch {
     if (!this.#isRefreshing) {
       this.#isRefreshing = true;
       this.#subscribeAll()
-        .catch(() => {
+        .catch((error: unknown) => {
           this.#onChange(undefined);
+          if (isRefusal(error)) {
+            this.#stop();
+            this.#onRefusal?.(failureOf(error));
+          }
         })
         .finally(() => {
           this.#isRefreshing = false;
@@ -137,6 +147,11 @@ export class RedisWatch {
       }
     }
   }
+}
+
+function failureOf(cause: unknown): Error {
+  const error = connectionError('cannot subscribe to changes on Redis', cause);
+  return isRefusal(cause) ? watchRefused(error, REMEDY) : error;
 }
 
 /**
