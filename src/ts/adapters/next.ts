@@ -67,9 +67,8 @@ export interface NextCacheHandler {
  * import { TTLCache } from 'tidecache';
  * import { nextCacheHandler } from 'tidecache/next';
  *
- * const cache = new TTLCache({ maxSize: 10_000 });
+ * const CacheHandler = nextCacheHandler(new TTLCache({ maxSize: 10_000 }), { profiles: true });
  * export { CacheHandler as default };
- * const CacheHandler = nextCacheHandler(cache, { profiles: true });
  * ```
  *
  * With a `DistributedCache` all instances share data and revalidations, and those of one build

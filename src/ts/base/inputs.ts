@@ -123,7 +123,7 @@ const PARSED_MAX = 64;
  * Converts a duration from text to milliseconds, for example from an environment variable.
  *
  * ```ts
- * duration('1.5h'); // 5400000
+ * duration('1.5h'); // => 5400000
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: not digits followed by ms, s, m, h or d.
  */

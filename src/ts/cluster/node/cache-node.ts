@@ -56,9 +56,9 @@ const NOTHING_COUNTED: CacheNodeStats = Object.freeze({
  * A node that stores entries for a {@link DistributedCache}. It runs in a worker, Node, Deno, Bun
  * or an edge worker. It starts empty on its first use and keeps everything in memory.
  *
- * ```ts
+ * ```ts no-run each part needs another runtime
  * // In Node (with the package `ws`), Deno or Bun:
- * const node = new CacheNode({ tokens: [process.env.CACHE_TOKEN] });
+ * const node = new CacheNode({ tokens: [process.env.CACHE_TOKEN!] });
  * const { url } = await node.listen({ host: '0.0.0.0', port: 5000 });
  *
  * // In a worker of a page:
@@ -68,7 +68,7 @@ const NOTHING_COUNTED: CacheNodeStats = Object.freeze({
  * // would be another node.
  * export class Node {
  *   node = new CacheNode({ tokens });
- *   fetch(request) {
+ *   fetch(request: Request) {
  *     return this.node.fetch(request);
  *   }
  * }

@@ -73,7 +73,7 @@ export interface HandlerOptions {
  * Returns a cache for responses. It opens its storage and compiles its module at the first use. If
  * the module does not compile, all requests go to the network.
  *
- * ```ts
+ * ```ts no-run needs a service worker
  * const cache = createCache({ name: 'app', maxBytes: '50MB' });
  * cache.listen({ routes: [route('/assets/*', new CacheFirst())] }); // in a service worker
  * ```

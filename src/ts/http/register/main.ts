@@ -46,7 +46,7 @@ let reloadedFor: ServiceWorker | null | undefined;
 /**
  * Registers the service worker at `url` and watches for new versions, as `watchUpdates` does.
  *
- * ```ts
+ * ```ts no-run needs a page
  * await register('/sw.js', { onUpdate: (apply) => confirm('Load the new version?') && apply() });
  * ```
  *
@@ -81,7 +81,7 @@ export async function register(
  * Calls `onUpdate` when a new version of the page's service worker is ready, also if it was ready
  * before the page loaded. It is for a worker that other code registers, such as `tidecache/vite`.
  *
- * ```ts
+ * ```ts no-run needs a page
  * watchUpdates((apply) => confirm('Load the new version?') && apply());
  * ```
  *

@@ -89,9 +89,11 @@ interface StreamBuiltin {
  * `Accept-Language`. This package does not depend on Node's types. So the result types of its
  * methods are inferred from undici's, or else `never`, which is compatible with them.
  * {@link UndiciResult} describes the actual result.
- * @example
+ *
+ * ```ts
  * const store = new UndiciStore({ maxBytes: '100MB' });
  * setGlobalDispatcher(new Agent().compose(interceptors.cache({ store })));
+ * ```
  */
 export class UndiciStore<Result = never, Stream = never> {
   readonly #clock: { now(): number };

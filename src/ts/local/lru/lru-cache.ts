@@ -29,7 +29,7 @@ type Peeking<K, V, FC = unknown> = PeekOptions & Pick<SetOptions<K, V, FC>, 'sta
  * ```ts
  * const cache = new LRUCache<string, User>({ max: 500, ttl: 60_000 });
  * cache.set('ada', { name: 'Ada' });
- * cache.get('ada'); // { name: 'Ada' }
+ * cache.get('ada'); // => { name: 'Ada' }
  * ```
  */
 export class LRUCache<K, V, FC = unknown> {

@@ -70,7 +70,7 @@ const LIMITS: EngineLimits = {
  * exist. It connects later: `connect()` rejects if the server is older than 2.12.3 or the bucket
  * has unsuitable settings.
  *
- * ```ts
+ * ```ts no-run needs a NATS server
  * const engine = natsEngine({ servers: 'wss://nats.example.com', bucket: 'pages', replicas: 3 });
  * const cache = new DistributedCache({ engine });
  * ```

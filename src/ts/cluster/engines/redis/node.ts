@@ -75,7 +75,7 @@ const REPLIES = /^(?:NOAUTH|NOPERM|WRONGPASS|OOM|BUSY|READONLY|WRONGTYPE|CROSSSL
  * Returns a node for `DistributedCache({ nodes })`: a standalone server of Redis (6.0 or newer) or
  * Valkey, which holds versioned entries as a `CacheNode` does. It connects later.
  *
- * ```ts
+ * ```ts no-run needs three Redis servers
  * const nodes = ['a', 'b', 'c'].map((name) =>
  *   redisNode({ client: createClient({ url: `redis://${name}.example.com` }) }),
  * );
