@@ -210,6 +210,10 @@ test('a wrong token of nodes, a gateway or NATS is not hidden', async (t) => {
     ];
     t.after(() => Promise.all([cache.close(), plain.close()]));
     await assertRefused(cache, /token|Authorization/);
+    if (backend === backends[1]) {
+      // Such a call times out in the pause before the next attempt to connect.
+      await assert.rejects(cache.get('k', 0, { timeout: 1 }), /token/);
+    }
     // A single load has always been able to ask for that.
     assert.equal(await plain.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
   }

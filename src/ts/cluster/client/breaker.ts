@@ -82,6 +82,7 @@ export function refusalOf(error: CacheConnectionError): 'client' | 'key' | undef
   }
   const isRefused =
     ['ERR_CACHE_AUTH', 'ERR_CACHE_NODES', 'ERR_CACHE_UNSUPPORTED'].includes(code!) ||
+    (error.cause as Partial<CacheQuorumError> | undefined)?.code === 'ERR_CACHE_AUTH' ||
     chain.some((text) => LOGIN_REFUSED.test(text));
   return isRefused ? 'client' : undefined;
 }

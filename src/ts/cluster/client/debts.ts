@@ -106,7 +106,9 @@ export class Debts {
       }
     };
     const workers = Array.from({ length: Math.min(CALLS_MAX, this.#debts.size) }, work);
-    await Promise.all(workers.map((worker) => worker.catch((error) => failures.push(error))));
+    await Promise.all(
+      workers.map((worker) => worker.catch((error: unknown) => failures.push(error))),
+    );
     return failures;
   }
 

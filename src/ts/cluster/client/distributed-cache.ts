@@ -243,9 +243,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * Resolves with the value. Counts a hit or miss.
    * @throws {CacheKeyError} `ERR_CACHE_KEY_NOT_FOUND`: no live entry is held.
    */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrThrow(key: Key, options: ReadOptions): Promise<V>;
   // The released signature is the last, which `map` and `Parameters` see.
-  // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrThrow(key: Key): Promise<V>;
   async getOrThrow(key: Key, given: unknown = undefined): Promise<V> {
     const options = optionsIn(given);
@@ -342,8 +342,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   }
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
-  expire(key: Key, options: CallOptions): Promise<boolean>;
   // eslint-disable-next-line @typescript-eslint/unified-signatures
+  expire(key: Key, options: CallOptions): Promise<boolean>;
   expire(key: Key): Promise<boolean>;
   async expire(key: Key, given: unknown = undefined): Promise<boolean> {
     warnOfSurplus('expire', 1, arguments);

@@ -142,7 +142,8 @@ export class Outage<V> {
       const early = first.then(() => true).catch(() => false);
       if ((await within(this.#settings.timeout / 4, early)) !== true) {
         const others = Array.from({ length: CHECKED_KEYS - 1 }, (_, at) => read(at + 1));
-        await Promise.any([first, ...others]).catch(() => first);
+        const ended = Promise.allSettled(others).then(() => first);
+        await Promise.race([ended, ...[first, ...others].map((one) => one.catch(() => ended))]);
       }
       this.breaker.answered();
     }

@@ -95,6 +95,10 @@ class GatewayStore implements EngineStore {
     this.#prefix = prefix;
   }
 
+  get login(): GatewayTransport {
+    return this.#link;
+  }
+
   refuse(waiting: number): Error | undefined {
     return waiting < WAITING_MAX ? undefined : busy();
   }

@@ -71,6 +71,7 @@ export class SocketLink implements GatewayTransport {
   #next = 0;
   readonly #WebSocket: WebSocketConstructor;
   token: Token;
+  refusal: Error | undefined;
   #connection: Connection | undefined;
   readonly #retired = new Set<Connection>();
   #opening: Promise<Connection> | undefined;
@@ -185,7 +186,9 @@ export class SocketLink implements GatewayTransport {
         if (left === 0) {
           const most = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** ++this.#failures);
           this.#nextAt = performance.now() + PAUSE_MIN_MS + Math.random() * (most - PAUSE_MIN_MS);
-          throw asCacheError(error, 'no connection to the gateway');
+          const failure = asCacheError(error, 'no connection to the gateway');
+          this.refusal = failure.code === 'ERR_CACHE_AUTH' ? failure : undefined;
+          throw failure;
         }
       }
     }
@@ -197,7 +200,7 @@ export class SocketLink implements GatewayTransport {
     if (this.#isClosed) {
       throw engineClosed();
     }
-    [this.#opening, this.#failures, this.#nextAt] = [undefined, 0, 0];
+    [this.#opening, this.refusal, this.#failures, this.#nextAt] = [undefined, undefined, 0, 0];
     if (this.#connection !== undefined && this.#connection.answeredAt > start) {
       connection.end(connectionError(LOST));
       this.#next = this.#addresses.indexOf(this.#used) + 1;

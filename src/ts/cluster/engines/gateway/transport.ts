@@ -22,6 +22,8 @@ export interface GatewayAddress {
 /** Sends commands to the gateways of one engine, one of which is in use at a time. */
 export interface GatewayTransport {
   token: Token;
+  /** Why the last attempt to connect was refused, if calls wait for the next. */
+  readonly refusal?: Error | undefined;
   /** Resolves when a gateway has answered {@link HELLO}. */
   open(): Promise<unknown>;
   /** Sends a command; also resolves with an error reply. */
