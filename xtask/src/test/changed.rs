@@ -23,12 +23,13 @@ pub(super) fn steps(project: &Project, base: &str) -> Result<Vec<&'static Step>,
     Ok(chosen)
 }
 
-/// Returns a fingerprint of the files that `step` depends on, or nothing if git cannot list them.
-pub(super) fn state(project: &Project, step: &Step) -> Option<String> {
+/// Returns a fingerprint of `commands` and of the files that `step` depends on, or nothing if git
+/// cannot list them.
+pub(super) fn state(project: &Project, step: &Step, commands: &[String]) -> Option<String> {
     let git = Tool::new(project, "git").args(["ls-files", "--cached", "--others"]);
     let listed = git.arg("--exclude-standard").output().ok()?;
     let files: Vec<&str> = listed.lines().filter(|file| can_break(file, step)).collect();
-    Some(fingerprint(project, &files, &[]))
+    Some(fingerprint(project, &files, &[&commands.join("\n")]))
 }
 
 /// Returns whether `step` depends on `file`: whether in one of its groups, or in [`SHARED`], the
@@ -73,6 +74,28 @@ mod tests {
     fn broken_by(file: &str) -> Vec<&'static str> {
         let broken = STEPS.iter().filter(|step| step.name != "rust" && can_break(file, step));
         broken.map(|step| step.name).collect()
+    }
+
+    #[test]
+    fn steps_of_the_matrix_are_chosen_by_their_files() {
+        for (file, step) in [
+            ("tests/cluster/sim.rs", "searches"),
+            ("examples/board/Cargo.toml", "board"),
+            ("tests/local/sync_schedules.rs", "schedules"),
+            ("src/lib.rs", "rustdoc"),
+            ("tests/frameworks/vitepress.test.mjs", "offline-site"),
+            ("xtask/js/size.mjs", "size"),
+            ("tests/www/live.test.mjs", "www-more"),
+            ("tests/js/local/store/keys.test.mjs", "js-release"),
+            ("src/node/flags.rs", "node-threads"),
+            ("examples/nats/main.mjs", "engine-examples"),
+            ("tests/cluster/wire.rs", "clippy-features"),
+            ("tests/package/git-features.test.mjs", "git-features"),
+            ("packaging/releases/SHA256SUMS", "installs"),
+            (".github/workflows/ci.yml", "workflows"),
+        ] {
+            assert!(broken_by(file).contains(&step), "{file} does not choose {step}");
+        }
     }
 
     #[test]

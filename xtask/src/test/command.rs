@@ -8,6 +8,8 @@
 //!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
 //!   come beginnings of names, with commas between them, that are left to other steps. Files
 //!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release;
+//! - `{plain-tests:PATH}`: those of these files that `npm test` runs whole, as they are neither
+//!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
 //! - `{built:NAME}`: that program or example, as cargo has left it;
 //! - the names of [`SHORTHANDS`].
 //!
@@ -99,6 +101,12 @@ fn compiles_for_wasm(line: &str) -> bool {
 
 /// Returns the word or words that `word` stands for.
 fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String>, Failure> {
+    for (kind, wanted) in [("{plain-tests:", true), ("{further-tests:", false)] {
+        if let Some(which) = word.strip_prefix(kind).and_then(|rest| rest.strip_suffix('}')) {
+            let files = test_files(project, which)?.into_iter();
+            return Ok(files.filter(|file| is_plain(project, file) == wanted).collect());
+        }
+    }
     let Some(which) = tests_of(word) else { return Ok(vec![program(project, word)?]) };
     let files = test_files(project, which)?;
     Ok(files
@@ -119,6 +127,13 @@ pub(super) fn is_packed(file: &str) -> bool {
 
 fn is_long(file: &str) -> bool {
     LONG_FILES.iter().any(|name| file == format!("tests/js/{name}.test.mjs"))
+}
+
+/// Returns whether `npm test` runs all of a file. The two functions are those of
+/// tests/js/lib/random.mjs, by which a search goes further.
+fn is_plain(project: &Project, file: &str) -> bool {
+    let goes_further = |text: String| text.contains("amount(") || text.contains("longer(");
+    !(is_packed(file) || is_long(file) || project.read(file).is_ok_and(goes_further))
 }
 
 /// Returns the command `line` for the test file `file` alone, if that is one of its files.
@@ -269,6 +284,18 @@ mod tests {
             files.expect("it has files").iter().filter(|file| super::is_long(file)).count()
         };
         assert_eq!([long(false), long(true)], [0, super::LONG_FILES.len()]);
+    }
+
+    #[test]
+    fn each_file_is_plain_or_goes_further() {
+        let files = |word| super::expand(&Project::locate(), word, true).expect("it has files");
+        let (plain, further) = (files("{plain-tests:tests/js}"), files("{further-tests:tests/js}"));
+        assert_eq!(plain.len() + further.len(), files("{tests:tests/js}").len());
+        let has = |files: &[String], name: &str| files.iter().any(|file| file.contains(name));
+        assert!(has(&plain, "local/store/keys."));
+        for name in ["local/model/cache.", "http/crashes.", "-packed."] {
+            assert!(has(&further, name) && !has(&plain, name), "{name}");
+        }
     }
 
     #[test]

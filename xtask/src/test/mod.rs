@@ -121,15 +121,21 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Runs a step, unless this is `--all` and the quick tier has just passed it on the same files.
+    /// Runs a step. `--all` leaves out what `cargo xtask test` has just passed on the same files.
     fn step(&self, step: &Step) {
+        let mut lines = self.request.commands(self.project, step);
         let stamp = Stamp::of(self.project, &format!("passed-{}", step.name));
-        let is_remembered = step.tier == Tier::Quick && !step.from.is_empty();
-        let state = is_remembered.then(|| changed::state(self.project, step)).flatten();
+        let is_remembered =
+            !step.tier.is_thorough() && !step.from.is_empty() && !self.request.has_files();
+        let state = is_remembered.then(|| changed::state(self.project, step, &lines)).flatten();
         if self.request.is_all && state.as_ref().is_some_and(|state| stamp.is(state)) {
-            return say(&format!("{}: has passed on the same files", step.name));
+            lines.retain(|line| line.contains("{tests:"));
+            if lines.is_empty() {
+                return say(&format!("{}: has passed on the same files", step.name));
+            }
+            lines = lines.iter().map(|line| line.replace("{tests:", "{further-tests:")).collect();
         }
-        let tally = self.commands(step, &self.request.commands(self.project, step));
+        let tally = self.commands(step, &lines);
         // Without the stamp the step only runs again.
         let _ = stamp.write(&state.filter(|_| tally.failed == 0).unwrap_or_default());
     }
@@ -207,8 +213,9 @@ impl Run<'_> {
             return (tally, said);
         }
         let files = extract::files(&said).into_iter().map(|file| relative(project, file));
-        let files: Vec<String> =
-            files.filter(|file| for_file(project, line, file).is_some()).collect();
+        let files: Vec<String> = files
+            .filter(|file| for_file(project, &line.replace("further-", ""), file).is_some())
+            .collect();
         let which = match (step.name == PROGRAMS.name, files.is_empty()) {
             (true, _) => "--only clippy".to_string(),
             (false, true) => format!("--only {}", step.name),

@@ -1,5 +1,7 @@
 //! Which steps the arguments of `cargo xtask test` choose, and how they run.
 
+use std::env;
+
 use super::changed;
 use super::command::{for_file, is_packed};
 use super::step::{Step, Tier, Wait};
@@ -60,10 +62,19 @@ impl Request {
             || self.files.iter().any(|file| is_packed(file))
     }
 
+    /// Returns whether only some files of the steps run.
+    pub(super) fn has_files(&self) -> bool {
+        !self.files.is_empty()
+    }
+
     /// Returns the commands to run of `step`.
     pub(super) fn commands(&self, project: &Project, step: &Step) -> Vec<String> {
         if self.files.is_empty() {
-            return step.commands.iter().map(ToString::to_string).collect();
+            // Clippy makes `cargo test` slower, and a warning shall not fail a user's first run.
+            let lints =
+                self.is_all || self.is_by_changes || env::var_os("TIDECACHE_LINT").is_some();
+            let linted = if lints { "{linted}" } else { "" };
+            return step.commands.iter().map(|it| it.replace("{linted-in-ci}", linted)).collect();
         }
         // What a step does before its tests, they need.
         let before = step.commands.iter().take_while(|line| !line.contains("{tests:"));

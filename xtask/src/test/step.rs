@@ -27,13 +27,13 @@ pub(super) struct Step {
 pub(super) enum Tier {
     /// `cargo xtask test`. It needs Rust and Node only.
     Quick,
-    /// `npm test`, with a few seeds on the development bundle; `--all` runs it again, with all
-    /// seeds on the release.
+    /// `npm test`, with a few seeds on the development bundle; `--all` runs it with all seeds on
+    /// the release, but leaves out what has just passed and would be the same.
     Npm,
     /// `cargo xtask test --all` alone.
     Wide,
-    /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate and its
-    /// dependencies once more each, and further runtimes of tests that `--all` runs in one.
+    /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate once more
+    /// each, and what repeats a test of `--all` with another runtime, client or thread count.
     Matrix,
 }
 

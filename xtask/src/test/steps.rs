@@ -23,7 +23,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Quick, counting: Libtest, needs: &[Cargo],
         // tests/tidy reads the sources of every language.
         from: &[&["*"]],
-        commands: &["cargo test"],
+        commands: &["{linted-in-ci} cargo test"],
     },
     Step {
         name: "npm", about: "`npm test`: the steps that are marked so",
@@ -32,18 +32,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["npm test"],
     },
     Step {
-        name: "searches", about: "the simulator, the cluster's model and hit ratios with all seeds",
-        tier: Wide, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{optimised-test} --test sim --test cluster_model --test policies_adaptive"],
-    },
-    Step {
-        name: "clippy", about: "clippy is silent about all native code",
+        name: "clippy", about: "clippy is silent about what no other step compiles",
         tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs"]],
         commands: &[
-            // It is the compiler of the native programs; these are the rest.
-            "{linted} cargo build --quiet {programs} --test client --test policies_adaptive",
+            // It is also the compiler of `rust`, `rust-features` and the native programs.
+            "{linted} cargo build --quiet {programs} --test client --bench *",
         ],
     },
     Step {
@@ -56,6 +50,8 @@ pub(super) const STEPS: &[Step] = &[
              --test wire --bin xtask --bin hit-ratio --bin tidecache-axum",
             "{linted} cargo test --quiet {programs} --doc",
             "{linted} cargo test --quiet {programs} --test fuzz",
+            // The others are long without optimisation, and left to `searches`.
+            "{linted} cargo test --quiet {programs} --test policies_adaptive -- it_follows fame",
         ],
     },
     Step {
@@ -67,13 +63,14 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["*.rs"]],
+        from: &[RUST, &["*.rs", "examples/board", "examples/page"]],
         commands: &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
              --test wasm_network --test sim_traces",
             "cargo clippy --quiet {wasm} --lib --no-default-features \
              --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
+            "cargo clippy --quiet {pages} --all-targets -- -D warnings",
         ],
     },
     Step {
@@ -83,26 +80,15 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}"],
     },
     Step {
-        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
-        tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
-        commands: &[
-            "{linted} cargo build --quiet {pages} --all-targets",
-            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
-             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
-        ],
-    },
-    Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
         tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, &["*.md", "xtask/docs", "tests/docs"]],
+        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs"]],
         commands: &["{node-test} {tests:tests/docs}"],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
         tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
-        from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js/release.mjs"]],
+        from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js", "xtask/src/release.rs"]],
         commands: &[
             "cargo xtask release --dry-run",
             "cargo package --quiet --offline --allow-dirty --package tidecache",
@@ -125,18 +111,6 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
-    },
-    Step {
-        name: "schedules", about: "threads share a Rust cache under many schedules",
-        tier: Wide, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["tests/local"]],
-        commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
-    },
-    Step {
-        name: "rustdoc", about: "the crate's documentation has no broken link",
-        tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST],
-        commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features client"],
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
@@ -163,16 +137,10 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "node", about: "tidecache-node of one thread and three: real clients, strangers",
+        name: "node", about: "tidecache-node: real clients, strangers, threads",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/node"]],
-        commands: &[
-            "{node-test} --test-force-exit --test-concurrency=3 \
-             {tests:tests/node}",
-            "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=3 \
-             tests/node/clients.test.mjs tests/node/cluster.test.mjs \
-             tests/node/http.test.mjs tests/node/process.test.mjs tests/node/scan.test.mjs",
-        ],
+        commands: &["{node-test} --test-force-exit --test-concurrency=3 {tests:tests/node}"],
     },
     Step {
         name: "gateways", about: "clients of tidecache-node before real engines",
@@ -196,10 +164,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}"],
     },
     Step {
-        name: "www", about: "the playground in Chromium: figures, keyboard, light and dark",
+        name: "www", about: "the playground in Chromium: each panel opens, also offline",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/www}"],
+        commands: &[
+            "{node-test} --test-concurrency=2 {tests:tests/www/shell} {tests:tests/www/offline}",
+        ],
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
@@ -297,20 +267,10 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
-        name: "offline-site", about: "a VitePress site works offline by the guide",
-        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, &["tests/frameworks", "tests/browser/lib", "docs/guides"]],
-        commands: &["{node-test} {tests:tests/frameworks!newest}"],
-    },
-    Step {
-        name: "examples", about: "the examples of engines and the one in Rust run to their end",
-        tier: Wide, counting: ExitCode, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["examples"]],
-        commands: &[
-            "node examples/nats/main.mjs --once",
-            "node examples/valkey-cluster/main.mjs --once",
-            "{built:examples/native}",
-        ],
+        name: "examples", about: "the example in Rust runs to its end",
+        tier: Wide, counting: ExitCode, needs: &[Programs],
+        from: &[RUST, &["examples"]],
+        commands: &["{built:examples/native}"],
     },
     Step {
         name: "readme", about: "the README's examples run",
@@ -336,10 +296,82 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["cargo deny --locked --workspace check licenses bans sources"],
     },
     Step {
-        name: "size", about: "gzip sizes are within their limits",
-        tier: Wide, counting: ExitCode, needs: &[Package],
+        name: "searches", about: "the simulator, the cluster's model and hit ratios with all seeds",
+        tier: Matrix, counting: Libtest, needs: &[Cargo],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{optimised-test} --test sim --test cluster_model --test policies_adaptive"],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster",
+        tier: Matrix, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} cargo build --quiet {pages} --all-targets",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
+    },
+    Step {
+        name: "schedules", about: "threads share a Rust cache under many schedules",
+        tier: Matrix, counting: Libtest, needs: &[Cargo],
+        from: &[RUST, &["tests/local"]],
+        commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
+    },
+    Step {
+        name: "rustdoc", about: "the crate's documentation alone; `docs` builds it, too",
+        tier: Matrix, counting: ExitCode, needs: &[Cargo],
+        from: &[RUST],
+        commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features client"],
+    },
+    Step {
+        name: "offline-site", about: "a VitePress site works offline by the guide",
+        tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
+        from: &[PACKAGE, &["tests/frameworks", "tests/browser/lib", "docs/guides"]],
+        commands: &["{node-test} {tests:tests/frameworks!newest}"],
+    },
+    Step {
+        name: "size", about: "the limits of size alone; `release` checks them, too",
+        tier: Matrix, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["xtask/js/size.mjs"]],
         commands: &["node xtask/js/size.mjs"],
+    },
+    Step {
+        name: "www-more", about: "each panel of the playground: its figures, keyboard and colours",
+        tier: Matrix, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
+        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/www!shell,offline}"],
+    },
+    Step {
+        name: "js-release", about: "the files of `npm test` that have no seeds, on the release",
+        tier: Matrix, counting: NodeTest, needs: &[Package],
+        from: &[PACKAGE, &["tests/js"]],
+        commands: &["{node-test} --test-concurrency=3 {plain-tests:tests/js}"],
+    },
+    Step {
+        name: "node-threads", about: "tests of `node` once more, with three threads",
+        tier: Matrix, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
+        from: &[PACKAGE, RUST, &["tests/node"]],
+        commands: &[
+            "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=3 \
+             tests/node/clients.test.mjs tests/node/cluster.test.mjs \
+             tests/node/http.test.mjs tests/node/process.test.mjs tests/node/scan.test.mjs",
+        ],
+    },
+    Step {
+        name: "engine-examples", about: "the examples of engines with --once, without their pages",
+        tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
+        from: &[PACKAGE, RUST, &["examples"]],
+        commands: &[
+            "node examples/nats/main.mjs --once",
+            "node examples/valkey-cluster/main.mjs --once",
+        ],
+    },
+    Step {
+        name: "clippy-features", about: "clippy is silent about each test program with all features",
+        tier: Matrix, counting: ExitCode, needs: &[Programs, Cargo],
+        from: &[RUST, &["*.rs"]],
+        commands: &["{linted} cargo build --quiet {programs} --all-targets"],
     },
     Step {
         name: "searches-more", about: "the other random tests of Rust with all seeds",
@@ -490,12 +522,12 @@ pub(super) const LONG_FILES: &[&str] = &[
 /// What [`Programs`] stands for.
 pub(super) static PROGRAMS: Step = Step {
     name: "native programs",
-    about: "the server, the tests and the examples, compiled by clippy",
+    about: "the server, the examples and the checker of histories, compiled by clippy",
     tier: Wide,
     counting: ExitCode,
     needs: &[],
     from: &[],
-    commands: &["{linted} cargo build --quiet {programs} --all-targets"],
+    commands: &["{linted} cargo build --quiet {programs} --bins --examples --test history"],
 };
 
 /// What several steps share; later ones may stand in earlier ones.
