@@ -45,7 +45,8 @@ async function visit(url) {
 }
 
 const row = matrix('chromium');
-const register = (by, check) => row({ runtime: 'Chromium', version: browser.version(), by }, check);
+const chromium = { runtime: 'Chromium', version: browser.version() };
+const register = (by, check) => row({ ...chromium, by }, check);
 
 for (const { by, path: where } of PLAIN) {
   register(by, async () => {
@@ -71,7 +72,8 @@ for (const { runtime } of BUNDLERS) {
 }
 
 for (const runtime of ['webpack', 'esbuild', 'rollup']) {
-  register(`a classic script, bundled by ${runtime}`, async () => {
+  const by = `a classic script, bundled by ${runtime}`;
+  row({ ...chromium, by, isRepeat: runtime !== 'esbuild' }, async () => {
     const where = await bundlePage(project, runtime, 'iife');
     assert.deepEqual(await visit(server.url + where), { result: EXPECTED });
   });

@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
+import { longer } from '../js/lib/random.mjs';
 import { until } from '../lib/wait.mjs';
 import { failingLogger } from '../package/lib/bundlers.mjs';
 import { inRoot, makeProject } from '../package/lib/project.mjs';
@@ -128,8 +129,8 @@ test('the three workers do so in a page that Vite has built', async () => {
   }
 });
 
-for (const colorScheme of ['light', 'dark']) {
-  for (const width of [320, 800, 1280]) {
+for (const [colorScheme, usual] of Object.entries({ light: 1280, dark: 320 })) {
+  for (const width of longer([usual], [320, 800, 1280])) {
     test(`the three workers fit ${width} pixels in ${colorScheme}`, async () => {
       const options = { colorScheme, viewport: { width, height: 800 } };
       const measure = async (page) => {

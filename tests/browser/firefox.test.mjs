@@ -47,7 +47,9 @@ for (const [by, entry] of [
   ['a classic worker', 'classic-worker.js'],
   ['a classic service worker', 'classic-service-worker.js'],
 ]) {
-  row({ runtime: 'Firefox', version, by: `${by}, bundled by esbuild` }, async () => {
+  // Chromium runs these, too.
+  const isRepeat = entry !== 'classic-service-worker.js';
+  row({ runtime: 'Firefox', version, by: `${by}, bundled by esbuild`, isRepeat }, async () => {
     const where = await bundlePage(project, 'esbuild', 'iife', { entry });
     assert.deepEqual(await visit(where), { result: EXPECTED });
   });

@@ -12,6 +12,7 @@ import { build, site } from '../../xtask/docs/build.mjs';
 import { brokenLinks } from '../../xtask/docs/links.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
 import { startChromium } from '../browser/lib/browsers.mjs';
+import { longer } from '../js/lib/random.mjs';
 import { untilInPage } from '../lib/page-waits.mjs';
 import { until } from '../lib/wait.mjs';
 import { serveFolder } from './serve.mjs';
@@ -64,6 +65,15 @@ test('a link, an anchor or a picture that is not there is told, and what comes f
   ]);
 });
 
+test('a site below a path has its links below that path', async () => {
+  const folder = inRoot('target/docs-site/sample-below');
+  await mkdir(folder, { recursive: true });
+  const links = '<a href="/base/">a</a><a href="index.html">b</a><a href="/index.html">c</a>';
+  await writeFile(path.join(folder, 'index.html'), links);
+  const { complaints } = await brokenLinks(folder, '/base/');
+  assert.deepEqual(complaints, ['index.html: /index.html is not there']);
+});
+
 /** Opens a page; what went wrong on it is collected in `wrong`. */
 async function visit(name, options) {
   const context = await browser.newContext(options);
@@ -79,8 +89,10 @@ async function visit(name, options) {
   return { page, wrong, close: () => context.close() };
 }
 
-for (const name of PAGES) {
-  for (const colorScheme of ['light', 'dark']) {
+const SCHEMES = ['light', 'dark'];
+
+for (const [at, name] of PAGES.entries()) {
+  for (const colorScheme of longer([SCHEMES[at % 2]], SCHEMES)) {
     test(`${name} reads well in ${colorScheme}, wide and narrow`, async () => {
       const viewport = { width: 1280, height: 800 };
       const { page, wrong, close } = await visit(name, { colorScheme, viewport });

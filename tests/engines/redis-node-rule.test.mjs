@@ -9,7 +9,7 @@ import { after, before, test } from 'node:test';
 
 import { redisNode } from '../../pkg/redis-node.js';
 import { initSync, NodeCore } from '../../target/wasm/node/node.js';
-import { forSeeds } from '../js/lib/random.mjs';
+import { forSeeds, longer } from '../js/lib/random.mjs';
 import { commands, replies } from '../js/lib/resp.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
@@ -154,11 +154,13 @@ async function compare(random, kind, library) {
   return seen;
 }
 
-for (const [kind, library] of [
+const PAIRS = [
   ['redis', 'node-redis'],
   ['redis', 'ioredis'],
   ['valkey', 'iovalkey'],
-]) {
+];
+
+for (const [kind, library] of longer([PAIRS[2]], PAIRS)) {
   test(`${library} on ${kind}: replies are those of our own replica`, async () => {
     const seen = new Set();
     await forSeeds(3, async (random) => {

@@ -1,6 +1,7 @@
 /**
- * The outside suite against ours, and in a soak against the controls. The scores are left in
- * target/http-conformance; `node tests/http-conformance/report.mjs` makes docs/conformance.md of them.
+ * The outside suite against ours in Node, and in a soak also in a service worker and against the
+ * controls. The scores are left in target/http-conformance;
+ * `node tests/http-conformance/report.mjs` makes docs/conformance.md of them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +10,9 @@ import { longer } from '../js/lib/random.mjs';
 import { CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { score, testsOf } from './lib/suite.mjs';
 
-for (const { name, title, floors, run } of [...longer([], CONTROLS), ...CONTESTANTS]) {
+const inNode = CONTESTANTS.filter(({ name }) => name !== 'worker');
+
+for (const { name, title, floors, run } of longer(inNode, [...CONTROLS, ...CONTESTANTS])) {
   test(`${name}: ${title} stays above its floors`, async () => {
     const { executed, required, optimal, failures } = await run();
     const got = { executed, required: required.passed, optimal: optimal.passed };

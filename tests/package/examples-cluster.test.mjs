@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { longer } from '../js/lib/random.mjs';
 import { inRoot, run, unpack, write } from './lib/project.mjs';
 import { NODES } from './lib/runtimes.mjs';
 
@@ -63,7 +64,7 @@ function checkStory(text) {
   }
 }
 
-for (const { version, program } of NODES) {
+for (const { version, program } of longer([NODES.at(-1)], NODES)) {
   test(`three processes of Node ${version} outlive one of them, with ws`, async () => {
     const text = await play(program, ['ws']);
     assert.match(text, /node a listens +ws:/);

@@ -11,12 +11,19 @@ import { BUN, DENO, NODES, WORKERD } from './lib/runtimes.mjs';
 import { askWorkerd } from './lib/workerd.mjs';
 
 const FACES = [
-  { face: 'http', scripts: HTTP_SCRIPTS, expected: HTTP_EXPECTED, modules: ['http'] },
+  {
+    face: 'http',
+    scripts: HTTP_SCRIPTS,
+    expected: HTTP_EXPECTED,
+    modules: ['http'],
+    bundler: 'Vite',
+  },
   {
     face: 'cluster',
     scripts: CLUSTER_SCRIPTS,
     expected: CLUSTER_EXPECTED,
     modules: ['client', 'node'],
+    bundler: 'esbuild',
   },
 ];
 
@@ -28,7 +35,7 @@ const TOOLS = [
   { runtime: 'Bun', ...BUN, args: ['run'], before: [] },
 ];
 
-for (const { face, scripts, expected, modules } of FACES) {
+for (const { face, scripts, expected, modules, bundler } of FACES) {
   const project = await makeProject(face, {
     'app.mjs': scripts.module,
     'app.cjs': scripts.common,
@@ -38,7 +45,8 @@ for (const { face, scripts, expected, modules } of FACES) {
     const row = matrix(face);
     for (const { runtime, program, version, args, before } of TOOLS) {
       for (const [by, file] of Object.entries(WAYS)) {
-        row({ runtime, version, by }, async () => {
+        const isRepeat = file === 'app.cjs' && program !== NODES[0].program;
+        row({ runtime, version, by, isRepeat }, async () => {
           const permissions = file === 'app.cjs' ? before : [];
           const printed = await run(program, [...args, ...permissions, file], { cwd: project });
           assert.deepEqual(lastJson(printed), expected);
@@ -59,7 +67,8 @@ for (const { face, scripts, expected, modules } of FACES) {
     });
 
     for (const { runtime, version, bundle } of BUNDLERS) {
-      row({ runtime, version, by: '`import`, bundled to a module' }, async () => {
+      const isRepeat = runtime !== bundler;
+      row({ runtime, version, by: '`import`, bundled to a module', isRepeat }, async () => {
         const options = { entry: 'app.mjs', to: runtime, target: 'node', format: 'esm' };
         const file = await bundle({ project, ...options });
         assert.deepEqual(lastJson(await run(NODES[0].program, [file])), expected);

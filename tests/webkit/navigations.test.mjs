@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
+import { longer } from '../js/lib/random.mjs';
 import { until } from '../lib/wait.mjs';
 import { makeProject } from '../package/lib/project.mjs';
 import { bundle, GLOBALS, register, startApp } from './lib/app.mjs';
@@ -184,11 +185,14 @@ function responseTests() {
   });
 }
 
-for (const browser of process.platform === 'linux' ? ['WebKit', 'Chromium'] : ['Chromium']) {
+const BROWSERS = process.platform === 'linux' ? ['WebKit', 'Chromium'] : ['Chromium'];
+
+for (const browser of BROWSERS) {
   describe(browser, () => {
     before(async () => (tab = await openTab(browser)));
     after(() => tab.close());
     if (browser === 'Chromium') lastWriteTests();
+    if (!longer([BROWSERS[0]], BROWSERS).includes(browser)) return;
     persistTests();
     responseTests();
   });

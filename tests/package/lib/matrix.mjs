@@ -9,6 +9,7 @@ import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
+import { longer } from '../../js/lib/random.mjs';
 import { inRoot } from './project.mjs';
 
 const PAGE = inRoot('docs/runtimes.md');
@@ -21,20 +22,23 @@ const RUNTIMES = ['Node', 'Deno', 'Bun', 'Chromium', 'Firefox', WEBKIT, 'workerd
 
 /**
  * Returns a function that registers one row: `{ runtime, version, by }` and the test behind it,
- * which has the `name` if one is given.
+ * which has the `name` if one is given. A row that `isRepeat`, of another with a different tool,
+ * runs only in `cargo xtask soak seeds` and with `BLESS`.
  */
 export function matrix(suite) {
   const rows = [];
-  let passed = 0;
+  let open = 0;
   after(() => {
     // A row that failed has said so, and one that did not run (--test-name-pattern) says nothing.
-    if (passed === rows.length) checkSuite(suite, rows);
+    if (open === 0) checkSuite(suite, rows);
   });
-  return ({ runtime, version, by, name }, check) => {
+  return ({ runtime, version, by, name, isRepeat }, check) => {
     rows.push([suite, runtime, version, plain(by)]);
+    if (isRepeat && longer(process.env.BLESS === undefined, false)) return;
+    open++;
     test(name ?? `${runtime} ${version} runs the package by ${plain(by)}`, async (context) => {
       await check(context);
-      passed++;
+      open--;
     });
   };
 }

@@ -5,12 +5,12 @@ import test, { after } from 'node:test';
 
 import { liveInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES, SINCE_FOURTH, stored } from './lib/releases.mjs';
+import { ends, RELEASES, SINCE_FOURTH, stored } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
 
-for (const release of RELEASES) {
+for (const release of ends(RELEASES)) {
   test(`what ${release} purges and replaces stays so under older hints`, async () => {
     const page = await pages.open();
     const run = (version, ...steps) => page.evaluate(liveInPage, [version, steps]);

@@ -7,7 +7,7 @@ import { copyOf, fillUp, journalOf, newFile } from '../../js/lib/persist-files.m
 import { drawCalls, searchPersisted } from '../../js/lib/persist-search.mjs';
 import { amount, forSeeds } from '../../js/lib/random.mjs';
 import { startPages } from './lib/page.mjs';
-import { loadReleased, loadToday, RELEASES, SINCE_THIRD } from './lib/releases.mjs';
+import { ends, loadReleased, loadToday, RELEASES, SINCE_THIRD } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());
@@ -34,14 +34,14 @@ async function pageWithCaches() {
           });
       }
     },
-    ['today', ...RELEASES],
+    ['today', ...ends(RELEASES)],
   );
   return page;
 }
 
 const today = await opener(loadToday);
 const released = new Map();
-for (const release of RELEASES) {
+for (const release of ends(RELEASES)) {
   released.set(release, await opener((entry) => loadReleased(release, entry)));
 }
 

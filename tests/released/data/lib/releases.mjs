@@ -5,6 +5,7 @@ import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 
 import { packageFile } from '../../../js/lib/package.mjs';
+import { longer } from '../../../js/lib/random.mjs';
 import {
   FOURTH,
   packageOf,
@@ -26,6 +27,9 @@ export const SINCE_THIRD = VERSIONS.slice(VERSIONS.indexOf(THIRD));
 
 /** Those that have envelopes, markers, Next's log, and hints for eviction. */
 export const SINCE_FOURTH = VERSIONS.slice(VERSIONS.indexOf(FOURTH));
+
+/** Returns the first and the last of some releases, and all in `cargo xtask soak seeds`. */
+export const ends = (releases) => longer([...new Set([releases[0], releases.at(-1)])], releases);
 
 let scratches;
 
