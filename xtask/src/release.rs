@@ -73,7 +73,7 @@ impl Kept<'_> {
         fs::copy(self.project.path("target/package/tidecache.tgz"), &package)
             .and_then(|_| fs::write(record, format!("{hash}\n")))
             .map_err(|error| Failure::writing(&package, &error))?;
-        println!("{}: name it in both READMEs and in docs/start.md", self.file("tgz"));
+        println!("{} is written", self.file("tgz"));
         Ok(())
     }
 
