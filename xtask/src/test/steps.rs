@@ -125,7 +125,9 @@ pub(super) const STEPS: &[Step] = &[
         name: "package", about: "the packed package in each runtime and bundler",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/package!git-features,install-others}"],
+        commands: &[
+            "{node-test} --test-concurrency=2 {tests:tests/package!git-features,install-others}",
+        ],
     },
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
@@ -359,7 +361,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "engine-examples", about: "the examples of engines with --once, without their pages",
+        name: "engine-examples", about: "the examples of engines with --once, without pages",
         tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["examples"]],
         commands: &[
@@ -368,7 +370,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "clippy-features", about: "clippy is silent about each test program with all features",
+        name: "clippy-features", about: "clippy is silent about all targets with all features",
         tier: Matrix, counting: ExitCode, needs: &[Programs, Cargo],
         from: &[RUST, &["*.rs"]],
         commands: &["{linted} cargo build --quiet {programs} --all-targets"],
@@ -459,7 +461,7 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "git-features", about: "from git: the crate, also with tokio and without std; the server",
+        name: "git-features", about: "from git: the crate with each set of features; the server",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
         from: &[RUST, &["tests/package", "README.md"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
