@@ -147,7 +147,15 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
         &[
             (
                 "src/cluster/engine/nats/bucket.rs",
-                Constants(&["NAME_IN_USE", "NO_MESSAGE", "NO_STREAM", "OVERHEAD_BYTES", "EMPTY"]),
+                Constants(&[
+                    "NAME_IN_USE",
+                    "NO_MESSAGE",
+                    "NO_STREAM",
+                    "OVERHEAD_BYTES",
+                    "OLD_MS",
+                    "OLD_PART",
+                    "EMPTY",
+                ]),
             ),
             (
                 "src/cluster/engine/nats/message.rs",

@@ -127,6 +127,8 @@ pub(super) struct Stored {
     pub(super) version: Version,
     /// `u64::MAX` if there is none. Engines may also leave it out for a value that is no envelope.
     pub(super) deadline_ms: u64,
+    /// Whether a read with the deadline has found that a full bucket of NATS may soon drop it.
+    pub(super) is_old: bool,
 }
 
 /// The entry that [`Backend::replace`] writes over, from a quorum read.

@@ -18,7 +18,7 @@ use super::options::whole_timeout;
 use super::value::Encoded;
 use super::{Client, ClientError, platform};
 use crate::cluster::wire::limits::KEY_BYTES_MAX;
-use crate::cluster::{Consistency, ReplaceKind};
+use crate::cluster::{Consistency, Now, ReplaceKind};
 
 impl Client {
     /// Returns a clone that adds these tags to the entries that it sets and loads. Its writes fail
@@ -135,6 +135,9 @@ impl Client {
             let end_ms = backend.now_ms().saturating_add(needed_ms as u64);
             let is_done = marker.as_ref().map_or(!creates, |it| it.deadline_ms >= end_ms);
             if is_done || writes == WRITES_MAX {
+                if let Some(marker) = marker.filter(|it| cfg!(feature = "nats") && it.is_old) {
+                    self.renew_marker(&key, marker, read_at)?;
+                }
                 break;
             }
             if writes > 0 && marker.is_none() {
@@ -157,6 +160,19 @@ impl Client {
             }
         }
         Ok(token)
+    }
+
+    /// Writes a marker again in the background, or a full bucket of NATS would drop it before the
+    /// entries that have it. The write names its version, so it loses against an invalidation.
+    fn renew_marker(&self, key: &str, marker: Stored, read_at: Now) -> Result<(), ClientError> {
+        let mut member = self.inner.marker_writes.join(key);
+        if member.lead() {
+            let left_ms = marker.deadline_ms.saturating_sub(self.backend().now_ms());
+            let held = Held { version: marker.version, read_at, kind: ReplaceKind::Marker };
+            let (held, ttl) = (Some((held, marker.value)), Duration::from_millis(left_ms));
+            platform::spawn(self.clone().write_marker(member, held, ttl))?;
+        }
+        Ok(())
     }
 
     /// Extends a marker, or stores a new one like a loaded value: a plain write may act twice, and

@@ -45,7 +45,6 @@ impl<P: OnChange> ChangeFeed<P> {
     }
 
     /// Waits until the engine refuses to report changes, and returns the remedy.
-    #[cfg(feature = "node")]
     pub(crate) async fn refused(&self) -> &'static str {
         let mut refusal = self.refusal.subscribe();
         refusal.wait_for(Option::is_some).await.ok().and_then(|remedy| *remedy).unwrap_or_default()

@@ -166,7 +166,6 @@ pub(crate) struct StoredEntry {
     pub(crate) stored: Vec<u8>,
     pub(crate) ttl_left_ms: i64,
     /// Whether the engine drops entries in the order of their writes, and may soon drop this one.
-    #[cfg_attr(not(feature = "node"), allow(dead_code))]
     pub(crate) is_old: bool,
 }
 

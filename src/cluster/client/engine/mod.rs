@@ -275,7 +275,7 @@ impl EngineBackend {
         let found = self.call(limit, || store.find(key.as_bytes())).await?;
         let Some(found) = found else { return Ok(None) };
         let deadline_ms = u64::try_from(found.ttl_left_ms).map_or(u64::MAX, |left| start_ms + left);
-        decode(key, found.stored, deadline_ms).map(Some)
+        Ok(Some(Stored { is_old: found.is_old, ..decode(key, found.stored, deadline_ms)? }))
     }
 
     /// Reads a value with its lifetime, and keeps a near copy unless it has changed meanwhile.
@@ -428,7 +428,11 @@ impl Monitor {
     async fn run(self, store: Arc<EntryStore>) {
         let watching = async {
             if let Some(near) = &self.0.near {
-                near.changes.run(store.watch(&near.changes)).await;
+                let warn = async {
+                    let remedy = near.changes.refused().await;
+                    platform::warn(&format!("tidecache: {NO_COPIES}; {remedy}"));
+                };
+                join(near.changes.run(store.watch(&near.changes)), warn).await;
             }
         };
         let _ = self.0.unless_closed(pin!(join(self.check(&store), watching))).await;
@@ -486,7 +490,7 @@ fn decode(key: &str, mut stored: Vec<u8>, deadline_ms: u64) -> Result<Stored, Cl
     };
     stored.drain(..HEADER_BYTES);
     let value = Encoded { bytes: stored, flags: flags.into() };
-    Ok(Stored { value, version: Version::from_bytes(version), deadline_ms })
+    Ok(Stored { value, version: Version::from_bytes(version), deadline_ms, is_old: false })
 }
 
 fn no_answer(limit: Duration) -> EngineError {
@@ -502,5 +506,6 @@ const CONNECT_INTERVAL: Duration = Duration::from_millis(100);
 const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(15);
 
+const NO_COPIES: &str = "there are no near copies, because the server refuses to report changes";
 const NO_CHANGES: &str = "it does not report changes, which the near cache needs; allow CLIENT \
     TRACKING in Redis, or the creation of consumers in NATS";

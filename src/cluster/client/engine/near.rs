@@ -131,7 +131,7 @@ mod tests {
         let read = near.begin_read("k").expect("changes are reported");
         meanwhile(&near);
         let value = Encoded { bytes: vec![1], flags: 0 };
-        let stored = Stored { value, version: Version::ZERO, deadline_ms: u64::MAX };
+        let stored = Stored { value, version: Version::ZERO, deadline_ms: u64::MAX, is_old: false };
         near.keep(&read, "k", &stored, Duration::MAX);
         near.get("k").is_some()
     }

@@ -302,7 +302,7 @@ impl Drop for NodeLease {
 
 impl From<Hit> for Stored {
     fn from(Hit { value: bytes, flags, version, expires_at_ms, .. }: Hit) -> Self {
-        Self { value: Encoded { bytes, flags }, version, deadline_ms: expires_at_ms }
+        Self { value: Encoded { bytes, flags }, version, deadline_ms: expires_at_ms, is_old: false }
     }
 }
 

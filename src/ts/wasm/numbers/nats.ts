@@ -10,6 +10,9 @@ export const NO_STREAM = 10059;
 export const NAME_IN_USE = 10058;
 /** An upper bound on the bytes of a message's headers and server metadata. */
 export const OVERHEAD_BYTES = 256;
+/** In a bucket with a limit, a message is old after this time, or after writes of this part. */
+export const OLD_MS = 1000;
+export const OLD_PART = 4;
 /** The empty key, since tokens cannot be empty. */
 export const EMPTY = '=';
 

@@ -1,6 +1,6 @@
 //! Servers that die, hang or refuse, and options that do not fit.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join;
 use tidecache::cluster::{Client, ClientBuilder, ClientError, Consistency, NodeState};
@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::peer::Peer;
 use super::{copy_becomes, text};
-use crate::support::until;
+use crate::support::{let_time_pass, until};
 
 const SHORT: Duration = Duration::from_millis(200);
 
@@ -179,6 +179,44 @@ async fn a_full_server_leaves_each_client_to_load() {
     let cache = peer.client();
     assert!(cache.set("k", &1).await.is_err_and(|error| error.is_unavailable()));
     assert_eq!((cache.get_with("k", async { 7 }).await, cache.stats().unstored), (Ok(7), 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_bucket_keeps_the_markers_of_its_latest_entries_and_reports_all_removals() {
+    let mut peer = Peer::start("nats", &[]);
+    peer.url += "/full?storage=memory&max_bytes=400000";
+    let (cache, large) = (peer.client(), "x".repeat(10_000));
+    let near = peer.builder().near_cache(10).consistency(Consistency::One).build().unwrap();
+    cache.set("plain", "old").await.unwrap();
+    copy_becomes(&near, "plain", "old").await;
+    for id in 0..60_u32 {
+        cache.with_tags(["shop"]).set(&id.to_string(), &large).await.unwrap();
+        assert!(text(&cache, &id.saturating_sub(10).to_string()).await.is_some(), "after {id}");
+    }
+    cache.set("last", "before").await.unwrap();
+    copy_becomes(&near, "last", "before").await;
+    assert_eq!(cache.delete("plain").await, Ok(false));
+    // Changes are reported in their order.
+    cache.set("last", "after").await.unwrap();
+    copy_becomes(&near, "last", "after").await;
+    assert_eq!(text(&near, "plain").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_is_refused_tracking_works_without_copies_and_pauses() {
+    let mut peer = Peer::start("redis", &["user default on nopass ~* &* +@all -client|tracking"]);
+    let cache = peer.builder().near_cache(10).consistency(Consistency::One).build().unwrap();
+    cache.set("k", "v").await.unwrap();
+    let mut attempts = || {
+        let counts = peer.run("return peer.server.ask('INFO', 'errorstats')");
+        let (_, rest) = counts.as_str().unwrap().split_once("NOPERM:count=")?;
+        rest.lines().next()?.trim().parse::<u64>().ok()
+    };
+    until("it has asked", async || attempts().is_some()).await;
+    let start = Instant::now();
+    let_time_pass(600).await;
+    assert!(attempts() <= Some(2 + start.elapsed().as_secs() / 30));
+    assert_eq!((text(&cache, "k").await, cache.stats().near_hits), (Some("v".into()), 0));
 }
 
 #[test]

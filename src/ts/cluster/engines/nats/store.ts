@@ -43,7 +43,14 @@ import {
 import { NatsInbox, NatsLink, refusal, WRONG_SEQUENCE, type ApiReply } from './link.js';
 import { NatsWatch } from './watch.js';
 import { GUARD_MS } from '../../../wasm/numbers/engines.js';
-import { NO_MESSAGE, NO_STREAM, OVERHEAD_BYTES, MIN_TTL_MS } from '../../../wasm/numbers/nats.js';
+import {
+  NO_MESSAGE,
+  NO_STREAM,
+  OLD_MS,
+  OLD_PART,
+  OVERHEAD_BYTES,
+  MIN_TTL_MS,
+} from '../../../wasm/numbers/nats.js';
 
 /** The TTL of a marker. It exceeds the lag of any connected watcher. */
 const MARKER_TTL = '60s';
@@ -305,8 +312,6 @@ async function putIfAbsent(
   }
 }
 
-/** In a bucket with a limit, a message is old after this time, or after writes of this part. */
-const [OLD_MS, OLD_PART] = [1000, 4];
 /** How often the server's clock is measured. */
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
