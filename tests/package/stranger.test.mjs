@@ -89,9 +89,9 @@ test('the tarball installs the package and nothing else, without a registry', as
 test("README's first examples give in Node what they say", async () => {
   const lib = new URL('./lib/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
-  // This folder has no Vite; readme.mjs runs that example.
+  // This folder has neither Vite nor Redis; readme.mjs and tests/engines run those examples.
   const examples = examplesOf(readme)
-    .filter(({ code }) => !code.includes('tidecache/vite'))
+    .filter(({ code }) => !/tidecache\/(vite|redis)/.test(code))
     .slice(0, FIRST);
   assert.ok(examples.every(({ language, reason }) => language === 'js' && reason === undefined));
   for (const { code, line } of examples) {

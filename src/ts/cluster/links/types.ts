@@ -80,11 +80,15 @@ export interface NearStore<V> {
  * How the option `types` stores the instances of a class.
  *
  * ```ts
- * const Money: ValueType<Decimal, string> = {
- *   is: (value) => value instanceof Decimal,
- *   encode: (money) => money.toString(),
- *   decode: (text) => new Decimal(text),
+ * class Money {
+ *   cents = 0;
+ * }
+ * const money: ValueType<Money, number> = {
+ *   is: (value) => value instanceof Money,
+ *   encode: ({ cents }) => cents,
+ *   decode: (cents) => Object.assign(new Money(), { cents }),
  * };
+ * await using prices = new DistributedCache({ nodes, types: { Money: money } });
  * ```
  */
 export interface ValueType<T = unknown, Data = unknown> {

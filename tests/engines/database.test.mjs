@@ -1,0 +1,191 @@
+/** Rows of a real PostgreSQL in a cache on Redis, and the application of docs/guides/redis.md. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import process from 'node:process';
+import { after, test } from 'node:test';
+
+import { Redis } from 'ioredis';
+
+import { load, loadFresh } from '../js/lib/package.mjs';
+import { reservePorts } from '../lib/ports.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { unrunExamples } from '../package/lib/manual.mjs';
+import { inRoot, unpack } from '../package/lib/project.mjs';
+import { Postgres, project, requireApp } from './lib/postgres.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+const { redisEngine } = await loadFresh('redis.js');
+const { ObjectId } = requireApp('bson');
+const { sql } = requireApp('drizzle-orm');
+const { drizzle } = requireApp('drizzle-orm/node-postgres');
+const columns = requireApp('drizzle-orm/pg-core');
+const { Result } = requireApp('pg');
+const Interval = requireApp('postgres-interval');
+
+const [postgres, servers] = await Promise.all([
+  Postgres.start(),
+  RedisServers.start(PROGRAMS.redis),
+]);
+await postgres.query(`
+  create table users as select 7 as id, 'Ada' as name;
+  create table films as select 1 as id, interval '1 hour 2.5 seconds' as length,
+    'png'::bytea as poster, 19.90 as price, now() as added, '{"cast": ["Ada"]}'::jsonb as more`);
+after(() => Promise.all([postgres.stop(), servers.stop()]));
+
+const films = columns.pgTable('films', {
+  id: columns.integer(),
+  length: columns.interval(),
+  poster: columns.customType({ dataType: () => 'bytea' })(),
+  price: columns.numeric(),
+  added: columns.timestamp({ withTimezone: true }),
+  more: columns.jsonb(),
+});
+
+const types = {
+  Buffer: {
+    is: Buffer.isBuffer,
+    encode: (buffer) => new Uint8Array(buffer),
+    decode: (bytes) => Buffer.from(bytes),
+  },
+  Interval: {
+    is: (value) => value instanceof Interval,
+    encode: (interval) => ({ ...interval }),
+    decode: (fields) => Object.assign(new Interval(), fields),
+  },
+  ObjectId: {
+    is: (value) => value instanceof ObjectId,
+    encode: (id) => id.toHexString(),
+    decode: (text) => new ObjectId(text),
+  },
+  Result: {
+    is: (value) => value instanceof Result,
+    encode: ({ command, rowCount, rows }) => ({ command, rowCount, rows }),
+    decode: (fields) => Object.assign(new Result(), fields),
+  },
+};
+
+/** Returns a cache and a database that are closed with the test. */
+function open(t, options, databaseOptions) {
+  const client = new Redis(servers.port, '127.0.0.1');
+  const engine = redisEngine({ client, prefix: 'rows:' });
+  const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS, ...options });
+  const db = drizzle(postgres.url, databaseOptions?.(cache));
+  t.after(async () => {
+    await Promise.all([cache.close(), db.$client.end()]);
+    client.disconnect();
+  });
+  return { cache, db };
+}
+
+test('with types, a hit equals what Drizzle, pg and bson have returned', async (t) => {
+  const { cache, db } = open(t, { types });
+  const loaders = {
+    select: () => db.select().from(films),
+    pg: async () => (await db.$client.query('select * from films')).rows,
+    bson: () => [{ _id: new ObjectId() }],
+  };
+  for (const [key, loader] of Object.entries(loaders)) {
+    const miss = await cache.getOrSet(key, loader);
+    assert.deepEqual(await cache.getOrSet(key, assert.fail), miss);
+  }
+  const [{ length, poster }] = await cache.get('pg');
+  assert.deepEqual([length.toISOString(), poster.toString('base64')], ['P0Y0M0DT1H0M2.5S', 'cG5n']);
+  const miss = await cache.getOrSet('execute', () => db.execute(sql`select * from films`));
+  const hit = await cache.get('execute');
+  assert.deepEqual([hit.constructor, hit.rowCount, hit.rows], [Result, 1, miss.rows]);
+});
+
+test("with types, the cache can be Drizzle's own, which is given the results of pg", async (t) => {
+  const { cache, db } = open(t, { types }, (cache) => ({
+    cache: { strategy: () => 'all', get: (key) => cache.get(key), put: (k, v) => cache.set(k, v) },
+  }));
+  const miss = await db.select().from(films);
+  assert.deepEqual(await db.select().from(films), miss);
+  assert.equal(cache.getStats().hits, 1);
+});
+
+test('without types, the error names the class of pg and its place', async (t) => {
+  const { cache, db } = open(t);
+  const result = await db.$client.query('select * from films');
+  await assert.rejects(cache.set('k', result), /it is an instance of Result; .* option types/);
+  await assert.rejects(cache.set('k', result.rows), /of PostgresInterval at "\[0\].length"/);
+});
+
+const guide = (await unrunExamples('guides/redis.md')).map(({ code }) => code);
+
+test('the guide has fewer than 700 words, and the README its first lines', async () => {
+  const page = await readFile(inRoot('docs/guides/redis.md'), 'utf8');
+  assert.ok(page.trim().split(/\s+/).length < 700);
+  assert.ok((await readFile(inRoot('README.md'), 'utf8')).includes(guide[0]));
+});
+
+/** Starts the application of the guide with a route for its sessions; resolves when it listens. */
+async function startApp(t, redis, port) {
+  const code = [
+    // Calls fail at once without a connection, so the timeout need not pass.
+    guide[0]
+      .replace('{ url:', '{ disableOfflineQueue: true, url:')
+      .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`),
+    ...guide.slice(1).map((part) => part.replace('env.PORT', "$&, '127.0.0.1'")),
+    `cache.on('error', () => {});`,
+    `app.get('/session', (_, to) => sessions.has('a').then(String, (e) => e.code).then((r) => to.json(r)));`,
+    `server.keepAliveTimeout = 0;`,
+    `server.on('listening', () => console.log('listening'));`,
+  ];
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', code.join('\n')], {
+    cwd: project,
+    env: { PORT: port, REDIS_URL: `redis://127.0.0.1:${redis.port}`, DATABASE_URL: postgres.url },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  t.after(() => child.kill('SIGKILL'));
+  const ended = once(child, 'exit');
+  await Promise.race([once(child.stdout, 'data'), ended]);
+  const url = `http://127.0.0.1:${port}`;
+  const headers = { 'content-type': 'application/json' };
+  return {
+    get: async (route) => (await fetch(url + route)).json(),
+    async rename(name) {
+      const body = JSON.stringify({ name });
+      assert.equal((await fetch(`${url}/users/7`, { method: 'PUT', headers, body })).status, 200);
+    },
+    stop: () => child.kill('SIGTERM') && ended,
+  };
+}
+
+test("the guide's application shares entries, outlasts an outage and shuts down", async (t) => {
+  await unpack(path.join(project, 'node_modules/tidecache'));
+  const own = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => own.stop());
+  const [redis] = own.servers;
+  const apps = await Promise.all((await reservePorts(2)).map((port) => startApp(t, redis, port)));
+  const [one, other] = apps;
+  const inAll = (route) => Promise.all(apps.map((app) => app.get(route)));
+  const names = async () => (await inAll('/users/7')).map(({ name }) => name);
+  const untilHealthy = () =>
+    until('both are healthy', async () =>
+      (await inAll('/health')).every(({ redis, debts }) => redis === 'up' && debts === 0),
+    );
+
+  await untilHealthy();
+  assert.deepEqual(await one.get('/users/7'), { id: 7, name: 'Ada' });
+  await postgres.query(`update users set name = 'behind the cache'`);
+  assert.deepEqual(await names(), ['Ada', 'Ada']);
+  await other.rename('Grace');
+  assert.deepEqual(await names(), ['Grace', 'Grace']);
+
+  await Promise.all([redis.ask('SHUTDOWN', 'SAVE'), redis.ended]);
+  await one.rename('Alan');
+  assert.deepEqual(await names(), ['Alan', 'Alan']);
+  assert.deepEqual(await one.get('/health'), { redis: 'down', debts: 1 });
+  assert.equal(await one.get('/session'), 'ERR_CACHE_CONNECTION');
+
+  await redis.start();
+  await untilHealthy();
+  assert.deepEqual(await names(), ['Alan', 'Alan']);
+  assert.equal(await one.get('/session'), 'false');
+  for (const app of apps) assert.deepEqual(await app.stop(), [0, null]);
+});
