@@ -1,0 +1,86 @@
+/** The state of one `getOrSet` for one key, from attempt to attempt. */
+
+import type { Key } from '../../base/types.js';
+import type { Loader } from '../links/types.js';
+import type { EncodedKey } from './backend.js';
+import type { Loading } from './call-options.js';
+import type { Target } from './entries.js';
+import type { Held } from './envelope.js';
+import type { MarkerReads } from './markers.js';
+import type { Reading } from './options.js';
+import { isHidden } from './outage.js';
+import type { Round } from './round.js';
+import type { Scope } from './scope.js';
+import type { Wait } from './wait.js';
+
+/** One call for one key. */
+export class LoadCall<V> implements Target<V> {
+  readonly scope: Scope<V>;
+  readonly key: Key;
+  readonly stored: EncodedKey;
+  readonly loading: Loading<V>;
+  readonly step: number;
+  /** When its timeouts began. They begin again when it gives up on the backend. */
+  begun: number;
+  loader!: Loader<V>;
+  round: Round<V> | undefined;
+  /** Whether no envelope is involved. Then `timeout` limits only the loader. */
+  isPlain: boolean;
+  /** How it reads. Consistency `one` may serve an entry, but a load needs a quorum. */
+  reading: Reading;
+  /** The valid entry of the last attempt. */
+  stale: Held | undefined;
+  wait: Wait | undefined;
+  markerReads: MarkerReads | undefined;
+  /** Extra time for its loader, if the one before has outlasted its timeout. */
+  extraMs = 0;
+  /** Why it loads without the backend, if that has used up its `timeout`. */
+  lateness: Error | undefined;
+  isBackground = false;
+  isCoalesced = false;
+  #isCounted = false;
+  #isReported = false;
+
+  constructor(scope: Scope<V>, key: Key, loading: Loading<V>, step: number) {
+    const { timeout, softTimeout } = loading.rules;
+    this.scope = scope;
+    this.key = key;
+    this.stored = scope.keyOf(key);
+    this.loading = loading;
+    this.step = step;
+    this.begun = Math.min(timeout, softTimeout) === Infinity ? 0 : performance.now();
+    this.isPlain = loading.isPlain;
+    this.reading = loading.reading;
+  }
+
+  /** The signal that ends its claim. A refresh outlasts its caller. */
+  get signal(): AbortSignal | undefined {
+    return this.isBackground ? undefined : this.reading.signal;
+  }
+
+  /** Returns what is left of one of its timeouts. */
+  left(ms: number): number {
+    return Math.max(0, this.begun + ms - performance.now());
+  }
+
+  /** Counts the call once, as a hit or without `state` as a miss. */
+  count(state?: 'fresh' | 'stale'): void {
+    if (!this.#isCounted) {
+      this.#isCounted = true;
+      this.scope.noteRead(this.key, state);
+    }
+  }
+
+  /** Reports the first failure of the cache that the call hides. */
+  report(what: string, error: unknown): void {
+    if (!this.#isReported) {
+      this.#isReported = true;
+      this.scope.reportFailure(what, error, this.key);
+    }
+  }
+
+  /** Whether its options hide this error of the backend or the codec. */
+  hides(error: unknown): boolean {
+    return this.loading.loadsWhenUnavailable && isHidden(error, this.loading.loadsWhenRefused);
+  }
+}
