@@ -17,7 +17,7 @@ import type {
   ReadOptions,
   WriteOptions,
 } from '../links/types.js';
-import { finite, readTtl, type CacheConfig, type Call, type Reading } from './options.js';
+import { finite, readTtl, type CacheConfig, type Call, type ReadParams } from './options.js';
 import { markersOf, type Settings } from './settings.js';
 
 /** The checked options `whenUnavailable` and `consistency`. */
@@ -45,19 +45,19 @@ interface Layout {
 }
 
 /** A checked `set`. */
-export interface Setting extends Layout, CheckedCall {}
+export interface SetParams extends Layout, CheckedCall {}
 
 /** How a loaded value is stored. */
-export interface Storing<V> extends Layout {
+export interface StoreParams<V> extends Layout {
   /** A TTL that is known only when the value is: a function, or the `Date` of the deadline. */
   readonly ttlOf: ((value: V) => Duration | Date | undefined) | undefined;
 }
 
 /** A checked load. */
-export interface Loading<V> {
+export interface LoadParams<V> {
   readonly rules: CheckedLoad<V>;
-  readonly storing: Storing<V>;
-  readonly reading: Reading;
+  readonly storing: StoreParams<V>;
+  readonly reading: ReadParams;
   /** Whether it has neither an envelope nor `softTimeout`. */
   readonly isPlain: boolean;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
@@ -132,7 +132,7 @@ export function readRead(
 export function readReading(
   config: CacheConfig<unknown>,
   { timeout }: Pick<Call, 'timeout'> = config,
-): Reading {
+): ReadParams {
   return { timeout, signal: undefined, consistency: READ_QUORUM };
 }
 
@@ -160,7 +160,7 @@ export function readSetting(
   settings: Inherited<unknown>,
   given?: Duration | Date | WriteOptions,
   names = OF_WRITES,
-): Setting {
+): SetParams {
   const options: WriteOptions = asOptions(given);
   checkSupported(options, settings.canCompare === true);
   checkNames(options, names);
@@ -190,7 +190,7 @@ export function readDefaults<V>(
 export function readLoading<V>(
   settings: Inherited<unknown>,
   given?: Duration | Date | LoadingOptions<V>,
-): Loading<V> {
+): LoadParams<V> {
   const options: LoadingOptions<V> = asOptions(given);
   checkSupported(options);
   const rules = readLoad(settings, options, OF_LOADS);
@@ -211,9 +211,9 @@ export function readLoading<V>(
 /** Adds the options that a loader sets to those so far. */
 export function readLoaderOptions<V>(
   settings: Settings<unknown>,
-  before: Storing<V>,
+  before: StoreParams<V>,
   given: Duration | Date | EntryOptions,
-): Storing<V> {
+): StoreParams<V> {
   const options: EntryOptions = asOptions(given);
   checkSupported(options);
   checkNames(options, OF_ENTRIES);
@@ -231,7 +231,7 @@ export function readLoaderOptions<V>(
 /** Returns the TTL of a loaded value; `undefined` if it ends too soon to be stored. */
 export function ttlOfLoaded<V>(
   settings: Settings<unknown>,
-  storing: Storing<V>,
+  storing: StoreParams<V>,
   value: V,
 ): number | undefined {
   const given = storing.ttlOf?.(value);
@@ -281,7 +281,7 @@ function readSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   return signal;
 }
 
-function lateTtl<V>(ttl: LoadingOptions<V>['ttl'] | Date): Storing<V>['ttlOf'] {
+function lateTtl<V>(ttl: LoadingOptions<V>['ttl'] | Date): StoreParams<V>['ttlOf'] {
   return typeof ttl === 'function' ? ttl : typeof ttl === 'object' ? () => ttl : undefined;
 }
 

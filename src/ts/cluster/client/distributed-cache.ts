@@ -40,8 +40,8 @@ import {
   readSetting,
   ttlOf,
   type Inherited,
-  type Loading,
-  type Setting,
+  type LoadParams,
+  type SetParams,
 } from './call-options.js';
 import { mapLimited } from './concurrency.js';
 import { targetOf } from './entries.js';
@@ -112,8 +112,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
   readonly #scope: Scope<V>;
   readonly #config: Inherited<V>;
   /** The options of calls without any. */
-  #plainSetting: Setting | undefined;
-  #plainLoading: Loading<V> | undefined;
+  #plainSetting: SetParams | undefined;
+  #plainLoading: LoadParams<V> | undefined;
 
   /** The build shortens class names. A static block would keep bundlers from dropping the class. */
   static readonly name = /* @__PURE__ */ className(this, 'DistributedCache');
@@ -616,13 +616,13 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     await this.close();
   }
 
-  #setting(given: Duration | Date | WriteOptions | undefined): Setting {
+  #setting(given: Duration | Date | WriteOptions | undefined): SetParams {
     return given === undefined
       ? (this.#plainSetting ??= readSetting(this.#config))
       : readSetting(this.#config, given);
   }
 
-  #loading(loader: unknown, given: LoadHow<V> | undefined): Loading<V> {
+  #loading(loader: unknown, given: LoadHow<V> | undefined): LoadParams<V> {
     needFunction(loader, 'the loader');
     return given === undefined
       ? (this.#plainLoading ??= readLoading(this.#config))

@@ -36,7 +36,7 @@ export interface Spans {
 }
 
 /** An entry that was read, without its envelope. Its times are in the backend's clock. */
-export interface Held extends Freshness {
+export interface UnwrappedEntry extends Freshness {
   readonly found: FoundEntry;
   readonly value: Encoded;
   readonly hasEnvelope: boolean;
@@ -80,7 +80,7 @@ export function envelopeBytes(names: Iterable<string>): number {
  * Returns an entry as the cache works with it.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: its envelope is damaged or newer.
  */
-export function unwrap(key: Key, found: FoundEntry, clock: { now(): number }): Held {
+export function unwrap(key: Key, found: FoundEntry, clock: { now(): number }): UnwrappedEntry {
   const { value: bytes, flags, createdAtMs: created, expiresAtMs: fresh } = found;
   if (flags !== ENVELOPE) {
     const value = { bytes, flags };
@@ -107,7 +107,7 @@ export function unwrap(key: Key, found: FoundEntry, clock: { now(): number }): H
 }
 
 /** Reads an envelope. The view throws at any read beyond its end. */
-function open(found: FoundEntry, clock: { now(): number }): Held {
+function open(found: FoundEntry, clock: { now(): number }): UnwrappedEntry {
   const bytes = found.value;
   const view = viewOf(bytes);
   const ttl = view.getFloat64(SPANS_AT);

@@ -3,11 +3,11 @@
 import type { Key } from '../../base/types.js';
 import type { Loader } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
-import type { Loading } from './call-options.js';
+import type { LoadParams } from './call-options.js';
 import type { Target } from './entries.js';
-import type { Held } from './envelope.js';
+import type { UnwrappedEntry } from './envelope.js';
 import type { MarkerReads } from './markers.js';
-import type { Reading } from './options.js';
+import type { ReadParams } from './options.js';
 import { isHidden } from './outage.js';
 import type { Round } from './round.js';
 import type { Scope } from './scope.js';
@@ -18,7 +18,7 @@ export class LoadCall<V> implements Target<V> {
   readonly scope: Scope<V>;
   readonly key: Key;
   readonly stored: EncodedKey;
-  readonly loading: Loading<V>;
+  readonly loading: LoadParams<V>;
   readonly step: number;
   /** When its timeouts began. They begin again when it gives up on the backend. */
   begun: number;
@@ -27,9 +27,9 @@ export class LoadCall<V> implements Target<V> {
   /** Whether no envelope is involved. Then `timeout` limits only the loader. */
   isPlain: boolean;
   /** How it reads. Consistency `one` may serve an entry, but a load needs a quorum. */
-  reading: Reading;
+  reading: ReadParams;
   /** The valid entry of the last attempt. */
-  stale: Held | undefined;
+  stale: UnwrappedEntry | undefined;
   wait: Wait | undefined;
   markerReads: MarkerReads | undefined;
   /** Extra time for its loader, if the one before has outlasted its timeout. */
@@ -41,7 +41,7 @@ export class LoadCall<V> implements Target<V> {
   #isCounted = false;
   #isReported = false;
 
-  constructor(scope: Scope<V>, key: Key, loading: Loading<V>, step: number) {
+  constructor(scope: Scope<V>, key: Key, loading: LoadParams<V>, step: number) {
     const { timeout, softTimeout } = loading.rules;
     this.scope = scope;
     this.key = key;

@@ -5,7 +5,7 @@ import type { Key } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
 import type { NearStore } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
-import type { Held, Tokens } from './envelope.js';
+import type { UnwrappedEntry, Tokens } from './envelope.js';
 
 /** The longest time for which a copy is used without asking, in milliseconds. */
 export const COPY_MS_MAX = 60_000;
@@ -75,7 +75,7 @@ export class NearCopies<V> {
   }
 
   /** Keeps the value of an entry for at most `ms` milliseconds. */
-  keep(key: Key, value: V, held: Held, ms: number): void {
+  keep(key: Key, value: V, held: UnwrappedEntry, ms: number): void {
     const { created, fresh, tokens } = held;
     this.#hasCopies = true;
     this.#set(key, value, ms);

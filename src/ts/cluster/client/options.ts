@@ -201,12 +201,12 @@ export interface Call {
 }
 
 /** A checked read. Its consistency is `READ_ONE`, `READ_QUORUM` or `READ_ALL`. */
-export interface Reading extends Call {
+export interface ReadParams extends Call {
   readonly consistency: number;
 }
 
 /** A checked write. */
-export interface Writing extends Call {
+export interface WriteParams extends Call {
   readonly ttl: number;
   readonly ifAbsent?: boolean | undefined;
   readonly ifVersion?: string | undefined;
