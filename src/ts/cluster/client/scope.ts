@@ -202,7 +202,8 @@ export class Scope<V> {
 
   /** Reports the debts that `close` could not pay. */
   reportLoss(count: number, cause: unknown): void {
-    this.#report('loss', `${count} owed removals are lost`, cause as CacheError);
+    const what = count === 1 ? 'an owed removal is lost' : `${count} owed removals are lost`;
+    this.#report('loss', what, cause as CacheError);
   }
 
   /** Makes no error that nobody gets: during an outage each call comes here. */

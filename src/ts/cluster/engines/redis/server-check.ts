@@ -8,7 +8,6 @@
 
 import { CacheError } from '../../../base/errors.js';
 import { within } from '../../../base/waiting.js';
-import { warnOnce } from '../../../base/warning.js';
 import { PROXY_RETRY_MS } from '../../../wasm/numbers/redis.js';
 import { connectionError } from '../../links/errors.js';
 import { textOf, unlessRefused, type RedisLink, type RedisMaster } from './link.js';
@@ -80,10 +79,7 @@ export class ServerCheck {
       }
       this.#isProxyUntil = performance.now() + PROXY_RETRY_MS;
     }
-    const message = `the server ${master.id} ${PROXY}`;
-    // `whenUnavailable: 'load'` hides the error.
-    warnOnce(message);
-    throw connectionError(message);
+    throw connectionError(`the server ${master.id} ${PROXY}`);
   }
 }
 
