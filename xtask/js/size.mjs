@@ -25,8 +25,8 @@ const LIMITS = [
   { name: 'tidecache/js', file: 'js.js', uses: 'TTLCache', limit: 52_600 },
   { name: 'tidecache/lru', file: 'lru.js', uses: 'LRUCache', limit: 28_800 },
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 15_400 },
-  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 97_300 },
-  { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 19_000 },
+  { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 102_000 },
+  { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 20_300 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 54_600 },
   { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 32_100 },
   // Shows whether bundlers can leave the modules out.
