@@ -116,7 +116,7 @@ interface NodeStream {
 }
 
 /** A request whose handler runs. */
-interface Miss {
+interface MissedRequest {
   readonly client: FastifyClient;
   readonly run: HandlerRun;
   readonly copy: BodyCopy;
@@ -134,7 +134,7 @@ interface Miss {
 let valid: { readonly protocol?: string; readonly host?: string } = {};
 const PLAIN_TARGET = /^\/[\w/-]*(\?[\w=&%+,.-]+)?$/;
 
-const misses = new WeakMap<FastifyRequestLike, Miss>();
+const misses = new WeakMap<FastifyRequestLike, MissedRequest>();
 
 /** For a hit, the function that puts the stored response into the reply and returns its payload. */
 const hits = new WeakMap<FastifyRequestLike, () => unknown>();
@@ -335,7 +335,7 @@ function begin(client: FastifyClient, run: HandlerRun, before: FieldMap): void {
   const { request, reply } = client;
   // The copy is whole when the body has ended and the head is written.
   const copy = new BodyCopy(run, 'writeHead' in reply.raw ? 2 : 1);
-  const miss: Miss = { client, run, before, copy, conditions: {} };
+  const miss: MissedRequest = { client, run, before, copy, conditions: {} };
   for (const [name, value] of run.conditions) {
     miss.conditions[name] = request.raw.headers[name];
     request.raw.headers[name] = value;
@@ -348,7 +348,7 @@ function begin(client: FastifyClient, run: HandlerRun, before: FieldMap): void {
 }
 
 /** Completes the copy when the head is written. Cancels the miss if the reply bypasses `onSend`. */
-function watchEnd(miss: Miss): void {
+function watchEnd(miss: MissedRequest): void {
   const { client, run, copy } = miss;
   const { request, reply } = client;
   const giveUp = (status?: number): void => {
@@ -528,7 +528,7 @@ function followedBy(
 }
 
 /** Restores the client's conditional fields in a request. */
-function restore({ raw }: FastifyRequestLike, { run, conditions }: Miss): void {
+function restore({ raw }: FastifyRequestLike, { run, conditions }: MissedRequest): void {
   for (const [name] of run.conditions) {
     const value = conditions[name];
     if (value === undefined) {

@@ -14,7 +14,7 @@ import type { Loaded } from '../../base/load-types.js';
 import { lateLoad } from '../../base/single-flight.js';
 import type { Key } from '../../base/types.js';
 import { checkAborted, DELAY_MAX_MS, onAbort, reasonOf } from '../../base/waiting.js';
-import type { FoundEntry } from '../store/entry-table.js';
+import type { TableEntry } from '../store/entry-table.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
 import {
@@ -63,13 +63,13 @@ export async function loadOne<V, R>(
 export class Waiter<V> {
   readonly load: SharedLoad<V>;
   /** The entry when the call began. */
-  readonly held: FoundEntry<V> | undefined;
+  readonly held: TableEntry<V> | undefined;
   /** Whether `softTimeout` applies, and whether it has passed. */
   readonly isSoft: boolean;
   isTooSlow = false;
   #left: Failure | undefined;
 
-  constructor(load: SharedLoad<V>, held?: FoundEntry<V>, isSoft = false) {
+  constructor(load: SharedLoad<V>, held?: TableEntry<V>, isSoft = false) {
     this.load = load;
     this.held = held;
     this.isSoft = isSoft;
@@ -213,7 +213,7 @@ export class Call<V> implements Starter<V> {
    * Counts a hit or miss. Returns the status if the entry may be served at once, and then starts a
    * load in the background if one is due.
    */
-  #serve(key: Key, storeKey: string, held: FoundEntry<V> | undefined): 'hit' | 'stale' | undefined {
+  #serve(key: Key, storeKey: string, held: TableEntry<V> | undefined): 'hit' | 'stale' | undefined {
     const { scope, store, options } = this;
     const now = held === undefined ? 0 : store.table.hitTime();
     const status = held === undefined || options.fresh ? undefined : statusOf(held, options, now);
@@ -244,7 +244,7 @@ export class Call<V> implements Starter<V> {
   }
 
   /** Joins the load of a key or starts one, unless an error of the last one is kept. */
-  #join(key: Key, storeKey: string, held: FoundEntry<V> | undefined): Loaded<V> | Waiter<V> {
+  #join(key: Key, storeKey: string, held: TableEntry<V> | undefined): Loaded<V> | Waiter<V> {
     const { store, options } = this;
     if (options.fresh) {
       return new Waiter(this.#start(key, held, false));
@@ -266,7 +266,7 @@ export class Call<V> implements Starter<V> {
     return load?.canJoin(this.options.lifetime.tags) === true ? load : undefined;
   }
 
-  #start(key: Key, held: FoundEntry<V> | undefined, background: boolean): SharedLoad<V> {
+  #start(key: Key, held: TableEntry<V> | undefined, background: boolean): SharedLoad<V> {
     const refresh = held && {
       stale: this.scope.view(this.store).getEntry(key, { allowStale: true }),
       background,
@@ -290,7 +290,7 @@ export class Call<V> implements Starter<V> {
   }
 
   /** Returns the stale entry that may be served instead of `error`, or throws `error`. */
-  #staleOrThrow(storeKey: string, before: FoundEntry<V> | undefined, error: unknown): Loaded<V> {
+  #staleOrThrow(storeKey: string, before: TableEntry<V> | undefined, error: unknown): Loaded<V> {
     const { table, callbacks } = this.store;
     // An entry that was evicted meanwhile may be served; one that was deleted may not.
     const held = table.closed ? before : (table.held(storeKey) ?? before);
@@ -301,7 +301,7 @@ export class Call<V> implements Starter<V> {
     return this.#stale(held!);
   }
 
-  #stale(held: FoundEntry<V>): Loaded<V> {
+  #stale(held: TableEntry<V>): Loaded<V> {
     this.#count('staleHits');
     return { value: this.store.table.copy(held.value!), status: 'stale' };
   }

@@ -174,7 +174,7 @@ export class EntryTable<V> implements Swept {
   }
 
   /** Returns the entry of a key for `getOrSet`: fresh, stale, or a cached error. */
-  held(key: string): FoundEntry<V> | undefined {
+  held(key: string): TableEntry<V> | undefined {
     const slot = key === this.missed ? undefined : this.findHeld(key);
     if (slot === undefined) {
       return undefined;
@@ -480,7 +480,7 @@ interface Extra {
 }
 
 /** An entry as `getOrSet` sees it: a fresh value, a stale value, or only an error. */
-export interface FoundEntry<V> extends Omit<Extra, 'slide' | 'tags'> {
+export interface TableEntry<V> extends Omit<Extra, 'slide' | 'tags'> {
   readonly slot: number;
   /** The stored value, not a copy; `undefined` for an error. */
   readonly value: V | undefined;
