@@ -118,9 +118,22 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
             ),
             (
                 "src/cluster/client/markers.rs",
-                Constants(&["ANY_TAG", "SPARE_MS", "RESERVED_PREFIX_BYTES_MAX"]),
+                Constants(&[
+                    "ANY_TAG",
+                    "SPARE_MS",
+                    "NEW_MARKER_MS_MAX",
+                    "RESERVED_PREFIX_BYTES_MAX",
+                ]),
             ),
-            ("src/cluster/client/notes.rs", Constants(&["NOTE_TTL as NOTE_MS"])),
+            (
+                "src/cluster/client/notes.rs",
+                Constants(&[
+                    "NOTE_TTL as NOTE_MS",
+                    "NOTE_EMPTY",
+                    "NOTE_LOST",
+                    "NOTED_LOAD_MIN as NOTED_LOAD_MS_MIN",
+                ]),
+            ),
         ],
     ),
     (

@@ -19,6 +19,14 @@ export const RESERVED_PREFIX_BYTES_MAX = 256;
 export const ANY_TAG = '*';
 /** A marker lives twice as long as its entry, plus this. */
 export const SPARE_MS = 60000;
+/** The longest TTL that a marker gets before the value of a load is stored. */
+export const NEW_MARKER_MS_MAX = 3600000;
 
 /** How long a note lives. Waiting clients read it several times a second. */
 export const NOTE_MS = 2000;
+/** The note of a value that is not for storing. */
+export const NOTE_EMPTY = 1;
+/** The note of a load that has failed, or that a change has overtaken. */
+export const NOTE_LOST = 2;
+/** A shorter load leaves no note: its queue is short, and most loads have no waiter. */
+export const NOTED_LOAD_MS_MIN = 20;
