@@ -5,10 +5,11 @@ import { after, test } from 'node:test';
 
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { Cluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
+import { load, loadFresh } from '../lib/package.mjs';
 import { loadSource } from '../lib/source.mjs';
 
 const { cached, TTLCache, withCache } = await load();
+const { nextCacheHandler, nextUseCacheHandler } = await loadFresh('next.js');
 const { sha256 } = await loadSource('base/sha256.ts');
 
 const cluster = new Cluster({ ids: ['a'], maxTimeout: LONG_TIMEOUT_MS });
@@ -96,4 +97,39 @@ test('a local cache keeps long keys as they are', async () => {
   const cache = new TTLCache();
   await withCache(cache, counter(), { keyPrefix: 'local' })('x'.repeat(2000));
   assert.equal(await cache.get(`local[s2000:${'x'.repeat(2000)}]`), 1);
+});
+
+test("results of 'use cache' with long arguments and tags are shared and revalidated", async () => {
+  const [mine, yours] = [here, there].map((cache) => nextUseCacheHandler(cache.namespace('use')));
+  const [key, tag] = [JSON.stringify(IDS), IDS.join()];
+  const times = { timestamp: Date.now() - 60_000, stale: 300, revalidate: 900, expire: 3600 };
+  await mine.set(key, Promise.resolve({ value: new Response('html').body, tags: [tag], ...times }));
+  assert.equal(await new Response((await yours.get(key)).value).text(), 'html');
+  assert.equal(await here.namespace('use').has(`next-use:${hashOf(`next-use:${key}`)}`), true);
+  assert.equal(await yours.get(`${key} `), undefined);
+  await yours.updateTags([`${tag} `]);
+  assert.notEqual(await mine.get(key), undefined);
+  await yours.updateTags([tag]);
+  assert.equal(await mine.get(key), undefined);
+});
+
+test("Next's pages with long paths are shared, revalidated, not found and removed", async () => {
+  const [mine, yours] = [here, there].map((cache) => new (nextCacheHandler(cache))());
+  const [path, page] = [`/${IDS.join('/')}`, { kind: 'PAGES', html: 'page', pageData: {} }];
+  const context = { softTags: [`_N_T_${path}`] };
+  await mine.set(path, page);
+  assert.deepEqual((await yours.get(path, context)).value, page);
+  await yours.revalidateTag(context.softTags);
+  assert.equal(await mine.get(path, context), null);
+  await mine.set(path, null, { cacheControl: { revalidate: 60 } });
+  assert.equal((await yours.get(path)).value, null);
+  await mine.set(path, undefined);
+  assert.equal(await yours.get(path), null);
+});
+
+test("a key that fits can be changed, though it would not fit below a function's prefix", async () => {
+  const [cache, key] = [cluster.client({ timeout: LONG_TIMEOUT_MS }), 'k'.repeat(1024)];
+  withCache(cache, counter(), { key: String, keyPrefix: 'results:' });
+  assert.equal(await cache.set(key, 1), true);
+  assert.equal(await cache.delete(key), true);
 });
