@@ -71,6 +71,16 @@ const SOAKS: &[Soak] = &[
         has_package: true,
         files: &["benches/js/outages-soak.mjs"],
     },
+    // Runs random programs of loads and of requests on a release and on today's build.
+    Soak {
+        what: "released",
+        length: ("--seeds", "500"),
+        has_package: true,
+        files: &[
+            "tests/released/results/loading.test.mjs",
+            "tests/released/results/responses.test.mjs",
+        ],
+    },
     // Watches the memory during many loads.
     Soak {
         what: "loads",

@@ -1,0 +1,36 @@
+/** Random programs of loading calls give callers and loaders what they got from a release. */
+import test from 'node:test';
+
+import '../../js/lib/untracked.mjs';
+import { forSeeds, longer } from '../../js/lib/random.mjs';
+import { loadReleased } from '../data/lib/releases.mjs';
+import { assertSame, differences, loadTested, RELEASE } from './lib/compare.mjs';
+import { loadingProgram } from './lib/loading-programs.mjs';
+import { runLoading, SUBJECTS } from './lib/loading-runs.mjs';
+
+/** 0.3.0 does not await Promises among the values of a local batch. This release does. */
+const WITH_PROMISES = '0.2.0';
+
+async function search(subject, release, hasPromises) {
+  const isCluster = subject.startsWith('cluster');
+  const isPlain = isCluster && release === '0.2.0';
+  const compare = async (program) => {
+    const expected = await runLoading((entry) => loadReleased(release, entry), program);
+    // Releases leave the Promises of keys that were not asked for unhandled.
+    return differences({ ...expected, unhandled: [] }, await runLoading(loadTested, program));
+  };
+  await forSeeds(longer(isCluster ? 4 : 12, 500), (random) =>
+    assertSame(release, loadingProgram(random, subject, { hasPromises, isPlain }), compare),
+  );
+}
+
+for (const subject of Object.keys(SUBJECTS)) {
+  if (!subject.startsWith('cluster')) {
+    test(`${subject}: loads end as in ${RELEASE}`, () => search(subject, RELEASE, false));
+    test(`${subject}: Promises in batches end as in ${WITH_PROMISES}`, () =>
+      search(subject, WITH_PROMISES, true));
+  } else if (subject === 'cluster' || RELEASE !== '0.2.0') {
+    test(`${subject}: loads, also with Promises in batches, end as in ${RELEASE}`, () =>
+      search(subject, RELEASE, true));
+  }
+}
