@@ -1,4 +1,4 @@
-/** Many responses at once through a worker with `tidecache/http` in Chromium. */
+/** Responses at once, or without a pause, through a worker with `tidecache/http` in Chromium. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
@@ -43,4 +43,25 @@ test('responses that come together are recorded together', async () => {
   const second = await burst();
   assert.ok(second.said.every((one) => one.startsWith('tidecache;hit')));
   assert.equal(second.writes, 0);
+});
+
+test('the request after a reload gets the new response, from a worker and in a page', async () => {
+  const page = await browser.newPage();
+  await page.goto(site.url);
+  await page.evaluate(() => globalThis.started);
+  const pairs = await page.evaluate(async () => {
+    let count = 0;
+    const headers = { 'cache-control': 'max-age=600' };
+    const network = async () => new Response(`${++count}`, { headers });
+    const found = [];
+    for (const ask of [fetch, globalThis.http.createCache({ name: 'page' }).fetch(network)]) {
+      const read = async (cache) => (await ask(`${location.origin}/price`, { cache })).text();
+      for (const mode of ['default', 'reload', 'no-cache', 'reload']) {
+        found.push([await read(mode), await read('default')]);
+      }
+    }
+    return found;
+  });
+  assert.equal(new Set(pairs.map(([first]) => first)).size, 8, 'each refresh is another response');
+  for (const [refreshed, next] of pairs) assert.equal(next, refreshed);
 });
