@@ -18,7 +18,7 @@ use super::platform::{BoxFuture, MaybeSend};
 
 /// The options of a [`Cache`]. By default it has no limits, and its entries do not expire.
 ///
-/// ```no_run
+/// ```
 /// use std::time::Duration;
 /// use tidecache::future::Cache;
 ///

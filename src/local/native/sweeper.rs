@@ -25,7 +25,7 @@ use crate::time::{Clock, Instant};
 /// | smol, async-std | `smol::spawn` | `async_io::Timer::after`, with its output discarded |
 /// | a test | manual polling | [`ManualClock::after`](crate::ManualClock::after) |
 ///
-/// ```no_run
+/// ```
 /// use std::sync::{Arc, Mutex};
 /// use std::time::Duration;
 /// use tidecache::{Cache, sweep};
