@@ -7,9 +7,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 
-import { transform } from 'esbuild';
-
-import { examplesOf, withChecks } from './lib/examples.mjs';
+import { moduleOf, typeCheck } from './lib/example-modules.mjs';
+import { examplesOf } from './lib/examples.mjs';
 import { inRoot, makeProject, run, write } from './lib/project.mjs';
 
 /** Returns the Markdown files whose examples are run. */
@@ -17,39 +16,6 @@ async function papers() {
   const docs = await readdir(inRoot('docs'), { recursive: true });
   const papers = docs.filter((name) => name.endsWith('.md'));
   return ['README.md', 'packaging/README.md', ...papers.map((name) => `docs/${name}`)];
-}
-
-/** Returns an example as a module that Node 20 reads, with its checks. */
-async function moduleOf({ code, language }) {
-  const lib = new URL('./lib/expect.mjs', import.meta.url).href;
-  const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
-  const { code: text } = await transform(withChecks(code, language), {
-    format: 'esm',
-    loader: language,
-    target: 'es2022',
-  });
-  return checks + text;
-}
-
-/** Type-checks the examples in TypeScript at once; returns the complaint, if there is one. */
-async function typeCheck(project, names) {
-  const compilerOptions = {
-    lib: ['ES2022', 'ESNext.Disposable'],
-    module: 'NodeNext',
-    noEmit: true,
-    // types.mjs checks the declarations themselves.
-    skipLibCheck: true,
-    strict: true,
-    target: 'ES2022',
-    types: ['node'],
-  };
-  await write(project, { 'tsconfig.json': JSON.stringify({ compilerOptions, files: names }) });
-  const compiler = inRoot('node_modules/typescript-next/bin/tsc');
-  const args = [compiler, '--pretty', 'false', '--project', '.'];
-  return run(process.execPath, args, { cwd: project }).then(
-    () => undefined,
-    (error) => error.message,
-  );
 }
 
 /** Runs what there is and ends with 1 if anything is wrong. */
