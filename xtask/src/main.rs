@@ -96,7 +96,7 @@ package        the same for npm's `prepare`, without the playground
 bench [ARGUMENTS OF benches/js/main.mjs]
 sim [--seeds N] [--seed S] [--without RULE] [--swarm] | --states
 soak http|persist [--kills N] [--seed S] | loads [--loads N] | node [--minutes N] [--seed S]
-soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls|shared [--seeds N]
+soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls|shared|released [--seeds N]
 soak outages [--rounds N] [--seed S] | seeds | matrix
 hit-ratio --traces DIR | --generate all | --uses | --help
 numbers        writes the constants of Rust that TypeScript needs
