@@ -129,6 +129,15 @@ virtualTest('a body counts as read when it has its Content-Length', async () => 
   assert.equal(await next, 'new');
 });
 
+virtualTest('a large response that its caller has not read delays no request', async () => {
+  const { ask, read } = await holdingOld({ storage: 'memory' });
+  const text = 'n'.repeat(2 ** 21);
+  await ask(fresh(text, { 'content-length': `${text.length}` }), RELOAD);
+  await elapse(1);
+  const next = async () => assert.equal((await read(fresh('asked'))).length, text.length);
+  assert.equal(await timeOf(next), 0);
+});
+
 virtualTest('a write that hangs delays requests for three seconds in all', async () => {
   const { read } = await holdingOld({ storage: 'memory' });
   const plugins = [{ cacheWillUpdate: () => deferred().promise }];

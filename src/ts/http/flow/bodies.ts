@@ -84,7 +84,8 @@ export class SplitBody {
   async #run(): Promise<void> {
     try {
       for (;;) {
-        while (!this.#hasRoom()) {
+        // After the last byte only the end is left to read, and lookups wait for it.
+        while (this.#missing !== 0 && !this.#hasRoom()) {
           const woken = new Promise<void>((resolve) => (this.#wake = resolve));
           if (this.#caller && !isFull(this.#caller)) {
             // The caller waits for the store, which may never continue.

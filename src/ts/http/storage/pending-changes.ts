@@ -19,7 +19,8 @@ export class PendingChanges {
 
   /** Makes later lookups of `key` wait for `work`, during the next {@link STORAGE_WAIT_MS}. */
   add(key: string, work: Promise<unknown>): void {
-    const done = Promise.allSettled([this.wait(key), work]);
+    // Without the results, which would chain those of all overlapping changes.
+    const done = Promise.allSettled([this.wait(key), work]).then(() => undefined);
     const pending = { done, until: performance.now() + STORAGE_WAIT_MS };
     this.#byKey.set(key, pending);
     void done.then(() => {
