@@ -130,7 +130,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
 /// Runs the steps that search, at the length and with the combinations that CI has no time for.
 pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
     let steps = "searches,searches-more,js,js-twins,js-http,js-cluster,engines,gateways,browser,\
-                 browser-http,package,adapters,released,types,www,http-conformance";
+                 browser-http,package,adapters,released,types,www,http-conformance,docs,webkit";
     let test = Tool::new(project, "cargo").args(["xtask", "test", "--all", "--only", steps]);
     test.env("LONG_SEARCHES", "1").inherited()
 }

@@ -88,7 +88,7 @@ mod tests {
             ("tests/www/live.test.mjs", "www-more"),
             ("tests/js/local/store/keys.test.mjs", "js-release"),
             ("src/node/flags.rs", "node-threads"),
-            ("examples/nats/main.mjs", "engine-examples"),
+            ("examples/nats/main.mjs", "examples-more"),
             ("tests/cluster/wire.rs", "clippy-features"),
             ("tests/package/git-features.test.mjs", "git-features"),
             ("packaging/releases/SHA256SUMS", "installs"),

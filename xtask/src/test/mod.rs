@@ -15,6 +15,7 @@ mod sources;
 mod step;
 mod steps;
 
+use std::collections::HashMap;
 use std::num::NonZero;
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
@@ -48,7 +49,10 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     if request.is_all || request.steps.iter().any(|step| step.needs.contains(&Wait::Programs)) {
         require_unix()?;
     }
-    let run = Run { project, request, outcome: Mutex::default() };
+    // Read before anything is built, so that an edit during the run counts as untested.
+    let states =
+        request.steps.iter().filter_map(|step| Some((step.name, request.state(project, step)?)));
+    let run = Run { project, states: states.collect(), request, outcome: Mutex::default() };
     // More than there are cores: many steps wait for servers, browsers and cargo's lock.
     let most = available_parallelism().map_or(1, NonZero::get) + 2;
     let left =
@@ -89,6 +93,8 @@ fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
 struct Run<'a> {
     project: &'a Project,
     request: Request,
+    /// By the name of a step whose result is remembered: what it runs on.
+    states: HashMap<&'static str, String>,
     /// The tests so far, and the lines that describe their failures.
     outcome: Mutex<(Tally, Vec<String>)>,
 }
@@ -125,9 +131,7 @@ impl Run<'_> {
     fn step(&self, step: &Step) {
         let mut lines = self.request.commands(self.project, step);
         let stamp = Stamp::of(self.project, &format!("passed-{}", step.name));
-        let is_remembered =
-            !step.tier.is_thorough() && !step.from.is_empty() && !self.request.has_files();
-        let state = is_remembered.then(|| changed::state(self.project, step, &lines)).flatten();
+        let state = self.states.get(step.name).cloned();
         if self.request.is_all && state.as_ref().is_some_and(|state| stamp.is(state)) {
             lines.retain(|line| line.contains("{tests:"));
             if lines.is_empty() {

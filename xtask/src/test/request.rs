@@ -62,9 +62,11 @@ impl Request {
             || self.files.iter().any(|file| is_packed(file))
     }
 
-    /// Returns whether only some files of the steps run.
-    pub(super) fn has_files(&self) -> bool {
-        !self.files.is_empty()
+    /// Returns a fingerprint of what `step` runs on, if `--all` may rely on its result.
+    pub(super) fn state(&self, project: &Project, step: &Step) -> Option<String> {
+        let is_remembered =
+            !step.tier.is_thorough() && !step.from.is_empty() && self.files.is_empty();
+        is_remembered.then(|| changed::state(project, step, &self.commands(project, step)))?
     }
 
     /// Returns the commands to run of `step`.

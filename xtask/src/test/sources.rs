@@ -35,6 +35,10 @@ pub(super) const PACKAGE: &[&str] = &[
     "xtask/src/modules.rs",
 ];
 
+/// The tests of `npm test`, and what they import from elsewhere.
+pub(super) const JS_TESTS: &[&str] =
+    &["tests/js", "tests/golden", "tests/released", "packaging/releases", "examples/demo"];
+
 /// The packages that users install, and the pages that say how.
 pub(super) const INSTALL: &[&str] = &["packaging/releases", "README.md", "docs/start.md"];
 

@@ -2,7 +2,7 @@
 //! hold besides words, `test/count.rs` how tests are counted.
 
 use super::count::Counting::{ExitCode, Libtest, NodeTest, Xtask};
-use super::sources::{INSTALL, PACKAGE, RUST};
+use super::sources::{INSTALL, JS_TESTS, PACKAGE, RUST};
 use super::step::Step;
 use super::step::Tier::{Matrix, Npm, Quick, Wide};
 use super::step::Wait::{self, Cargo, Package, Programs};
@@ -205,7 +205,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
     },
     Step {
-        name: "http-conformance", about: "the outside suite of HTTP caches: fetch, proxy, worker",
+        name: "http-conformance", about: "the outside suite of HTTP caches: fetch and proxy",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
@@ -223,7 +223,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js", about: "the JavaScript API in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
+        from: &[PACKAGE, JS_TESTS],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/local/slots} \
@@ -234,7 +234,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js-twins", about: "random operations on the JavaScript API and its models",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
+        from: &[PACKAGE, JS_TESTS],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/js/local/model} {tests:tests/js/local/bytes} \
@@ -253,13 +253,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js-http", about: "the response cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
+        from: &[PACKAGE, JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
         name: "js-cluster", about: "the distributed cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
+        from: &[PACKAGE, JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {tests:tests/js/cluster}"],
     },
     Step {
@@ -347,7 +347,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js-release", about: "the files of `npm test` that have no seeds, on the release",
         tier: Matrix, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, &["tests/js"]],
+        from: &[PACKAGE, JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {plain-tests:tests/js}"],
     },
     Step {
@@ -361,10 +361,11 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
-        name: "engine-examples", about: "the examples of engines with --once, without pages",
+        name: "examples-more", about: "the demo on the release; the engines' examples with --once",
         tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         from: &[PACKAGE, RUST, &["examples"]],
         commands: &[
+            "node examples/demo.mjs",
             "node examples/nats/main.mjs --once",
             "node examples/valkey-cluster/main.mjs --once",
         ],
