@@ -36,22 +36,18 @@ jobs:
             npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
           fi
           sh -ex target/package/publish.sh
-      - uses: actions/upload-artifact@v7
-        with:
-          name: package
-          path: target/package/tidecache.tgz
   announce:
     needs: publish
     runs-on: ubuntu-latest
     permissions:
       contents: write # for the release
     steps:
-      - uses: actions/download-artifact@v8
+      - uses: actions/checkout@v7
         with:
-          name: package
+          persist-credentials: false
       - env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
-          mv tidecache.tgz "tidecache-${GITHUB_REF_NAME#v}.tgz"
-          gh release create "$GITHUB_REF_NAME" ./*.tgz --verify-tag --notes 'CHANGELOG.md has the changes.'
+          package="packaging/releases/tidecache-${GITHUB_REF_NAME#v}.tgz"
+          gh release create "$GITHUB_REF_NAME" "$package" --verify-tag --notes 'CHANGELOG.md has the changes.'

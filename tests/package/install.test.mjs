@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { installWithoutRust, packageNamedBy } from './lib/install.mjs';
 import { inRoot, run } from './lib/project.mjs';
 
-test('the first install command names the newest package of packaging/releases', async () => {
+test('the install command names the newest package of packaging/releases', async () => {
   const newest = (await readdir(inRoot('packaging/releases')))
     .filter((name) => name.endsWith('.tgz'))
     .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))

@@ -21,6 +21,8 @@ const inRoot = (...parts) => path.join(root, ...parts);
 const read = (name) => readFile(inRoot(name), 'utf8');
 const TARBALL = 'target/package/tidecache.tgz';
 const COMMANDS = 'target/package/publish.sh';
+/** What is published, so that npm and the repository have the same bytes. */
+const keptPackage = (version) => `packaging/releases/tidecache-${version}.tgz`;
 const NPM_LIST = 'packaging/npm-files.txt';
 
 /** What the crate holds beside its sources. */
@@ -80,6 +82,7 @@ async function checkVersions() {
     `CHANGELOG.md says nothing of ${version}, nor of what is unreleased`,
   );
   expect(isReleased && !hasLines, `CHANGELOG.md: "## ${version} - DATE" over what is unreleased`);
+  expect(existsSync(inRoot(keptPackage(version))), 'cargo xtask release --keep');
   const tags = (...words) => run('git', 'tag', '--list', ...words);
   const [tag, here] = [`v${version}`, ['--points-at', 'HEAD']];
   expect(tags(tag) === tags(tag, ...here), `${tag} is a tag of another commit already`);
@@ -106,7 +109,10 @@ async function checkManifests(packed) {
   expect(packed.repository !== undefined, 'pkg.json: repository, which provenance needs');
   expect(/^repository = /m.test(cargo), 'Cargo.toml: repository');
   const readme = await read('packaging/README.md');
-  expect(!readme.includes('not on npm yet'), 'both READMEs and docs/start.md: install from npm');
+  expect(
+    !readme.includes('not on npm yet'),
+    'both READMEs and docs/start.md: say that it is on npm',
+  );
 }
 
 /** What is packed is what is listed, for npm and for crates.io. */
@@ -144,14 +150,22 @@ function checkNodePackages(version) {
 }
 
 /**
- * Returns the commands that publish, in their order. The launcher follows its binaries, since npm
- * leaves out an optional dependency that is not there yet; and the crate, which its messages name.
- * @returns {string[]}
+ * Returns the commands that publish, in their order, each with one that succeeds if that is done.
+ * The launcher follows its binaries, since npm leaves out an optional dependency that is not there
+ * yet; and the crate, which its messages name.
+ * @param {string} version
  */
-function publishing() {
-  const tarballs = [...PACKAGES.map((name) => `${FOLDER}/${name}.tgz`), TARBALL];
-  const commands = tarballs.map((tarball) => `npm publish ./${tarball} --provenance`);
-  return ['cargo publish --package tidecache', ...commands];
+function publishing(version) {
+  const byNpm = (name, tarball) => ({
+    command: `npm publish ./${tarball} --provenance`,
+    isDone: `npm view ${name}@${version} version | grep -q .`,
+  });
+  const crate = {
+    command: 'cargo publish --package tidecache',
+    isDone: `cargo info --registry crates-io tidecache@${version}`,
+  };
+  const server = PACKAGES.map((name) => byNpm(name, `${FOLDER}/${name}.tgz`));
+  return [crate, ...server, byNpm('tidecache', keptPackage(version))];
 }
 
 function listTarball() {
@@ -182,9 +196,12 @@ async function main(options) {
   const isReady = failures.length === 0 && (options.includes('--dry-run') || pending.length === 0);
   if (isReady) {
     console.log(pending.length === 0 ? 'ready; in this order:' : 'after that, in this order:');
-    for (const command of publishing()) console.log(`        ${command}`);
+    const steps = publishing(packed.version);
+    for (const { command } of steps) console.log(`        ${command}`);
     console.log(`npm takes --provenance only in CI: push the tag v${packed.version} to run these`);
-    if (pending.length === 0) await writeFile(inRoot(COMMANDS), `${publishing().join('\n')}\n`);
+    // A registry takes a version once, so a second run goes on where the first has failed.
+    const lines = steps.map(({ command, isDone }) => `${isDone} || ${command}\n`);
+    if (pending.length === 0) await writeFile(inRoot(COMMANDS), lines.join(''));
   }
   process.exitCode = isReady ? 0 : 1;
 }

@@ -8,9 +8,9 @@ import path from 'node:path';
 import { examplesOf, withChecks } from './examples.mjs';
 import { inRoot, root, run, write } from './project.mjs';
 
-/** Resolves with the package that the first install command of a page names, from the root. */
+/** Resolves with the package that the first install command with a path names, from the root. */
 export async function packageNamedBy(page) {
-  const [command] = /^npm install .*$/m.exec(await readFile(inRoot(page), 'utf8'));
+  const [command] = /^npm install \/.*$/m.exec(await readFile(inRoot(page), 'utf8'));
   return command.replace('npm install /PATH/OF/THE/CLONE/', '');
 }
 
