@@ -45,6 +45,8 @@ export class Shop {
   /** The requests that have ended: `{ dueAt, endedAt, rows }`, or with `error` for `rows`. */
   answers = [];
   #agent = new http.Agent({ keepAlive: true, maxSockets: 256 });
+  /** Has open connections, on which no request of a visitor waits. */
+  #control = new http.Agent({ keepAlive: true });
   #apps = [];
   #sent = 0;
   /** The acknowledged writes of each product: `{ version, endedAt }`. */
@@ -121,8 +123,7 @@ export class Shop {
 
   /** Resolves with the answer of each process to `/health`, `/connected` or `/counts`. */
   askAll(route) {
-    // Without the agent, in whose queue the requests of visitors may wait.
-    return Promise.all(this.#apps.map((app) => ask(app, 'GET', route, false)));
+    return Promise.all(this.#apps.map((app) => ask(app, 'GET', route, this.#control)));
   }
 
   /** Resolves when both processes answer `true`. */
@@ -138,6 +139,7 @@ export class Shop {
 
   async stop() {
     this.#agent.destroy();
+    this.#control.destroy();
     for (const { child } of this.#apps) child.kill('SIGKILL');
     await Promise.all([...this.#apps.map(({ ended }) => ended), this.servers.stop()]);
   }
