@@ -397,11 +397,11 @@ impl Client {
         let store_step = self.inner.flights.next_step();
         let stored = self.fill(leader.key(), target, tags, &value).await;
         match &stored {
-            Ok(Some(true)) => ending.note = None,
+            Ok(Some(true)) => ending.set_stored(),
             Err(error) if !error.is_unavailable() => ending.note = Some(NOTE_EMPTY),
             _ => {}
         }
-        if ending.note.is_some() {
+        if !matches!(stored, Ok(Some(true))) {
             count(&self.inner.counts.unstored);
         }
         // After other failures than a change, another load could not be stored either.

@@ -104,6 +104,7 @@ struct Inner {
     flights: Flights,
     /// The markers that are being created or extended.
     marker_writes: Flights,
+    unnoted: Mutex<notes::Unnoted>,
     /// The beginning of all reserved keys.
     stem: String,
     /// `stale_while_revalidate` and `stale_if_error`, in whole milliseconds.
@@ -145,6 +146,7 @@ impl Client {
             backend,
             flights: Flights::default(),
             marker_writes: Flights::default(),
+            unnoted: Mutex::default(),
             stem: options.reserved_prefix.clone() + markers::STEM,
             windows: [options.stale_while_revalidate, options.stale_if_error].map(rounded_up),
             counts: Counts::default(),

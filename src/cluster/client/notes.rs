@@ -8,11 +8,13 @@
 
 use core::time::Duration;
 
+use hashbrown::HashMap;
+
 use super::backend::{Backend, Stored};
 use super::entry::{Entry, Freshness};
 use super::flights::Served;
 use super::value::Encoded;
-use super::{Client, ClientError, platform};
+use super::{Client, ClientError, lock, platform};
 use crate::cluster::Consistency;
 use crate::cluster::wire::Version;
 use crate::time::Instant;
@@ -47,18 +49,48 @@ pub(super) struct Ending<'a> {
     /// The key of the note; `None` for a load without the lease, which leaves none.
     name: Option<String>,
     begun: Instant,
-    /// The note's byte; `None` once the value is stored.
+    /// The note's byte; `None` once the waiting clients can read the value.
     pub(super) note: Option<u8>,
+}
+
+impl Ending<'_> {
+    /// A value that ends sooner than its load took may be gone before the waiting clients look.
+    pub(super) fn set_stored(&mut self) {
+        let served = self.client.ttl.saturating_add(self.client.inner.windows[0]);
+        self.note = (served < self.duration()).then_some(NOTE_LOST);
+    }
+
+    fn duration(&self) -> Duration {
+        platform::now().instant.saturating_since(self.begun)
+    }
 }
 
 impl Drop for Ending<'_> {
     fn drop(&mut self) {
         if let (Some(name), Some(note)) = (self.name.take(), self.note)
-            && platform::now().instant >= self.begun + NOTED_LOAD_MIN
+            && lock(&self.client.inner.unnoted).is_note_due(&name, self.duration())
         {
             let client = self.client.clone();
             let _ = platform::spawn(async move { client.put_note(&name, note).await });
         }
+    }
+}
+
+/// By the key of their note, how long the loads that left none have taken together.
+#[derive(Default)]
+pub(super) struct Unnoted(HashMap<String, Duration>);
+
+impl Unnoted {
+    /// Whether a load leaves its note. Short ones add up, or a busy client could keep the lease.
+    fn is_note_due(&mut self, name: &str, load: Duration) -> bool {
+        let sum = load + self.0.remove(name).unwrap_or_default();
+        if self.0.len() == UNNOTED_MAX {
+            self.0.clear();
+        }
+        if sum < NOTED_LOAD_MIN {
+            self.0.insert(name.into(), sum);
+        }
+        sum >= NOTED_LOAD_MIN
     }
 }
 
@@ -131,5 +163,21 @@ const NOTE_TTL: Duration = Duration::from_secs(2);
 pub(super) const NOTE_EMPTY: u8 = 1;
 /// The note of a load that has failed, or that a change has overtaken.
 const NOTE_LOST: u8 = 2;
-/// A shorter load leaves no note: its queue is short, and most loads have no waiter.
+/// Most loads have no waiter, so shorter ones leave a note only when they add up to this.
 const NOTED_LOAD_MIN: Duration = Duration::from_millis(20);
+/// For how many keys their times are remembered.
+const UNNOTED_MAX: usize = 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_loads_of_one_key_add_up_to_a_note_and_few_keys_are_remembered() {
+        let (mut unnoted, short) = (Unnoted::default(), NOTED_LOAD_MIN / 2);
+        let due = ["a", "b", "a", "a", "a"].map(|name| unnoted.is_note_due(name, short));
+        assert_eq!(due, [false, false, true, false, true]);
+        assert!((0..3 * UNNOTED_MAX).all(|name| !unnoted.is_note_due(&name.to_string(), short)));
+        assert!(unnoted.0.len() <= UNNOTED_MAX);
+    }
+}

@@ -4,6 +4,7 @@ use std::future::pending;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
@@ -81,6 +82,18 @@ async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client]) {
         join(calls, end).await.0
     };
     assert_eq!(join(waiting, later).await, (vec![Ok(1); 2], vec![Ok(2); 2]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_value_that_ends_sooner_than_its_load_took_leaves_a_note() {
+    let mut peer = Peer::start("redis", &[]);
+    let cache = peer.client();
+    let load = || let_time_pass(30).map(|()| 1);
+    assert_eq!(cache.get_with("lasting", load()).await, Ok(1));
+    let sets = calls_of(&mut peer, "set");
+    assert_eq!(cache.with_ttl(Duration::from_millis(1)).get_with("brief", load()).await, Ok(1));
+    until("the note is written", async || calls_of(&mut peer, "set") > 2 * sets).await;
+    assert_eq!(cache.stats().unstored, 0);
 }
 
 /// Returns how often Redis has run a command.

@@ -287,6 +287,21 @@ test('a refresh whose new tag cannot be confirmed keeps the stale value, and the
   assert.equal(await b.get('k'), 'newest');
 });
 
+test('clients that each make one call refresh an entry whose loader begins to add tags', async ({
+  a,
+  open,
+}) => {
+  const how = { ttl: 50, staleWhileRevalidate: '1h' };
+  await a.set('k', 'old', how);
+  const values = [];
+  for (const pauseMs of [100, 2000, 100]) {
+    await elapse(pauseMs);
+    const adding = ({ setOptions }) => (setOptions({ tags: ['t'] }), 'new');
+    values.push(await open().getOrSet('k', adding, how));
+  }
+  assert.deepEqual(values, ['old', 'old', 'new']);
+});
+
 test('a refresh keeps the stale value if a tag that only the new value has is invalidated', async ({
   a,
   b,

@@ -50,6 +50,28 @@ test('after two loads that fail or are overtaken, all that waited load at once',
   }
 });
 
+test('short loads add up to a note, so that a busy client does not keep the lease', async ({
+  a,
+  b,
+}) => {
+  let isBusy = true;
+  const busy = async () => {
+    while (isBusy) await a.getOrSet('k', slow(15));
+  };
+  const waiting = async () => {
+    await elapse(1);
+    const how = { timeout: 500, staleIfError: 1 };
+    return timeOf(() => b.getOrSet('k', slow(15), how)).finally(() => (isBusy = false));
+  };
+  const [ms] = await Promise.all([waiting(), busy()]);
+  assert.ok(ms < 150, `${ms} ms`);
+});
+
+test('two values that end before the waiters look free them too', async ({ open }) => {
+  const loads = await loadsOf(eight(open), (it) => it.getOrSet('k', slow(LOAD_MS, 1), { ttl: 1 }));
+  assert.ok(loads < 4, `${loads} loads`);
+});
+
 test('after one failure one client loads, and the others get its value', async ({ a, open }) => {
   const failing = assert.rejects(a.getOrSet('k', slow(LOAD_MS, DOWN)), DOWN);
   await elapse(10);

@@ -28,5 +28,5 @@ export const NOTE_MS = 2000;
 export const NOTE_EMPTY = 1;
 /** The note of a load that has failed, or that a change has overtaken. */
 export const NOTE_LOST = 2;
-/** A shorter load leaves no note: its queue is short, and most loads have no waiter. */
+/** Most loads have no waiter, so shorter ones leave a note only when they add up to this. */
 export const NOTED_LOAD_MS_MIN = 20;
