@@ -115,7 +115,9 @@ async function run(http, { storage, options, steps }, pauses) {
   const clock = manualClock(Date.UTC(2026, 0, 1));
   const resources = {};
   const seen = { errors: [] };
-  const on = ({ type, reason }) => type === 'error' && seen.errors.push(reason);
+  // Each opening reports that this browser has no IndexedDB.
+  const on = ({ type, reason }) =>
+    type === 'error' && !reason.includes('indexedDB') && seen.errors.push(reason);
   const all = { ...options, clock, on, storage: STORAGES[storage]() };
   let cache = http.createCache(all);
   const close = async (id) => {
