@@ -10,7 +10,7 @@
  * reads, and prerendered files record nothing, so each new path would reload all shared data.
  */
 
-import { WRAP_HOST } from '../base/common-cache.js';
+import { OUTAGE_HOST, WRAP_HOST, type OutageHost } from '../base/common-cache.js';
 import { asEntry, fitKey, forEver, type CacheLike } from './cache-like.js';
 
 /** When a tag was revalidated, and when the entries from before that expire. */
@@ -241,6 +241,15 @@ export function recordsOf(cache: LoadingCache): Entries {
     set: (key, value) => shared.set(key, value, WRITE),
     delete: (key) => shared.delete(key, WRITE),
   });
+}
+
+/** Returns the cache's rules for an outage, which the calls of {@link recordsOf} ignore. */
+export function outageOf(cache: object, { run }: Entries): OutageHost {
+  const host = (cache as { [OUTAGE_HOST]?: () => OutageHost | undefined })[OUTAGE_HOST]?.();
+  return {
+    check: () => run(() => host?.check()),
+    attempt: (work) => (host === undefined ? work() : run(() => host.attempt(work))),
+  };
 }
 
 const WRITE = { whenUnavailable: 'fail' } as const;

@@ -8,12 +8,14 @@
  * A read never rejects: Next would answer with an error, or leave the page pending for ever.
  */
 
+import type { OutageHost } from '../base/common-cache.js';
 import { checkNames, readFlag } from '../base/options.js';
 import { buffers, isA, isBuffer, nodeBuiltin, nodeGlobals } from '../base/platform.js';
 import { KeyedQueue } from '../base/single-flight.js';
 import { LogLimiter, say } from '../base/warning.js';
 import type { CacheLike } from './cache-like.js';
 import {
+  outageOf,
   outside,
   preciseNow,
   recordsOf,
@@ -146,6 +148,7 @@ class Pages {
   readonly #entries: Entries;
   readonly #records: Entries;
   readonly #markers: TagMarkers;
+  readonly #outage: OutageHost;
   readonly #hasProfiles: boolean;
   /** A write first waits for its markers, and later calls for its key must not overtake it. */
   readonly #writes = new KeyedQueue();
@@ -160,6 +163,7 @@ class Pages {
       wrap: (record) => ({ lastModified: 0, value: EMPTY_PAGE, tags: [], record }),
       unwrap: (entry: { record: unknown }) => entry.record,
     });
+    this.#outage = outageOf(cache, this.#entries);
     this.#hasProfiles = hasProfiles;
   }
 
@@ -170,6 +174,7 @@ class Pages {
     context: NextContext,
     built?: BuiltPages,
   ): Promise<NextEntry | null> {
+    this.#outage.check();
     await this.#writes.turn(name);
     const held = await this.#entries.get(KEY + name);
     const found =
@@ -200,29 +205,38 @@ class Pages {
   }
 
   set(key: string, value: unknown, context: NextContext): Promise<void> {
-    const now = this.#now();
-    return this.#writes.run(key, () => this.#write(key, value, context, now));
+    // Before its turn, or in an outage the timeouts of all writes of a key would add up.
+    const preparing = this.#prepare(value, context);
+    preparing.catch(() => undefined);
+    return this.#writes.run(key, async () => {
+      const entry = await preparing;
+      if (entry === undefined) {
+        await this.#entries.delete(KEY + key);
+        return;
+      }
+      // `null` is `notFound`. Older versions throw for such an entry, and read a number as a miss.
+      if (value === null) {
+        await this.#entries.keep(NOT_FOUND + key, entry);
+      }
+      await this.#entries.keep(KEY + key, value === null ? 404 : entry);
+    });
   }
 
-  async #write(key: string, value: unknown, context: NextContext, now: number): Promise<void> {
+  /** Resolves with the entry for a value; with `undefined` if the key is to be removed instead. */
+  async #prepare(value: unknown, context: NextContext): Promise<Stored<NextEntry> | undefined> {
     const { cacheControl } = context;
     if (value === undefined || (value === null && cacheControl === undefined)) {
-      await this.#entries.delete(KEY + key);
-      return;
+      return undefined;
     }
     const tags = [...(context.tags ?? []), ...tagsOf(value ?? {})];
-    const entry: Stored<NextEntry> = {
-      lastModified: now,
+    const entry = {
+      lastModified: this.#now(),
       value: value ?? EMPTY_PAGE,
       tags,
       ...(cacheControl !== undefined && { cacheControl }),
-      epoch: await this.#markers.prepare(tags),
     };
-    // `null` is `notFound`. Older versions throw for such an entry, and read a number as a miss.
-    if (value === null) {
-      await this.#entries.keep(NOT_FOUND + key, entry);
-    }
-    await this.#entries.keep(KEY + key, value === null ? 404 : entry);
+    const epoch = await this.#outage.attempt(() => this.#markers.prepare(tags));
+    return epoch === undefined ? undefined : { ...entry, epoch };
   }
 
   revalidate(tags: readonly string[], durations?: { expire?: number }): Promise<void> {
@@ -402,6 +416,7 @@ class Results {
   readonly #entries: Entries;
   readonly #records: Entries;
   readonly #markers: TagMarkers;
+  readonly #outage: OutageHost;
   /** The last `set` of each key that has not ended. */
   readonly #sets = new Map<string, Promise<unknown>>();
 
@@ -412,9 +427,11 @@ class Results {
       wrap: (record) => [0, 0, record],
       unwrap: (value: unknown[]) => value[2],
     });
+    this.#outage = outageOf(cache, this.#entries);
   }
 
   async get(key: string, softTags: readonly string[]): Promise<NextUseCacheEntry | undefined> {
+    this.#outage.check();
     await this.#sets.get(key);
     const held = (await this.#entries.get(RESULT + key)) as StoredResult | undefined;
     if (!held || held.expire < 0 || preciseNow() > held.timestamp + held.revalidate * 1000) {
@@ -451,13 +468,16 @@ class Results {
     // A stream that fails is a render that has failed, which Next reports itself.
     const bytes = await new Response(entry.value).arrayBuffer().catch(() => undefined);
     if (bytes !== undefined && entry.expire !== 0) {
-      const epoch = await this.#markers.prepare(entry.tags);
-      await this.#entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch });
+      const epoch = await this.#outage.attempt(() => this.#markers.prepare(entry.tags));
+      await (epoch === undefined
+        ? this.#entries.delete(RESULT + key)
+        : this.#entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch }));
     }
   }
 
   /** Resolves with the latest time at which one of the tags expires; 0 if there is none. */
   async expiration(tags: readonly string[]): Promise<number> {
+    this.#outage.check();
     return Math.max(0, ...(await this.#markersOf(tags)).map(({ times }) => times[1]));
   }
 

@@ -6,6 +6,17 @@
 import { describe, wrongType } from './errors.js';
 import type { AvailabilityOptions } from './types.js';
 
+/** The options of a read that both classes take. */
+export type Reading = AvailabilityOptions;
+/** Those of a write or a removal. */
+export type Changing = Pick<AvailabilityOptions, 'whenUnavailable'>;
+/** Options in the place of a default value, which `{}` is. */
+export type SomeAvailability = Reading &
+  (Required<Changing> | Required<Omit<Reading, keyof Changing>>);
+
+/** The names of the options of a read on a `DistributedCache`. */
+export const OF_READS = ['consistency', 'whenUnavailable', 'timeout', 'signal'];
+
 const isReaction = (given: unknown): boolean => given === 'fail' || given === 'load';
 const isConsistency = (given: unknown): boolean =>
   given === 'one' || given === 'quorum' || given === 'all';
@@ -20,8 +31,13 @@ export function checkAvailability({ whenUnavailable, consistency }: Availability
   }
 }
 
-/** Whether an argument sets one of them, and so is neither a default value nor a mistake. */
+/** Whether an argument is options that set one of them, and so no default value or mistake. */
 export function setsAvailability(given: unknown): boolean {
   const { whenUnavailable, consistency } = Object(given) as AvailabilityOptions;
-  return isReaction(whenUnavailable) || isConsistency(consistency);
+  return (isReaction(whenUnavailable) || isConsistency(consistency)) && hasOnlyOptions(given!);
+}
+
+/** Whether an object has no other fields than the options of a read. */
+export function hasOnlyOptions(given: object): boolean {
+  return Object.keys(given).every((name) => OF_READS.includes(name));
 }

@@ -1,5 +1,7 @@
 /** What `TTLCache` and `DistributedCache` have in common. */
 
+/* eslint-disable @typescript-eslint/unified-signatures -- `map` sees the last signature. */
+import type { Changing, Reading, SomeAvailability } from './availability.js';
 import type { BatchLoaderOf } from './batch.js';
 import type { Loaded } from './load-types.js';
 import type {
@@ -13,7 +15,7 @@ import type {
 } from './types.js';
 
 type Storing = Pick<SetOptions, 'ttl' | 'tags' | 'staleWhileRevalidate' | 'staleIfError'>;
-type Writing = Storing & Pick<AvailabilityOptions, 'whenUnavailable'>;
+type Writing = Storing & Changing;
 type Loading<V> = Duration | Date | CommonLoadOptions<V>;
 type CommonLoader<V, R = V> = (context: CommonContext<V>) => R | PromiseLike<R>;
 type Counter = 'hits' | 'misses' | 'hitRate' | 'staleHits' | 'loads' | 'loadErrors' | 'coalesced';
@@ -52,8 +54,10 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Resolves with the value, or `undefined` on a miss. */
   get(key: Key): Promise<V | undefined>;
   /** Resolves with the value, or `defaultValue` on a miss. */
+  get<D>(key: Key, defaultValue: D, options: Reading): Promise<V | D>;
   get<D>(key: Key, defaultValue: D): Promise<V | D>;
   /** Resolves with the value; rejects with `ERR_CACHE_KEY_NOT_FOUND` on a miss. */
+  getOrThrow(key: Key, options: Reading): Promise<V>;
   getOrThrow(key: Key): Promise<V>;
   /** Resolves with an entry and its deadline; with a stale one only if `allowStale` is true. */
   getEntry(
@@ -62,9 +66,12 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   ): Promise<Entry<V> | undefined>;
   /** Resolves with a value or `undefined` for each key. */
   getMany(keys: Iterable<Key>): Promise<Map<Key, V | undefined>>;
+  getMany(keys: Iterable<Key>, options: SomeAvailability): Promise<Map<Key, V | undefined>>;
   /** Resolves with a value or `defaultValue` for each key. */
+  getMany<D>(keys: Iterable<Key>, defaultValue: D, options: Reading): Promise<Map<Key, V | D>>;
   getMany<D>(keys: Iterable<Key>, defaultValue: D): Promise<Map<Key, V | D>>;
   /** Resolves with whether a fresh entry is held. */
+  has(key: Key, options: Reading): Promise<boolean>;
   has(key: Key): Promise<boolean>;
   /** Stores a value; resolves with whether it was stored. */
   set(key: Key, value: V, ttlOrOptions?: Duration | Date | Writing): Promise<boolean>;
@@ -90,16 +97,24 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
     options?: Loading<V>,
   ): Promise<Map<Key, V | undefined>>;
   /** Restarts the TTL of an entry; resolves with whether there is one. */
+  touch(key: Key, ttl: Duration | Date | undefined, options: Changing): Promise<boolean>;
   touch(key: Key, ttl?: Duration | Date): Promise<boolean>;
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
+  expire(key: Key, options: Changing): Promise<boolean>;
   expire(key: Key): Promise<boolean>;
   /** Removes an entry; resolves with whether one was held. */
+  delete(key: Key, options: Changing): Promise<boolean>;
   delete(key: Key): Promise<boolean>;
   /** Removes several entries; resolves with how many were held. */
+  deleteMany(keys: Iterable<Key>, options: Changing): Promise<number>;
   deleteMany(keys: Iterable<Key>): Promise<number>;
   /** Removes all entries with one of these tags. The two classes count differently. */
+  invalidateTags(
+    ...tagsAndOptions: [...tags: string[], options: Required<Changing>]
+  ): Promise<number>;
   invalidateTags(...tags: string[]): Promise<number>;
   /** Removes all entries. */
+  clear(options: Changing): Promise<void>;
   clear(): Promise<void>;
   /** Returns a part of this cache with its own keys, statistics and `clear`. */
   namespace(name: string, defaults?: Duration | (Storing & AvailabilityOptions)): CommonCache<V>;
@@ -123,6 +138,17 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
  * since `withCache` is in another entry of the package.
  */
 export const WRAP_HOST = /* @__PURE__ */ Symbol.for('tidecache.wrapHost');
+
+/** The method by which a `DistributedCache` returns its {@link OutageHost}. */
+export const OUTAGE_HOST = /* @__PURE__ */ Symbol.for('tidecache.outageHost');
+
+/** Lets work that consists of calls with `'fail'` follow the cache's own `whenUnavailable`. */
+export interface OutageHost {
+  /** With `'load'`, throws the last failure while the breaker is open. */
+  check(): void;
+  /** Settles as `work` does, or with `undefined` where a read of the cache would be a miss. */
+  attempt<T>(work: () => Promise<T>): Promise<T | undefined>;
+}
 
 /** What `withCache` and `cached` need of a cache besides its public methods. */
 export interface WrapHost {

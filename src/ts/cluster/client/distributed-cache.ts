@@ -1,7 +1,7 @@
 /** `DistributedCache`: the public client of a cluster. */
 
 import { setsAvailability } from '../../base/availability.js';
-import { WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
+import { OUTAGE_HOST, WRAP_HOST, type WrapHost } from '../../base/common-cache.js';
 import { supportUsing } from '../../base/dispose.js';
 import { CacheError, CacheKeyError, className, describe, wrongType } from '../../base/errors.js';
 import { asOptions, readKeys, readPairs } from '../../base/inputs.js';
@@ -154,6 +154,9 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
         fitTag,
       };
     };
+    const outageHost = function (this: object): object | undefined {
+      return #scope in this ? this.#operations.outage.hostOf(this.#scope) : undefined;
+    };
     const fitOwnKey = function (this: object, prefix: string, key: string): string {
       return #scope in this ? fitKey(this.#scope.prefix, prefix, key) : key;
     };
@@ -178,6 +181,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
     };
     Object.defineProperties(DistributedCache.prototype, {
       [WRAP_HOST]: { value: wrapHost },
+      [OUTAGE_HOST]: { value: outageHost },
       [Symbol.for('tidecache.metrics')]: { value: metrics },
       [Symbol.for('tidecache.fitKey')]: { value: fitOwnKey },
       [Symbol.for('tidecache.asEntry')]: { value: asEntry },

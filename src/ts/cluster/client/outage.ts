@@ -7,6 +7,7 @@
  */
 
 import { setIdleTimer } from '../../base/clock.js';
+import type { OutageHost } from '../../base/common-cache.js';
 import { CacheSerializationError } from '../../base/errors.js';
 import type { Key } from '../../base/types.js';
 import { abortable, checkAborted, within } from '../../base/waiting.js';
@@ -14,7 +15,7 @@ import { PROBE_MS } from '../../wasm/numbers/links.js';
 import { closedError } from '../links/errors.js';
 import type { Backend, EncodedKey } from './backend.js';
 import { Breaker, isUnavailable, refusalOf } from './breaker.js';
-import { readReading, type CheckedCall } from './call-options.js';
+import { readCall, readReading, type CheckedCall } from './call-options.js';
 import { Debts, type Removal } from './debts.js';
 import type { Scope } from './scope.js';
 import { encodedKey, type Settings } from './settings.js';
@@ -128,6 +129,19 @@ export class Outage<V> {
       }
       return undefined;
     });
+  }
+
+  /** Returns what an adapter needs to follow the `whenUnavailable` of a cache or namespace. */
+  hostOf(scope: Scope<V>): OutageHost {
+    const call = readCall(scope.settings);
+    return {
+      check: () => {
+        if (call.loadsWhenUnavailable) {
+          this.checkBreaker(undefined);
+        }
+      },
+      attempt: (work) => this.send({ scope }, call, work),
+    };
   }
 
   /** Resolves when the backend has answered a request that was sent after this call began. */
