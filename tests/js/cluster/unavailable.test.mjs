@@ -125,6 +125,11 @@ test('the nearest consistency wins', async ({ open }) => {
   assert.equal(await usesCopies(() => exact.getOrThrow('k', { consistency: 'one' })), true);
 });
 
+test('a default value of getMany may have a field whenUnavailable', async ({ other }) => {
+  const fallback = { service: 'search', whenUnavailable: 'load' };
+  assert.equal((await other.getMany(['x'], fallback)).get('x'), fallback);
+});
+
 test('mistakes, aborts, connect and a closed cache reject in an outage', async ({ open }) => {
   const network = await open();
   const { cache } = network;

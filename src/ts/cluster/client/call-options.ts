@@ -1,6 +1,6 @@
 /** Checks the options of a distributed cache's calls, by the rules of local caches. */
 
-import { checkAvailability } from '../../base/availability.js';
+import { checkAvailability, hasOnlyOptions, OF_READS } from '../../base/availability.js';
 import { CacheError } from '../../base/errors.js';
 import { asOptions, checkSignal, milliseconds, spanOf } from '../../base/inputs.js';
 import { defaultsOf, lifetimeOf, type Lifetime } from '../../base/lifetime.js';
@@ -77,7 +77,6 @@ const UNSUPPORTED = /* @__PURE__ */ Object.entries({
 const CONDITIONS = ['ifAbsent', 'ifVersion'];
 const OF_ENTRIES = ['ttl', 'tags', 'staleWhileRevalidate', 'staleIfError'];
 const OF_CALLS = ['whenUnavailable', 'timeout', 'signal'];
-const OF_READS = /* @__PURE__ */ ['consistency'].concat(OF_CALLS);
 const OF_WRITES = /* @__PURE__ */ OF_ENTRIES.concat(CONDITIONS, OF_CALLS);
 const OF_NAMESPACES = /* @__PURE__ */ OF_ENTRIES.concat(
   'ifAbsent',
@@ -138,18 +137,14 @@ export function readReading(
 
 /** Returns an argument if it is options. Anything else in its place is a surplus argument. */
 export function optionsIn(given: unknown): ReadOptions | undefined {
-  const isOptions =
-    areReadOptions(given) && Object.keys(given).every((name) => OF_READS.includes(name));
-  return isOptions ? given : undefined;
+  return areReadOptions(given) && hasOnlyOptions(given) ? given : undefined;
 }
 
 /** Whether the second of two arguments of `getMany` is its options, and not a default value. */
 export function areReadOptions(given: unknown): given is ReadOptions {
   const isRecord = Object.prototype.toString.call(given) === '[object Object]';
-  return (
-    isRecord &&
-    (Object.keys(given!).length === 0 || OF_READS.some((name) => name in (given as object)))
-  );
+  const isIn = (name: string): boolean => name in (given as object);
+  return isRecord && (['consistency', 'timeout', 'signal'].some(isIn) || hasOnlyOptions(given!));
 }
 
 /**

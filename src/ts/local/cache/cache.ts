@@ -7,7 +7,9 @@
  * or `clear` does not wait for them, and cancels the sets of its keys whose hooks still run.
  */
 
+/* eslint-disable @typescript-eslint/unified-signatures -- `map` sees the last signature. */
 import { setsAvailability } from '../../base/availability.js';
+import type { Changing, Reading, SomeAvailability } from '../../base/availability.js';
 import { supportUsing } from '../../base/dispose.js';
 import {
   CacheError,
@@ -24,7 +26,6 @@ import { isMapCallback, stackOf, unlessMapIndex } from '../../base/mapped-calls.
 import { checkNames, needFunction, readOptions, readString } from '../../base/options.js';
 import { warnOfSurplus } from '../../base/surplus.js';
 import type {
-  AvailabilityOptions,
   CacheEvents,
   CacheOptions,
   CacheStats,
@@ -205,6 +206,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   /** The same, for callers that know the type of the value more exactly than the cache. */
   get<T extends V>(key: Key): Promise<T | undefined>;
   /** Resolves with the value, or `defaultValue` on a miss. Counts a hit or miss, and is a use. */
+  get<D>(key: Key, defaultValue: D, options: Reading): Promise<V | D>;
   get<D>(key: Key, defaultValue: D): Promise<V | D>;
   async get<D>(key: Key, defaultValue?: D, list?: unknown): Promise<V | D | undefined> {
     const view = this.#view ?? this.#openView();
@@ -222,6 +224,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    * Resolves with the value. Counts a hit or miss, and is a use.
    * @throws {CacheKeyError} `ERR_CACHE_KEY_NOT_FOUND`: no valid entry is held.
    */
+  getOrThrow(key: Key, options: Reading): Promise<V>;
+  getOrThrow(key: Key): Promise<V>;
   async getOrThrow(key: Key): Promise<V> {
     warnOfSurplus('getOrThrow', 1, arguments);
     const value = await this.get(key);
@@ -239,7 +243,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
    */
   async getEntry(
     key: Key,
-    options: { touch?: boolean; allowStale?: boolean } & AvailabilityOptions = {},
+    options: { touch?: boolean; allowStale?: boolean } & Reading = {},
   ): Promise<Entry<V> | undefined> {
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#scope.view(store).getEntry(key, options);
@@ -260,6 +264,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Whether a valid entry is held. Neither counted nor a use. */
+  has(key: Key, options: Reading): Promise<boolean>;
+  has(key: Key): Promise<boolean>;
   async has(key: Key): Promise<boolean> {
     warnOfSurplus('has', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
@@ -267,16 +273,16 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Removes an entry; resolves with whether a valid one was held. */
+  delete(key: Key, options: Changing): Promise<boolean>;
+  delete(key: Key): Promise<boolean>;
   async delete(key: Key): Promise<boolean> {
     warnOfSurplus('delete', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.delete(this.#scope.keyOf(key)));
   }
 
-  /**
-   * Restarts the TTL of an entry, with the cache's default TTL or the given one; resolves with
-   * false if no valid entry is held. Not a use.
-   */
+  /** Restarts an entry's TTL with `ttl` or the default; false if none is valid. Not a use. */
+  touch(key: Key, ttl: Duration | Date | undefined, options: Changing): Promise<boolean>;
   touch(key: Key, ttl?: Duration | Date | { ttl?: Duration }): Promise<boolean>;
   async touch(key: Key, ttl?: SetHow, list?: unknown): Promise<boolean> {
     warnOfSurplus('touch', 2, arguments);
@@ -296,7 +302,9 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
 
   /** Resolves with a value or `undefined` for each key, in the order of the keys. */
   getMany(keys: Iterable<Key>): Promise<Map<Key, V | undefined>>;
+  getMany(keys: Iterable<Key>, options: SomeAvailability): Promise<Map<Key, V | undefined>>;
   /** Resolves with a value or `defaultValue` for each key, in the order of the keys. */
+  getMany<D>(keys: Iterable<Key>, defaultValue: D, options: Reading): Promise<Map<Key, V | D>>;
   getMany<D>(keys: Iterable<Key>, defaultValue: D): Promise<Map<Key, V | D>>;
   async getMany<D>(
     keys: Iterable<Key>,
@@ -348,6 +356,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Removes several entries; resolves with how many valid ones were held. */
+  deleteMany(keys: Iterable<Key>, options: Changing): Promise<number>;
+  deleteMany(keys: Iterable<Key>): Promise<number>;
   async deleteMany(keys: Iterable<Key>): Promise<number> {
     warnOfSurplus('deleteMany', 1, arguments);
     const wanted = readKeys(keys);
@@ -381,7 +391,6 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     options?: LoadHow<V>,
   ): Promise<V | undefined>;
   // TypeScript's `ReturnType` uses the last signature, so the oldest one stays last.
-  // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSet(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<V>;
   getOrSet(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<V> {
     // Not `async`, which would wrap the Promise of each load in another.
@@ -415,7 +424,6 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     loader: LoaderOf<V, V | undefined>,
     options?: LoadHow<V>,
   ): Promise<Loaded<V | undefined>>;
-  // eslint-disable-next-line @typescript-eslint/unified-signatures
   getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadOptions<V>): Promise<Loaded<V>>;
   async getOrSetEntry(key: Key, loader: Loader<V>, options?: LoadHow<V>): Promise<Loaded<V>> {
     warnOfSurplus('getOrSetEntry', 3, arguments);
@@ -511,6 +519,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Ends the TTL of an entry; its stale windows begin. Resolves with whether it was fresh. */
+  expire(key: Key, options: Changing): Promise<boolean>;
+  expire(key: Key): Promise<boolean>;
   async expire(key: Key): Promise<boolean> {
     warnOfSurplus('expire', 1, arguments);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
@@ -645,6 +655,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Removes all entries in one step. Counters stay. */
+  clear(options: Changing): Promise<void>;
+  clear(): Promise<void>;
   async clear(): Promise<void> {
     warnOfSurplus('clear', 0, arguments);
     this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready())).clear();
@@ -652,8 +664,11 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Removes all entries with one of these tags, in all namespaces; resolves with their number. */
-  async invalidateTags(...tags: string[]): Promise<number> {
-    const wanted = readTags(setsAvailability(tags.at(-1)) ? tags.slice(0, -1) : tags);
+  invalidateTags(...given: [...tags: string[], options: Required<Changing>]): Promise<number>;
+  invalidateTags(...tags: string[]): Promise<number>;
+  async invalidateTags(...given: unknown[]): Promise<number> {
+    const tags = setsAvailability(given.at(-1)) ? given.slice(0, -1) : given;
+    const wanted = readTags(tags as string[]);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.invalidateTags(wanted));
   }

@@ -59,7 +59,8 @@ test('a value that a distributed cache would refuse is refused', async () => {
 
 test('other default values of getMany stay default values', async () => {
   const cache = new TTLCache();
-  const soup = { consistency: 'thick' };
-  assert.equal((await cache.getMany(['x'], soup)).get('x'), soup);
+  for (const fallback of [{ consistency: 'thick' }, { host: 'db', consistency: 'quorum' }]) {
+    assert.equal((await cache.getMany(['x'], fallback)).get('x'), fallback);
+  }
   assert.equal((await cache.getMany(['x'], BOTH, {})).get('x'), BOTH);
 });
