@@ -2,13 +2,16 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
+import { createCluster, createSentinel } from 'redis';
+
 import { Line } from '../../benches/js/links-line.mjs';
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { redisNode } from '../../pkg/redis-node.js';
 import { longer } from '../js/lib/random.mjs';
-import { until } from '../lib/wait.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { newCache } from './lib/caches.mjs';
@@ -148,6 +151,59 @@ for (const library of longer(['node-redis', 'ioredis'], Object.keys(LIBRARIES)))
     });
   });
 }
+
+test('a wrong password of a Cluster, with Sentinel or of a redisNode is not hidden', async (t) => {
+  const [host, password] = ['127.0.0.1', 'wrong'];
+  const master = await RedisServers.start(PROGRAMS.redis, ['requirepass right']);
+  const watch = [`sentinel monitor main ${host} ${master.port} 1`, 'sentinel auth-pass main right'];
+  const sentinels = await RedisServers.start(PROGRAMS.redis, watch);
+  t.after(() => Promise.all([master.stop(), sentinels.stop()]));
+  const clients = [
+    // The login fails before the client asks for slots.
+    createCluster({ rootNodes: [{ socket: { host, port: master.port } }], defaults: { password } }),
+    createSentinel({
+      name: 'main',
+      sentinelRootNodes: [{ host, port: sentinels.port }],
+      nodeClientOptions: { password },
+    }),
+  ];
+  const single = LIBRARIES.ioredis.single(master.port, { password });
+  const backends = [
+    ...clients.map((client) => [{ engine: redisEngine({ client }) }, /WRONGPASS/]),
+    [{ nodes: [redisNode({ client: single.client })] }, /token/],
+  ];
+  const caches = backends.map(([backend]) => newCache({ ...backend, ...HASTY }));
+  try {
+    await Promise.all(caches.map((cache, at) => assertRefused(cache, backends[at][1])));
+  } finally {
+    await Promise.all(caches.map((cache) => cache.close()));
+    single.end();
+    await Promise.allSettled(clients.map(async (client) => client.destroy()));
+  }
+});
+
+test('an owed clear that takes longer than the timeout gets more time', async (t) => {
+  const servers = await RedisServers.start(PROGRAMS.redis);
+  const { client, end } = LIBRARIES['node-redis'].single(servers.port);
+  const { sendCommand } = client;
+  // As on a server with millions of other keys. A clear searches twice.
+  client.sendCommand = async function (words, options) {
+    await (words[0] === 'SCAN' && letTimePass(HASTY.timeout * 0.6));
+    return sendCommand.call(this, words, options);
+  };
+  const cache = newCache({ engine: redisEngine({ client }), ...HASTY });
+  t.after(() =>
+    cache
+      .close()
+      .finally(end)
+      .finally(() => servers.stop()),
+  );
+  await until('it is stored', () => cache.set('k', 1));
+  await cache.clear();
+  assert.equal(cache.getStats().debts, 1);
+  await until('it is paid', () => cache.getStats().debts === 0);
+  assert.equal(await servers.servers[0].ask('EXISTS', 'tidecache:k'), '0');
+});
 
 test('conditional writes reject in an outage, and follow the debts of their key', async (t) => {
   const { server, open } = await startRedis(t, 'ioredis');

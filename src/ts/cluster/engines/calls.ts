@@ -147,6 +147,10 @@ export class EngineCalls {
     }
     call.send(call.cohort.signal).then(
       (answer) => {
+        // Not every client has an event for a login that succeeds.
+        if (this.#store.login?.refusal !== undefined) {
+          this.#store.login.refusal = undefined;
+        }
         if (this.#end(call)) {
           this.#answeredAt = performance.now();
           this.#measure(call, this.#answeredAt - call.sentAt, wasQueued);
@@ -158,7 +162,11 @@ export class EngineCalls {
         if (this.#end(call)) {
           const { code, message } = Object(error) as { code?: unknown; message?: unknown };
           const isOurs = String(code).startsWith('ERR_CACHE_');
-          call.reject(isOurs ? error : this.#failure(`failed: ${String(message)}`, error));
+          call.reject(
+            isOurs
+              ? error
+              : (this.#refusal() ?? this.#failure(`failed: ${String(message)}`, error)),
+          );
           this.#admit();
         }
       },
@@ -228,11 +236,9 @@ export class EngineCalls {
   #expire(cohort: Cohort): void {
     const cause = new DOMException('the call has timed out', 'TimeoutError');
     const within = `within ${cohort.timeoutMs} ms`;
-    const refusal = this.#store.login?.refusal;
     const late =
-      refusal === undefined
-        ? this.#failure(`did not answer ${within}; a write may have been applied`, cause)
-        : this.#failure(`refuses the login: ${refusal.message}`, refusal);
+      this.#refusal() ??
+      this.#failure(`did not answer ${within}; a write may have been applied`, cause);
     const unsent = this.#failure(`was too busy for the call ${within}; it was not sent`, cause);
     let sentAt = -1;
     for (const call of cohort.calls) {
@@ -252,6 +258,11 @@ export class EngineCalls {
       this.#store.check?.(this.#answeredAt < sentAt);
     }
     this.#admit();
+  }
+
+  #refusal(): CacheConnectionError | undefined {
+    const refusal = this.#store.login?.refusal;
+    return refusal && this.#failure(`refuses the login: ${refusal.message}`, refusal);
   }
 
   #failure(what: string, cause: unknown): CacheConnectionError {

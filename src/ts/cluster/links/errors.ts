@@ -91,7 +91,7 @@ const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}
   auth: [
     'ERR_CACHE_AUTH',
     "rejects the token or the page's origin; check the client's option token and the node's " +
-      'options tokens and origins',
+      'options tokens and origins, or the password of a Redis client',
   ],
   clock: ['ERR_CACHE_CLOCK', 'has a clock that is too far off; set the clocks by NTP'],
   epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; call reconfigure(nodes, epoch) with its epoch'],

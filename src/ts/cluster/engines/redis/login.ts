@@ -19,14 +19,15 @@ export function loginOf(client: object): Login {
     return known;
   }
   const login: Login = { refusal: undefined };
-  const note = (error?: { lastNodeError?: unknown; cause?: unknown }): void => {
-    const text = [error, error?.lastNodeError, error?.cause]
+  const note = (error?: { lastNodeError?: unknown; cause?: unknown; error?: unknown }): void => {
+    const text = [error, error?.lastNodeError, error?.cause, error?.error]
       .map(messageOf)
       .find((message) => /^(?:NOAUTH|WRONGPASS) /.test(message));
     // The library's own error may hold the password.
     login.refusal = text === undefined ? undefined : new Error(text);
   };
-  for (const event of ['error', 'ready']) {
+  // A Sentinel client of node-redis reports the errors of its master as `client-error`.
+  for (const event of ['error', 'client-error', 'ready']) {
     (client as { on(event: string, listener: typeof note): unknown }).on(event, note);
   }
   logins.set(client, login);

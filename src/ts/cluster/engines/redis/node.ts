@@ -24,6 +24,7 @@ import {
   type Emitter,
   type RedisLink,
 } from './link.js';
+import { loginOf, type Login } from './login.js';
 import { clientLink, type NodeRedisClient } from './node-redis.js';
 import { cellsFor, NODE_SCRIPT } from './node-script.js';
 import { RedisScript } from './scripts.js';
@@ -122,6 +123,7 @@ function linkOf(client: object): RedisLink {
 /** A server to which frames are sent. */
 class RedisTransport implements Transport {
   readonly #link: RedisLink;
+  readonly #login: Login;
   readonly #prefix: string;
   readonly #settings: readonly string[];
   readonly #script = new RedisScript(NODE_SCRIPT);
@@ -133,6 +135,7 @@ class RedisTransport implements Transport {
   constructor(client: Emitter, link: RedisLink, prefix: string, settings: readonly string[]) {
     supportUsing(this);
     this.#link = link;
+    this.#login = loginOf(client);
     this.#prefix = prefix;
     this.#settings = settings;
     const lose = (): void => {
@@ -148,7 +151,13 @@ class RedisTransport implements Transport {
   }
 
   request(frame: Uint8Array, { signal }: { signal: AbortSignal }): Promise<Uint8Array> {
-    return abortable(abortable(this.#answer(frame, signal), signal), this.#connection.signal);
+    const answer = abortable(this.#answer(frame, signal), signal);
+    return abortable(answer, this.#connection.signal).catch((error: unknown) => {
+      if (this.#login.refusal === undefined) {
+        throw error;
+      }
+      return errorReplies(this.#login.refusal.message, decodeAll(frame).length);
+    });
   }
 
   /** Does nothing, because the program owns the client. */
@@ -182,8 +191,7 @@ class RedisTransport implements Transport {
         throw error;
       }
       // The script has stopped partway, so some of the commands may have been applied.
-      const line = `-${message.replace(/[\r\n]+/g, ' ').slice(0, 256)}\r\n`;
-      return new TextEncoder().encode(line.repeat(commands.length));
+      return errorReplies(message, commands.length);
     }
   }
 
@@ -203,6 +211,12 @@ class RedisTransport implements Transport {
       await this.#nextReady();
     }
   }
+}
+
+/** Returns an error of the server as the reply to `count` commands. */
+function errorReplies(message: string, count: number): Uint8Array {
+  const line = `-${message.replace(/[\r\n]+/g, ' ').slice(0, 256)}\r\n`;
+  return new TextEncoder().encode(line.repeat(count));
 }
 
 /** The commands by the letters that the script knows. */
