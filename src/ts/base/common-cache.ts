@@ -109,9 +109,6 @@ export interface CommonCache<V = unknown> extends AsyncDisposable {
   deleteMany(keys: Iterable<Key>, options: Changing): Promise<number>;
   deleteMany(keys: Iterable<Key>): Promise<number>;
   /** Removes all entries with one of these tags. The two classes count differently. */
-  invalidateTags(
-    ...tagsAndOptions: [...tags: string[], options: Required<Changing>]
-  ): Promise<number>;
   invalidateTags(...tags: string[]): Promise<number>;
   /** Removes all entries. */
   clear(options: Changing): Promise<void>;

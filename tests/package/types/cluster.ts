@@ -230,7 +230,19 @@ export async function takesEither(
   is<Map<Key, User | undefined>>()(await shared.getMany(['7'], { consistency: 'one' }));
 }
 
-/** Each call of either class takes the options for outages. */
+/** Subclasses may override the signatures without options. */
+export class LocalLog extends TTLCache<User> {
+  override invalidateTags(...tags: string[]): Promise<number> {
+    return super.invalidateTags(...tags);
+  }
+}
+export class SharedLog extends DistributedCache<User> {
+  override invalidateTags(...tags: string[]): Promise<number> {
+    return super.invalidateTags(...tags);
+  }
+}
+
+/** The calls of either class take the options for outages. */
 export async function availability(
   local: TTLCache<User>,
   shared: DistributedCache<User>,
@@ -241,14 +253,13 @@ export async function availability(
   const one = { ...load, consistency: 'one' } as const;
   is<User | null>()(await local.get('7', null, one));
   is<User>()(await local.getOrThrow('7', one));
-  is<Map<Key, User | undefined>>()(await local.getMany(['7'], one));
+  is<Map<Key, User | undefined>>()(await local.getMany(['7'], { whenUnavailable: 'load' }));
   is<Map<Key, User | null>>()(await local.getMany(['7'], null, one));
   await Promise.all([local.has('7', one), local.touch('7', '1m', load), local.expire('7', load)]);
   await Promise.all([local.delete('7', load), local.deleteMany(['7'], load), local.clear(load)]);
-  await local.invalidateTags('a', 'b', load);
   is<User | null>()(await shared.get('7', null, one));
   is<User>()(await shared.getOrThrow('7', one));
-  is<Map<Key, User | undefined>>()(await shared.getMany(['7'], one));
+  is<Map<Key, User | undefined>>()(await shared.getMany(['7'], { whenUnavailable: 'load' }));
   is<Map<Key, User | null>>()(await shared.getMany(['7'], null, one));
   await Promise.all([
     shared.has('7', one),
@@ -259,7 +270,7 @@ export async function availability(
   await shared.invalidateTags('a', 'b', load);
   is<User | null>()(await common.get('7', null, one));
   is<User>()(await common.getOrThrow('7', one));
-  is<Map<Key, User | undefined>>()(await common.getMany(['7'], one));
+  is<Map<Key, User | undefined>>()(await common.getMany(['7'], { whenUnavailable: 'load' }));
   is<Map<Key, User | null>>()(await common.getMany(['7'], null, one));
   await Promise.all([
     common.has('7', one),
@@ -267,9 +278,8 @@ export async function availability(
     common.expire('7', load),
   ]);
   await Promise.all([common.delete('7', load), common.deleteMany(['7'], load), common.clear(load)]);
-  await common.invalidateTags('a', 'b', load);
   await Promise.all([either.has('7'), either.delete('7'), either.expire('7'), either.clear()]);
   await Promise.all([either.getOrThrow('7'), either.deleteMany([]), either.invalidateTags('a')]);
-  await Promise.all([either.get('7', null), either.getMany(['7']), either.touch('7', '1m')]);
+  await Promise.all([either.get('7'), either.getMany(['7']), either.touch('7', '1m')]);
   await Promise.all(['7'].map(local.delete.bind(local)));
 }

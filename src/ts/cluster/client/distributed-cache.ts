@@ -334,7 +334,8 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
    * Makes all entries with one of these tags a miss, for all clients and in all namespaces. Takes
    * two round trips for any number of entries. Resolves with how many of the tags were in use.
    */
-  invalidateTags(...tagsAndOptions: [...tags: string[], options: CallOptions]): Promise<number>;
+  invalidateTags(...tagsAndOptions: (string | CallOptions)[]): Promise<number>;
+  // With a tuple above, a subclass that overrides this signature would not compile.
   invalidateTags(...tags: string[]): Promise<number>;
   async invalidateTags(...given: unknown[]): Promise<number> {
     const last = given.at(-1);

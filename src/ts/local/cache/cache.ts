@@ -664,11 +664,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   }
 
   /** Removes all entries with one of these tags, in all namespaces; resolves with their number. */
-  invalidateTags(...given: [...tags: string[], options: Required<Changing>]): Promise<number>;
-  invalidateTags(...tags: string[]): Promise<number>;
-  async invalidateTags(...given: unknown[]): Promise<number> {
-    const tags = setsAvailability(given.at(-1)) ? given.slice(0, -1) : given;
-    const wanted = readTags(tags as string[]);
+  async invalidateTags(...tags: string[]): Promise<number> {
+    const wanted = readTags(setsAvailability(tags.at(-1)) ? tags.slice(0, -1) : tags);
     const store = this.#root.atOnce() ?? (await this.#root.ready());
     return this.#root.afterRemoval(store.invalidateTags(wanted));
   }
