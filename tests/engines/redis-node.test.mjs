@@ -8,6 +8,7 @@ import { test } from 'node:test';
 
 import { redisNode } from '../../pkg/redis-node.js';
 import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../cluster-e2e/lib/load.mjs';
+import { longer } from '../js/lib/random.mjs';
 import { reservePorts } from '../lib/ports.mjs';
 import { until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache, newRedisNode } from './lib/caches.mjs';
@@ -200,7 +201,9 @@ const FAULTS = {
   },
 };
 
-for (const [name, { what, fault, heal, isSilent }] of Object.entries(FAULTS)) {
+// The others repeat those of tests/cluster-e2e with another server.
+for (const name of longer(['emptied', 'old'], Object.keys(FAULTS))) {
+  const { what, fault, heal, isSilent } = FAULTS[name];
   test(`one of three servers ${what}: nothing fails, nothing old is read`, async (t) => {
     const world = await World.start(t);
     const [, server] = world.servers;

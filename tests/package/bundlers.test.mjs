@@ -39,7 +39,7 @@ const row = matrix('bundlers');
 for (const { runtime, version, bundle } of BUNDLERS) {
   for (const format of ['esm', 'cjs']) {
     const by = `\`import\`, bundled to ${format === 'esm' ? 'a module' : 'CommonJS'}`;
-    row({ runtime, version, by }, async () => {
+    row({ runtime, version, by, isRepeat: format === 'cjs' && runtime !== 'esbuild' }, async () => {
       const to = `${runtime}-${format}`;
       const file = await bundle({ project, entry: 'app.mjs', to, target: 'node', format });
       assert.deepEqual(await runAlone(file), EXPECTED);

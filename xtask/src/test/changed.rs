@@ -83,6 +83,8 @@ mod tests {
             ("examples/board/Cargo.toml", "board"),
             ("tests/local/sync_schedules.rs", "schedules"),
             ("src/lib.rs", "rustdoc"),
+            ("tests/sim_traces.rs", "sim-wasm"),
+            ("tests/wasm.rs", "wasm-chrome-service-worker"),
             ("tests/frameworks/vitepress.test.mjs", "offline-site"),
             ("xtask/js/size.mjs", "size"),
             ("tests/www/live.test.mjs", "www-more"),

@@ -101,18 +101,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
     },
     Step {
-        name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{test-wasm} --test sim_traces"],
-    },
-    Step {
-        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
-    },
-    Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
         from: &[RUST, &["xtask/no-std"]],
@@ -398,6 +386,18 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["{test-wasm} --test sim_traces"],
+    },
+    Step {
+        name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
+        from: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
         name: "wasm-node", about: "tests/wasm.rs in Node",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
         from: &[RUST, &["*.rs", "tests/golden"]],
@@ -499,6 +499,7 @@ pub(super) const STEPS: &[Step] = &[
 pub(super) const LONG_FILES: &[&str] = &[
     "cluster/balancers",
     "cluster/bursts",
+    "cluster/debts-model",
     "cluster/edge",
     "cluster/node-sockets",
     "cluster/outages",
