@@ -22,7 +22,8 @@ const REQUESTS = 2_000;
 /** Another build gets fewer requests, since it may take ten times as long for each. */
 const REQUESTS_BEFORE = 400;
 
-const BROWSER = {
+/** The headers of a browser's request. */
+export const BROWSER = {
   accept: 'application/json, text/plain, */*',
   'accept-encoding': 'gzip, deflate, br, zstd',
   'accept-language': 'en-US,en;q=0.9',
@@ -47,8 +48,7 @@ const CASES = [
 
 /** Measures in this Node and in Node 24, and returns the report. */
 export async function runApps(options) {
-  const installed = inRoot('target/adapters/node_modules');
-  if (!existsSync(installed)) throw new Error('the frameworks are missing: cargo xtask setup');
+  const versions = versionsOf(['hono', 'hono5', '@hono/node-server', 'fastify']);
   const { folder, before } = options;
   const builds = { 'no cache': undefined, ...(before && { before }), cache: folder };
   const contestants = Object.keys(builds);
@@ -59,7 +59,9 @@ export async function runApps(options) {
     for (const framework of ['Hono', 'Fastify']) {
       const cellOf = (one) => ({ ...one, name: `${framework}, Node ${line}: ${one.name}` });
       const own = chosen(CASES.map(cellOf), options);
-      const results = own.length > 0 && (await measure(own, { node, framework, builds }, options));
+      const start = ([who, build]) => new Server(who, node, { framework, folder: build });
+      const servers = own.length > 0 ? Object.entries(builds).map(start) : [];
+      const results = await measure(own, servers, options);
       cells.push(...own.map(({ name }, at) => ({ name, contestants, rounds: results[at] })));
     }
   }
@@ -72,24 +74,25 @@ export async function runApps(options) {
     ...contestants.map((who) => figureOf(rounds, who, 'cpuNs', 1e3)),
     compare(rounds, 'no cache', 'cache', 'cpuNs')?.median.toFixed(2) ?? '',
   ]);
-  const names = ['hono', 'hono5', '@hono/node-server', 'fastify'];
   return {
     tables: [printTable(['µs of CPU', ...heads, 'ratio'], rows)],
     cases: casesOf(
       cells,
       cells.map(({ rounds }) => rounds),
     ),
-    versions: Object.fromEntries(
-      names.map((name) => [name, versionIn(path.join(installed, name))]),
-    ),
+    versions,
   };
 }
 
-/** Starts a server for each build, which take turns. Resolves with the rounds of each cell. */
-async function measure(cells, { node, framework, builds }, { rounds, onProgress }) {
-  const servers = Object.entries(builds).map(
-    ([who, folder]) => new Server(who, node, { framework, folder }),
-  );
+/** Returns the installed versions of frameworks, by their names. */
+export function versionsOf(names) {
+  const installed = inRoot('target/adapters/node_modules');
+  if (!existsSync(installed)) throw new Error('the frameworks are missing: cargo xtask setup');
+  return Object.fromEntries(names.map((name) => [name, versionIn(path.join(installed, name))]));
+}
+
+/** Lets the servers take turns, and stops them. Resolves with the rounds of each cell. */
+export async function measure(cells, servers, { rounds, onProgress }) {
   const results = cells.map(() => []);
   try {
     await Promise.all(servers.map((server) => server.start()));
@@ -98,7 +101,9 @@ async function measure(cells, { node, framework, builds }, { rounds, onProgress 
       for (const [at, cell] of cells.entries()) {
         onProgress(`round ${round + 1}: ${cell.name}`);
         const measured = {};
-        for (const server of servers) measured[server.who] = await server.run(cell);
+        for (const server of servers.filter(({ who }) => cell.contestants?.includes(who) ?? true)) {
+          measured[server.who] = await server.run(cell);
+        }
         if (round >= WARM_UP_ROUNDS) results[at].push(measured);
       }
     }
@@ -109,16 +114,16 @@ async function measure(cells, { node, framework, builds }, { rounds, onProgress 
   return results;
 }
 
-/** A process of `apps-server.mjs`, and the connections to it. */
-class Server {
+/** The process of a server, and the connections to it. */
+export class Server {
   #agent = new http.Agent({ keepAlive: true });
   #ended = new AbortController();
   #child;
   #port;
 
-  constructor(who, execPath, parameters) {
+  constructor(who, execPath, parameters, file = 'apps-server.mjs') {
     this.who = who;
-    const script = inRoot('benches/js/apps-server.mjs');
+    const script = inRoot(`benches/js/${file}`);
     this.#child = fork(script, [JSON.stringify(parameters)], { execPath });
     this.#child.once('exit', () => this.#ended.abort());
   }
@@ -128,14 +133,14 @@ class Server {
   }
 
   async run(cell) {
-    const count = this.who === 'before' ? REQUESTS_BEFORE : REQUESTS;
+    const count = this.who === 'before' ? REQUESTS_BEFORE : (cell.requests ?? REQUESTS);
     let [sent, hits] = [0, 0];
     const send = async () => {
       while (sent++ < count) if (await this.#isHit(cell)) hits += 1;
     };
     const began = await this.#cpuNs();
     await Promise.all(Array.from({ length: CONNECTIONS }, send));
-    const expected = cell.isHit && this.who !== 'no cache' ? count : 0;
+    const expected = cell.isHit && !['no cache', 'apicache'].includes(this.who) ? count : 0;
     if (Math.abs(hits - expected) > 1) throw new Error(`${cell.name}: ${hits} hits of ${count}`);
     return { cpuNs: ((await this.#cpuNs()) - began) / count };
   }

@@ -9,7 +9,7 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 shared, outages, apps
+ *                                                 shared, outages, apps, routes
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; fewer give times and no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -52,6 +52,7 @@ import { runPeers } from './peers.mjs';
 import { runPlayground } from './playground.mjs';
 import { runBrowser, runSync } from './programs.mjs';
 import { runPromise } from './promise.mjs';
+import { runRoutes } from './routes.mjs';
 import { runRustClient } from './rust-client.mjs';
 import { runShared } from './shared.mjs';
 import { runSize } from './size.mjs';
@@ -80,6 +81,7 @@ const PARTS = {
   outages: runOutages,
   http: runHttp,
   apps: runApps,
+  routes: runRoutes,
   worker: runWorker,
   bytes: runBytes,
   lru: runLru,
@@ -97,6 +99,7 @@ const ASKED_FOR = [
   'outages',
   'http',
   'apps',
+  'routes',
   'worker',
   'bytes',
   'lru',

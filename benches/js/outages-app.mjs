@@ -39,8 +39,10 @@ async function openClient() {
 }
 
 async function openOurs(client, hasMemory) {
-  const files = ['index.js', 'cluster.js', 'redis.js'].map((file) => importFrom(folder, file));
-  const [{ TTLCache }, { DistributedCache }, { redisEngine }] = await Promise.all(files);
+  const files = ['index.js', 'cluster.js', 'redis.js', 'express.js'];
+  const [{ TTLCache }, { DistributedCache }, { redisEngine }, { routeCache }] = await Promise.all(
+    files.map((file) => importFrom(folder, file)),
+  );
   const cache = new DistributedCache({
     engine: redisEngine({ client, prefix: 'shop:' }),
     whenUnavailable: 'load',
@@ -51,6 +53,9 @@ async function openOurs(client, hasMemory) {
   return {
     load: (key, loader, tags) => rows.getOrSet(key, loader, { tags }),
     remove: (key, tag) => Promise.all([rows.delete(key), rows.invalidateTags(tag)]),
+    route: (tags) => routeCache(cache.namespace('pages'), { tags, ttl: TTL }),
+    // An old copy would stay in the page.
+    loadForPage: (key, loader, tags) => rows.getOrSet(key, loader, { tags, consistency: 'quorum' }),
     checkHealth: () => cache.connect(),
   };
 }
@@ -96,6 +101,13 @@ app.get('/products/:id', async ({ params: { id } }, response) => {
 
 app.get('/shelves/:id', async ({ params: { id } }, response) => {
   response.json(await cache.load(`shelf:${id}`, rowsWith(products.shelf, id), [`shelf:${id}`]));
+});
+
+// The others have no cache for routes, so they cache only the rows.
+const cachedRoute = cache.route?.(({ params: { id } }) => [`shelf:${id}`]) ?? [];
+app.get('/pages/:id', cachedRoute, async ({ params: { id } }, response) => {
+  const load = cache.loadForPage ?? cache.load;
+  response.json(await load(`shelf:${id}`, rowsWith(products.shelf, id), [`shelf:${id}`]));
 });
 
 app.put('/products/:id', async ({ params: { id } }, response) => {

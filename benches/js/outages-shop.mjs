@@ -93,15 +93,17 @@ export class Shop {
       return this.#record(app, 'PUT', `/products/${id}`, dueAt);
     }
     const isShelf = this.#random() < SHELF_SHARE;
-    const route = isShelf ? `/shelves/${id % this.#shelves}` : `/products/${id}`;
+    const list = this.#sent % 2 === 0 ? 'shelves' : 'pages';
+    const route = isShelf ? `/${list}/${id % this.#shelves}` : `/products/${id}`;
     return this.#record(app, 'GET', route, dueAt);
   }
 
-  /** Reads every product and shelf from each process in turn; resolves with the answers. */
+  /** Reads every product, shelf and page from each process in turn; resolves with the answers. */
   async readAll() {
     const routes = [
       ...this.#writes.map((_, id) => `/products/${id}`),
       ...Array.from({ length: this.#shelves }, (_, id) => `/shelves/${id}`),
+      ...Array.from({ length: this.#shelves }, (_, id) => `/pages/${id}`),
     ];
     const answers = [];
     for (const app of this.#apps) {
@@ -178,7 +180,9 @@ export class Shop {
 /** Resolves with the JSON of a response; rejects unless its status is 200. */
 async function ask(app, method, route, agent) {
   try {
-    const request = http.request(`http://127.0.0.1:${app.port}${route}`, { method, agent });
+    // Both processes get one `Host`, as behind a load balancer, and so share their pages.
+    const options = { method, agent, headers: { host: 'shop.test' } };
+    const request = http.request(`http://127.0.0.1:${app.port}${route}`, options);
     const [response] = await once(request.end(), 'response');
     if (response.statusCode === 200) return await json(response);
     throw new Error(`status ${response.resume().statusCode}`);

@@ -7,7 +7,7 @@ import { NODES } from '../package/lib/runtimes.mjs';
 
 const { program, version } = NODES.at(-1);
 
-for (const name of ['hono', 'hono-middleware', 'sharing']) {
+for (const name of ['hono', 'hono-middleware', 'sharing', 'routes-edges']) {
   test(`${name}.test.mjs passes in Node ${version}`, async () => {
     const words = ['--test-reporter=tap', `tests/adapters/${name}.test.mjs`];
     const printed = await run(program, words);

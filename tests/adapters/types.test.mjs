@@ -7,15 +7,17 @@ import { project } from './lib/apps.mjs';
 const USES = `
 import { ApolloServer } from '@apollo/server';
 import { createCache as createManager } from 'cache-manager';
+import express from 'express';
 import { fastify } from 'fastify';
-import { Hono } from 'hono';
+import { Hono, type Context } from 'hono';
 import { Keyv, type KeyvStoreAdapter } from 'keyv';
 import { Keyv as Keyv6 } from 'keyv6';
 import type { CacheHandler } from 'next/dist/server/lib/cache-handlers/types.js';
 import { TTLCache } from 'tidecache';
 import { apolloCache } from 'tidecache/apollo';
-import { responseCache as fastifyCache } from 'tidecache/fastify';
-import { responseCache } from 'tidecache/hono';
+import { routeCache } from 'tidecache/express';
+import { responseCache as fastifyCache, routeCache as fastifyRoute } from 'tidecache/fastify';
+import { responseCache, routeCache as honoRoute } from 'tidecache/hono';
 import { createCache } from 'tidecache/http';
 import { keyvStore } from 'tidecache/keyv';
 import { nextUseCacheHandler } from 'tidecache/next';
@@ -38,6 +40,23 @@ const app = new Hono<{ Bindings: { name: string } }>();
 app.use(responseCache(app, http));
 app.use('/api/*', responseCache(app, http));
 await fastify().register(fastifyCache, { cache: http });
+const pages = new TTLCache<Uint8Array>();
+express().use(routeCache(pages, { tags: (request: express.Request) => [request.hostname] }));
+app.use(honoRoute(pages, { tags: (context: Context) => [context.req.url] }));
+express().get(
+  '/:id',
+  routeCache(cache, { tags: (request) => [\`product:\${request.params.id}\`] }),
+  (request, response) => void response.json(request.params.id.length),
+);
+app.get('/:id', honoRoute(pages, { tags: (context) => [\`product:\${context.req.param('id')}\`] }), (context) =>
+  context.text(context.req.param('id')),
+);
+fastify().addHook('preHandler', fastifyRoute(pages));
+fastify().get<{ Params: { id: string } }>(
+  '/:id',
+  { preHandler: fastifyRoute(pages, { tags: (request) => [request.params.id] }) },
+  async (request) => request.params.id,
+);
 `;
 
 test('each adapter is what its framework asks for', async () => {

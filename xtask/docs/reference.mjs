@@ -12,7 +12,7 @@ import ts from 'typescript';
 import { commentOf, Declarations, membersOf, overloads } from './declarations.mjs';
 import { inRoot } from './tools.mjs';
 
-const ADAPTERS = ['keyv', 'unstorage', 'next', 'apollo', 'hono', 'fastify'];
+const ADAPTERS = ['keyv', 'unstorage', 'next', 'apollo', 'express', 'hono', 'fastify'];
 
 /** The pages with their imports, and for each import the page of the manual that explains it. */
 const PAGES = {
@@ -42,7 +42,9 @@ const PAGES = {
   adapters: {
     title: 'Adapter API',
     note: 'Members without a description are defined by the other library.',
-    entries: Object.fromEntries(ADAPTERS.map((name) => [name, 'adapters'])),
+    entries: Object.fromEntries(
+      ADAPTERS.map((name) => [name, name === 'express' ? 'guides/routes' : 'adapters']),
+    ),
   },
 };
 

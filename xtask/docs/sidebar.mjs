@@ -6,7 +6,9 @@
  */
 const GROUPS = {
   Start: 'start why playground overview',
-  Guides: 'guides/server guides/redis guides/memoize guides/browser guides/service-worker guides/*',
+  Guides:
+    'guides/server guides/redis guides/routes guides/memoize guides/browser ' +
+    'guides/service-worker guides/*',
   'One process': 'semantics loading policies persistence bytes monitoring errors',
   HTTP: 'http conformance adapters',
   'Shared caches': 'cluster shared redis nats node',

@@ -81,7 +81,7 @@ const ENTRIES = [
   ...['metrics', 'persist', 'channel', 'nats', 'redis', 'redis-node'].map(inBothFormats),
   ...['register', 'vite'].map(inBothFormats),
   // Adapters are given a cache and hold no module: the same for every runtime.
-  ...['apollo', 'fastify', 'hono', 'keyv', 'next', 'unstorage'].map(inBothFormats),
+  ...['apollo', 'express', 'fastify', 'hono', 'keyv', 'next', 'unstorage'].map(inBothFormats),
 ];
 
 function inBothFormats(entry) {

@@ -27,6 +27,7 @@ const LIMITS = [
   { name: 'tidecache/persist', file: 'persist.js', uses: 'file, indexedDb', limit: 15_400 },
   { name: 'DistributedCache', file: 'cluster.js', uses: 'DistributedCache', limit: 102_000 },
   { name: 'tidecache/redis', file: 'redis.js', uses: 'redisEngine', limit: 20_300 },
+  { name: 'tidecache/express', file: 'express.js', uses: 'routeCache', limit: 9_300 },
   { name: 'a worker by tidecache/http', file: 'http-browser.js', uses: WORKER, limit: 54_600 },
   { name: 'a worker by tidecache/http/lite', file: 'http-lite.js', uses: WORKER, limit: 32_100 },
   // Shows whether bundlers can leave the modules out.

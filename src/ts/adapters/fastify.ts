@@ -110,7 +110,7 @@ interface Route {
 }
 
 /** The part of a stream of Node that the plugin uses. */
-interface NodeStream {
+export interface NodeStream {
   prependListener?(event: string, listener: (chunk: unknown) => void): unknown;
   destroy?(): unknown;
 }
@@ -487,14 +487,14 @@ async function replaceReply(
  * Ignores `send` until `work` ends. Fastify calls it again when an async handler that has sent its
  * reply returns nothing, unless that reply is written already.
  */
-function ignoringSend(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
+export function ignoringSend(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
   const send: unknown = Reflect.get(reply, 'send');
   reply.send = () => reply;
   return work.finally(() => Reflect.set(reply, 'send', send));
 }
 
 /** Returns an `onSend` hook that is synchronous unless `work` returns a promise. */
-function hookOf(work: Hook): Hook {
+export function hookOf(work: Hook): Hook {
   return (request, reply, payload, done?: (error: null, payload: unknown) => void) => {
     const result = work(request, reply, payload);
     if (done === undefined || result instanceof Promise) {
@@ -506,7 +506,7 @@ function hookOf(work: Hook): Hook {
 }
 
 /** Calls `listener` after each call of a method, if `target` has it. */
-function afterCall(target: object, name: string, listener: () => unknown): void {
+export function afterCall(target: object, name: string, listener: () => unknown): void {
   const methods = target as Record<string, ((...given: unknown[]) => unknown) | undefined>;
   const method = methods[name];
   if (method !== undefined) {
@@ -540,7 +540,7 @@ function restore({ raw }: FastifyRequestLike, { run, conditions }: MissedRequest
 }
 
 /** Returns the path and query that the client has sent, before `rewriteUrl`. */
-function targetOf(request: FastifyRequestLike): string {
+export function targetOf(request: FastifyRequestLike): string {
   return (request as { originalUrl?: string }).originalUrl ?? request.url;
 }
 
@@ -565,7 +565,7 @@ function urlOf(request: FastifyRequestLike, isExact = true): string | undefined 
 }
 
 /** Returns the head of a reply. Fastify applies that of a `Response` only after all hooks. */
-function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
+export function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
   const headers = FieldMap.ofNode(reply.getHeaders());
   if (!isResponse(payload)) {
     return { status: reply.statusCode, headers };
@@ -578,7 +578,7 @@ function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
 }
 
 /** Gives a reply this status and these fields. Those that it has already stay untouched. */
-function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): void {
+export function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): void {
   reply.code(status);
   const present = FieldMap.ofNode(reply.getHeaders());
   present.values.forEach((_, name) => headers.values.has(name) || reply.removeHeader(name));
@@ -592,7 +592,7 @@ function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): vo
 }
 
 /** Returns a copy of a stored body: a string if the handler's was one, else bytes. */
-function payloadOf(status: number, body: Uint8Array | null, kind: BodyKind): unknown {
+export function payloadOf(status: number, body: Uint8Array | null, kind: BodyKind): unknown {
   // A part of a string may end within a character.
   if (kind === 'text' && status !== 206 && status !== 304) {
     return body === null ? '' : Buffer.from(body.buffer, body.byteOffset, body.length).toString();
@@ -600,7 +600,8 @@ function payloadOf(status: number, body: Uint8Array | null, kind: BodyKind): unk
   return body?.length ? Buffer.from(body) : undefined;
 }
 
-function isResponse(payload: unknown): payload is Response {
+/** Whether a payload is a `Response`. */
+export function isResponse(payload: unknown): payload is Response {
   return (
     typeof payload === 'object' && Object.prototype.toString.call(payload) === '[object Response]'
   );

@@ -405,7 +405,7 @@ function serve(
 }
 
 /** Returns a plain object if it can hold the fields: `@hono/node-server` sends that as it is. */
-function initOf(fields: FieldMap): HeadersInit {
+export function initOf(fields: FieldMap): HeadersInit {
   if (fields.cookies.length > 0 || fields.get('content-type') === null) {
     return fields.toPairs();
   }
@@ -414,9 +414,14 @@ function initOf(fields: FieldMap): HeadersInit {
   return plain;
 }
 
-const headOf = ({ status, headers }: Response): Head => ({ status, headers: FieldMap.of(headers) });
+/** Returns a copy of the head of a response. */
+export const headOf = ({ status, headers }: Response): Head => ({
+  status,
+  headers: FieldMap.of(headers),
+});
 
-const outgoingOf = ({ env }: Context): NodeBindings['outgoing'] =>
+/** Returns Node's response, if `@hono/node-server` serves the request. */
+export const outgoingOf = ({ env }: Context): NodeBindings['outgoing'] =>
   (env as NodeBindings | undefined)?.outgoing;
 
 /** Adds `Cache-Status` to the context's response. */
@@ -438,17 +443,19 @@ function report(context: Context, cacheStatus: string | null | undefined): void 
 }
 
 /** Whether a response can be copied. The response to an upgrade cannot. */
-function canCopy({ status }: Response): boolean {
+export function canCopy({ status }: Response): boolean {
   return status >= 200 && status < 600;
 }
 
-function replace(context: Context, response: Response): void {
+/** Gives a context another response. */
+export function replace(context: Context, response: Response): void {
   // Otherwise Hono copies the fields of the old response over those of the new one.
   context.res = undefined as never;
   context.res = response;
 }
 
-function executionOf(context: HonoContext): Execution | undefined {
+/** Returns the `executionCtx` of the platform, if it has one. */
+export function executionOf(context: HonoContext): Execution | undefined {
   try {
     return context.executionCtx as Execution;
   } catch {

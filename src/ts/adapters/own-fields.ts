@@ -140,7 +140,7 @@ function cookiesOf({ headers, before }: HandlerResponse, last: Head): string[] {
 }
 
 /** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */
-function hasNonce({ status, headers, before }: HandlerResponse, last: Head): boolean {
+export function hasNonce({ status, headers, before }: HandlerResponse, last: Head): boolean {
   const isPage = status !== 304 && /html|xml/i.test(headers.get('content-type') ?? 'html');
   return ['content-security-policy', 'content-security-policy-report-only'].some((name) => {
     const own = headers.get(name) === before.get(name) ? null : headers.get(name);

@@ -147,7 +147,14 @@ export interface OutageHost {
   attempt<T>(work: () => Promise<T>): Promise<T | undefined>;
 }
 
-/** What `withCache` and `cached` need of a cache besides its public methods. */
+/**
+ * Marks a loader of `routeCache`, which works only while its caller waits. For such a loader a
+ * `DistributedCache` returns a stale value only after it has begun the refresh or left it to
+ * another, expects added tags, and counts all waiting toward the `timeout`.
+ */
+export const IN_REQUEST = /* @__PURE__ */ Symbol.for('tidecache.inRequest');
+
+/** What `withCache`, `cached` and `routeCache` need of a cache besides its public methods. */
 export interface WrapHost {
   /** Whether other processes may see its keys. */
   readonly isShared: boolean;
@@ -161,4 +168,6 @@ export interface WrapHost {
   readonly fitKey?: (prefix: string, key: string) => string;
   /** The same for a generated tag. */
   readonly fitTag?: (tag: string) => string;
+  /** The longest TTL that it accepts. */
+  readonly maxTtl?: number;
 }

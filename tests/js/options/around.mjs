@@ -205,6 +205,9 @@ const NEXT = {
   },
 };
 
+const ON_SOCKETS = 'tests/adapters/routes.test.mjs gives it to each framework';
+const ROUTES = { routeCache: { tags: ON_SOCKETS, ttl: ON_SOCKETS } };
+
 /** The stories, by entry. */
 export const AROUND = {
   persist: PERSIST,
@@ -215,6 +218,7 @@ export const AROUND = {
   unstorage: UNSTORAGE,
   apollo: APOLLO,
   next: NEXT,
-  hono: {},
-  fastify: { 'FastifyLike.inject': { remoteAddress: 'it is for Fastify' } },
+  express: ROUTES,
+  hono: ROUTES,
+  fastify: { ...ROUTES, 'FastifyLike.inject': { remoteAddress: 'it is for Fastify' } },
 };

@@ -34,8 +34,9 @@ export const LRU_NAMES = ['CacheError', 'EvictionPolicy', 'LRUCache'];
 /** What each adapter exports, for the framework that its entry is named after. */
 export const ADAPTER_NAMES = {
   apollo: ['apolloCache'],
-  fastify: ['responseCache'],
-  hono: ['responseCache'],
+  express: ['routeCache'],
+  fastify: ['responseCache', 'routeCache'],
+  hono: ['responseCache', 'routeCache'],
   keyv: ['keyvStore'],
   next: ['nextCacheHandler', 'nextUseCacheHandler'],
   unstorage: ['unstorageDriver'],

@@ -2,6 +2,7 @@
 import { TTLCache } from 'tidecache';
 import { apolloCache } from 'tidecache/apollo';
 import { DistributedCache } from 'tidecache/cluster';
+import { routeCache } from 'tidecache/express';
 import { responseCache as fastifyCache } from 'tidecache/fastify';
 import { responseCache } from 'tidecache/hono';
 import { createCache } from 'tidecache/http';
@@ -21,6 +22,7 @@ export const entry: Promise<NextEntry | null> = new Handler({}).get('a');
 const http = createCache({ shared: true });
 export const middleware = responseCache({ fetch: () => new Response() }, http);
 export const plugin: typeof fastifyCache = fastifyCache;
+export const routes = [routeCache(local), routeCache(cluster.namespace('pages'), { ttl: '1m' })];
 
 // @ts-expect-error: numbers are no texts
 apolloCache(new TTLCache<number>());

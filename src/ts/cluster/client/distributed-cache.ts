@@ -152,6 +152,7 @@ export class DistributedCache<V = unknown> implements Operations<V>, AsyncDispos
         addPrefix: (keyPrefix) => keyPrefixes.add(keyPrefix),
         fitKey: fitOwnKey.bind(this),
         fitTag,
+        maxTtl: this.#config.maxTtl,
       };
     };
     const outageHost = function (this: object): object | undefined {

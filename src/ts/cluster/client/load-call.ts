@@ -36,6 +36,8 @@ export class LoadCall<V> implements Target<V> {
   extraMs = 0;
   /** Why it loads without the backend, if that has used up its `timeout`. */
   lateness: Error | undefined;
+  /** Whether its loader has the mark `IN_REQUEST`. */
+  isInRequest = false;
   isBackground = false;
   isCoalesced = false;
   #isCounted = false;

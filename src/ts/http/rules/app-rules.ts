@@ -1,5 +1,5 @@
 /**
- * Two further rules for a shared cache within a Hono or Fastify app. RFC 9111 assumes that an
+ * Two further rules for a shared cache within an application. RFC 9111 assumes that an
  * origin marks what is personal, but routes are often written only for the caches of browsers.
  *
  * 1. A response needs an explicit lifetime.
@@ -45,6 +45,9 @@ export const isOfApp = ({ headers }: { readonly headers: string }): boolean =>
  */
 export const withoutStaleDirectives = (request: string): string =>
   request.replace(/^cache-control:.*/gm, (line) => line.replace(/max-stale|stale-if-error/gi, 'x'));
+
+/** Whether `Cache-Control` says that everybody may see a response. */
+export const isForAll = (control: string): boolean => FOR_ALL.test(control.replace(QUOTED, ''));
 
 /** Returns why a response may not be shared, or `''`. Takes the header blocks of both messages. */
 export function whyNotShared(request: string, response: string, options: AppRuleOptions): string {

@@ -1,0 +1,46 @@
+/**
+ * Two processes of a shop share their pages and rows on a cache node. One handler runs for a burst
+ * of requests, and a write in one process removes the page from both.
+ *
+ *     node examples/routes/main.mjs
+ */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { get } from 'node:http';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { text } from 'node:stream/consumers';
+
+import { CacheNode } from 'tidecache/cluster';
+
+const node = new CacheNode({ maxTimeout: '1m' });
+const { url } = await node.listen();
+const database = await mkdtemp(path.join(tmpdir(), 'tidecache-shop-'));
+await writeFile(path.join(database, '7'), '4.99');
+
+const shops = [0, 1].map(() => fork(new URL('shop.mjs', import.meta.url), [url, database]));
+const ports = await Promise.all(shops.map(async (shop) => (await once(shop, 'message'))[0]));
+
+/** Asks one process, with the `Host` that a load balancer would pass on. */
+async function ask(port, method = 'GET', query = '') {
+  const to = { host: '127.0.0.1', port, method, headers: { host: 'shop.example' } };
+  const [response] = await once(get({ ...to, path: `/products/7${query}` }), 'response');
+  return { isHit: 'cache-status' in response.headers, body: await text(response) };
+}
+
+async function burst() {
+  const answers = await Promise.all(Array.from({ length: 20 }, (_, at) => ask(ports[at % 2])));
+  const pages = [...new Set(answers.map(({ body }) => body))];
+  const hits = answers.filter(({ isHit }) => isHit).length;
+  console.log(`20 requests to 2 processes, ${hits} from the cache: ${pages.join(', ')}`);
+}
+
+await burst();
+await ask(ports[0], 'PUT', '?price=5.49');
+console.log('one process changes the price, and invalidates product:7');
+await burst();
+
+for (const shop of shops) shop.disconnect();
+await node[Symbol.asyncDispose]();
+await rm(database, { recursive: true });

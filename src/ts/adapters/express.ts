@@ -1,0 +1,335 @@
+/**
+ * `routeCache` for Express, Connect and `node:http`; the shared logic is in `page-cache.ts`.
+ *
+ * On a miss it wraps `writeHead`, `write` and `end`. Earlier middleware has wrapped them before, so
+ * the wrappers here see the handler's response on its way in, and the head as it is sent when
+ * `writeHead` returns.
+ */
+
+import { FieldMap } from './field-map.js';
+import type { Head } from './own-fields.js';
+import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
+import { headOfHit, type Page, type PageRequest } from './pages.js';
+
+export type { RouteCacheOptions, RouteStore };
+
+/** The part of a request of Node that the middleware uses. */
+export interface NodeRequestLike {
+  readonly headers: Record<string, string | string[] | undefined>;
+  readonly socket: { readonly destroyed: boolean };
+}
+
+/** What `tags` may read of a request of Express, unless its parameter has another type. */
+export interface ExpressRequestLike extends NodeRequestLike {
+  readonly originalUrl: string;
+  readonly path: string;
+  readonly params: Readonly<Record<string, string>>;
+  readonly query: Readonly<Record<string, unknown>>;
+}
+
+/** The part of a response of Node that the middleware uses, besides the methods that it wraps. */
+export interface NodeResponseLike {
+  statusCode: number;
+  readonly headersSent: boolean;
+  getHeaders(): Record<string, number | string | string[] | undefined>;
+  setHeader(name: string, value: string | string[]): unknown;
+  removeHeader(name: string): unknown;
+  once(event: 'close', listener: () => void): unknown;
+}
+
+/** The further properties of a request. All but the first two are those of Express. */
+interface Request extends NodeRequestLike {
+  readonly method: string;
+  readonly url: string;
+  readonly originalUrl?: string;
+  readonly protocol?: string;
+  readonly host?: string;
+  readonly hostname?: string;
+  readonly param?: unknown;
+}
+
+type Method = 'writeHead' | 'write' | 'end';
+type Methods = Record<Method, (...given: unknown[]) => unknown>;
+type Response = NodeResponseLike & Methods & { statusMessage?: string; destroyed?: boolean };
+
+/**
+ * Returns a middleware that keeps the responses of a route in `cache`, and answers GET and HEAD
+ * requests from it. With a `DistributedCache`, one handler runs for all processes.
+ *
+ * ```ts
+ * import express from 'express';
+ *
+ * const pages = new TTLCache({ maxSize: 1_000 });
+ * const cached = routeCache(pages, { tags: ['teas'], ttl: '5m' });
+ * express().get('/teas', cached, (_, response) => void response.json(['Assam']));
+ * await pages.invalidateTags('teas');
+ * ```
+ *
+ * Put it after access checks: earlier middleware runs for each request, and its headers are not
+ * stored. `Cache-Control` of a response determines whether it is stored. If the cache fails, the
+ * handler runs.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: no cache, or a wrong option.
+ */
+export function routeCache<R extends NodeRequestLike = ExpressRequestLike>(
+  cache: RouteStore,
+  options?: RouteCacheOptions<R>,
+): (request: NodeRequestLike, response: NodeResponseLike, next: () => void) => void {
+  const pages = new PageCache(cache, options);
+  return (request, given, next) => {
+    const response = given as Response;
+    const asked = requestOf(request as Request);
+    const finding = pages.find(request as R, asked);
+    if (finding === undefined) {
+      next();
+      return;
+    }
+    void finding.then((found) => {
+      try {
+        if (found instanceof Run) {
+          watch(request, response, found);
+        } else if (found !== undefined && !response.headersSent) {
+          const before = fieldsOf(response);
+          setHead(response, headOfHit(found, asked, before), before);
+          response.end(bodyOf(found, asked.method, response.statusCode));
+          return;
+        }
+        next();
+      } catch (error) {
+        if (found instanceof Run) {
+          found.fail('has thrown');
+        }
+        // Without a framework this is an uncaught exception, as it is without the cache.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
+    });
+  };
+}
+
+function requestOf(request: Request): PageRequest {
+  const { method, headers, protocol } = request;
+  const target = request.originalUrl ?? request.url;
+  if (protocol === undefined) {
+    const scheme = (request.socket as { encrypted?: boolean }).encrypted ? 'https' : 'http';
+    const host = (headers['host'] ?? headers[':authority']) as string | undefined;
+    return { method, scheme, host, target, headers };
+  }
+  // Only Express 4 has `param`. Its `host` is `hostname` with a warning.
+  const host = typeof request.param === 'function' ? request.hostname : request.host;
+  return { method, scheme: protocol, host, target, headers };
+}
+
+/** Lets a run see the response. */
+function watch(request: NodeRequestLike, response: Response, run: Run): void {
+  const isGone = (): boolean => request.socket.destroyed || response.destroyed === true;
+  if (response.headersSent || isGone()) {
+    run.abandon();
+  } else if (run.isLoading || run.hasFallback) {
+    new Recording(response, run, isGone).start();
+  } else {
+    response.writeHead = judging(response.writeHead, run);
+  }
+}
+
+/** Returns a `writeHead` for a response of which only the head matters. */
+function judging(writeHead: Methods['writeHead'], run: Run): Methods['writeHead'] {
+  return function (this: Response, ...given) {
+    const result = writeHead.apply(this, given);
+    run.judge(sentHead(this, given));
+    return result;
+  };
+}
+
+/** Copies a response while it is written. Changes it only to send a stale page for a failure. */
+class Recording {
+  readonly #response: Response;
+  readonly #run: Run;
+  readonly #isGone: () => boolean;
+  /** The methods of Node and of earlier middleware. */
+  readonly #outer: Methods;
+  readonly #before: FieldMap;
+  /** The head when the handler began to send. */
+  #made: Head | undefined;
+  #ownWriteHead: unknown;
+  /** The fields before the hooks that later middleware has in `writeHead`. */
+  #beforeHooks: FieldMap | undefined;
+  /** The calls of a failed response that are held back; `'replaced'` once a page was sent. */
+  #held: [Method, unknown[]][] | 'replaced' | undefined;
+
+  constructor(response: Response, run: Run, isGone: () => boolean) {
+    const { writeHead, write, end } = response;
+    this.#response = response;
+    this.#run = run;
+    this.#isGone = isGone;
+    this.#outer = { writeHead, write, end };
+    this.#before = fieldsOf(response);
+  }
+
+  start(): void {
+    for (const method of ['writeHead', 'write', 'end'] as const) {
+      this.#response[method] = this.#call.bind(this, method);
+    }
+    this.#ownWriteHead = this.#response.writeHead;
+    this.#response.once('close', this.#run.abandon);
+  }
+
+  #call(method: Method, ...given: unknown[]): unknown {
+    const response = this.#response;
+    if (this.#made === undefined) {
+      this.#begin(method, given);
+    }
+    if (this.#held !== undefined) {
+      if (this.#held === 'replaced') {
+        callBack(given);
+      } else {
+        this.#held.push([method, given]);
+      }
+      return method === 'write' ? true : response;
+    }
+    return method === 'writeHead' ? this.#writeHead(given) : this.#write(method, given);
+  }
+
+  #begin(method: Method, given: unknown[]): void {
+    const response = this.#response;
+    const isHead = method === 'writeHead';
+    const status = isHead ? Number(given[0]) : response.statusCode;
+    const headers = withGiven(fieldsOf(response), isHead ? given : []);
+    this.#made = { status, headers };
+    if (this.#run.isReplaceable(status)) {
+      void this.#replace(status);
+    } else if (!isHead && response.writeHead !== this.#ownWriteHead) {
+      const { writeHead } = response;
+      response.writeHead = (...all) => {
+        this.#beforeHooks = fieldsOf(response);
+        return writeHead.apply(response, all);
+      };
+    }
+  }
+
+  #writeHead(given: unknown[]): unknown {
+    const [response, made, old] = [this.#response, this.#made!, this.#beforeHooks];
+    if (old !== undefined) {
+      // Later middleware does not run for a hit, so its fields count as the handler's.
+      const hooked = withGiven(fieldsOf(response), given);
+      old.values.forEach((_, name) => hooked.values.has(name) || made.headers.values.delete(name));
+      hooked.values.forEach(
+        (it, name) => it === old.get(name) || made.headers.values.set(name, it),
+      );
+    }
+    const result = this.#outer.writeHead.apply(response, given);
+    const hasTrailers = response.getHeaders()['trailer'] !== undefined;
+    const own = hasTrailers ? undefined : { ...made, before: this.#before };
+    this.#run.judge(sentHead(response, given), own);
+    return result;
+  }
+
+  #write(method: 'write' | 'end', given: unknown[]): unknown {
+    const [run, [chunk, encoding]] = [this.#run, given];
+    if (this.#isGone()) {
+      // The handler may cut its body short.
+      run.abandon();
+    }
+    if (run.isLoading && chunk && typeof chunk !== 'function') {
+      const isEncoded = typeof chunk === 'string' && typeof encoding === 'string';
+      run.add(isEncoded && Buffer.isEncoding(encoding) ? Buffer.from(chunk, encoding) : chunk);
+    }
+    if (method === 'end') {
+      run.end();
+    }
+    return this.#outer[method].apply(this.#response, given);
+  }
+
+  /** Holds back a failure, and then sends either a stale page or the failure. */
+  async #replace(status: number): Promise<void> {
+    const [response, run] = [this.#response, this.#run];
+    const held: [Method, unknown[]][] = (this.#held = []);
+    const failed = { status, headers: fieldsOf(response) };
+    Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
+    const page = await run.fallback(status);
+    Reflect.deleteProperty(response, 'headersSent');
+    this.#held = page && 'replaced';
+    try {
+      if (page === undefined) {
+        setHead(response, failed, fieldsOf(response));
+        for (const [method, given] of held) {
+          if (method !== 'writeHead' || !response.headersSent) {
+            this.#call(method, ...given);
+          }
+          if (method === 'end') {
+            break;
+          }
+        }
+      } else {
+        // The hooks of later middleware, such as compression, were applied to the stored page.
+        response.writeHead = this.#outer.writeHead;
+        response.statusMessage &&= '';
+        setHead(response, headOfHit(page, run.request, this.#before, status), fieldsOf(response));
+        this.#outer.end.call(response, bodyOf(page, run.request.method, response.statusCode));
+        held.forEach(([, given]) => {
+          callBack(given);
+        });
+      }
+    } catch (error) {
+      // The call that would have thrown has returned.
+      (response as { destroy?(error: unknown): void }).destroy?.(error);
+    }
+  }
+}
+
+/** Calls the callback of a `write` or an `end` that is dropped. */
+function callBack(given: unknown[]): void {
+  const last = given.at(-1);
+  if (typeof last === 'function') {
+    queueMicrotask(last as () => void);
+  }
+}
+
+const fieldsOf = (response: Response): FieldMap => FieldMap.ofNode(response.getHeaders());
+
+/** Returns the head after `writeHead`. Node keeps its fields only if others were set before. */
+function sentHead(response: Response, given: unknown[]): Head {
+  const headers = fieldsOf(response);
+  const isEmpty = headers.values.size + headers.cookies.length === 0;
+  return { status: response.statusCode, headers: isEmpty ? withGiven(headers, given) : headers };
+}
+
+/** Adds the fields among the arguments of `writeHead`: an object, pairs, or a flat list. */
+function withGiven(fields: FieldMap, [, second, third]: unknown[]): FieldMap {
+  const given = third ?? second;
+  if (typeof given !== 'object' || given === null) {
+    return fields;
+  }
+  const isFlat = Array.isArray(given) && !Array.isArray(given[0]);
+  const list = (isFlat ? given : (Array.isArray(given) ? given : Object.entries(given)).flat()) as (
+    string | string[]
+  )[];
+  const added = new FieldMap();
+  for (let at = 0; at < list.length; at += 2) {
+    added.appendAll(FieldMap.ofNode({ [String(list[at]).toLowerCase()]: list[at + 1] }));
+  }
+  added.values.forEach((value, name) => fields.values.set(name, value));
+  fields.cookies = [...fields.cookies, ...added.cookies];
+  return fields;
+}
+
+/** Gives a response this head. Of the fields that are `present`, equal ones stay untouched. */
+function setHead(response: Response, { status, headers }: Head, present: FieldMap): void {
+  response.statusCode = status;
+  present.values.forEach((_, name) => headers.values.has(name) || response.removeHeader(name));
+  headers.values.forEach((it, name) => it === present.get(name) || response.setHeader(name, it));
+  if (!present.hasCookiesOf(headers)) {
+    response.setHeader('set-cookie', [...headers.cookies]);
+  }
+}
+
+function bodyOf({ body }: Page, method: string, status: number): Uint8Array | undefined {
+  const isEmpty = method === 'HEAD' || status === 204 || status === 304;
+  return isEmpty ? undefined : Buffer.from(body.buffer, body.byteOffset, body.length);
+}
+
+// The package has no dependency on Node's types.
+declare const Buffer: {
+  from(data: ArrayBufferLike | string, at: number | string, length?: number): Uint8Array;
+  isEncoding(name: string): boolean;
+};

@@ -1,0 +1,187 @@
+/**
+ * `routeCache` for Fastify; the shared logic is in `page-cache.ts`. It needs the last `preHandler`
+ * hook of a route, so that all access checks apply to hits, and the first `onSend` hook, so that it
+ * stores nothing of the others. Fastify has no public way to add either. So the hook that the
+ * program is given adds them to the route at its first request.
+ */
+
+import { warnOnce } from '../base/warning.js';
+import {
+  afterCall,
+  headOf,
+  hookOf,
+  ignoringSend,
+  isResponse,
+  payloadOf,
+  setHead,
+  targetOf,
+  type FastifyReplyLike,
+  type FastifyRequestLike,
+  type NodeStream,
+} from './fastify.js';
+import { FieldMap, type NodeFields } from './field-map.js';
+import type { HandlerResponse, Head } from './own-fields.js';
+import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
+import { headOfHit, type Page } from './pages.js';
+
+type Hook<R> = (request: R, reply: FastifyReplyLike, done: () => void) => void;
+
+/** The hooks that Fastify runs for a route. */
+interface RouteHooks {
+  preHandler: unknown[] | null;
+  onSend: unknown[] | null;
+}
+
+/** What the first `onSend` hook does with the payload of a request. It is called once. */
+const ON_SEND = /* @__PURE__ */ Symbol('tidecache.onSend');
+type Request = FastifyRequestLike & { [ON_SEND]?: ((payload: unknown) => unknown) | undefined };
+
+const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
+  const work = request[ON_SEND];
+  if (work === undefined) {
+    return payload;
+  }
+  request[ON_SEND] = undefined;
+  return work(payload);
+});
+
+/**
+ * Returns a `preHandler` hook that keeps the responses of a route in `cache`, and answers GET and
+ * HEAD requests from it. With a `DistributedCache`, one handler runs for all processes.
+ *
+ * ```ts
+ * import { routeCache } from 'tidecache/fastify';
+ *
+ * const pages = new TTLCache({ maxSize: 1_000 });
+ * const cached = routeCache(pages, { tags: ['teas'], ttl: '5m' });
+ * fastify().get('/teas', { preHandler: cached }, async () => ['Assam']);
+ * await pages.invalidateTags('teas');
+ * ```
+ *
+ * With `app.addHook` it applies to all routes of a scope. All other hooks before the handler and
+ * all `onSend` hooks run for hits too. `Cache-Control` of a response determines whether it is
+ * stored. If the cache fails, the handler runs.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: no cache, or a wrong option.
+ */
+export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
+  cache: RouteStore,
+  options?: RouteCacheOptions<R>,
+): (request: R, reply: FastifyReplyLike, done: () => void) => void {
+  const lookUp = lookUpIn(new PageCache(cache, options));
+  let key: symbol | undefined;
+  return (request, _, done) => {
+    key ??= Object.getOwnPropertySymbols(request).find(
+      (it) => it.description === 'fastify.context',
+    );
+    const route = key && (Reflect.get(request, key) as RouteHooks | undefined);
+    if (route === undefined) {
+      warnOnce('routeCache does not find the hooks of this Fastify, so it caches nothing');
+    } else if (route.preHandler?.includes(lookUp) !== true) {
+      // This request may be running the first list, and others the second.
+      (route.preHandler ??= []).push(lookUp);
+      route.onSend = [firstOnSend, ...(route.onSend ?? []).filter((it) => it !== firstOnSend)];
+    }
+    done();
+  };
+}
+
+/** Returns the last `preHandler` hook. */
+function lookUpIn<R extends FastifyRequestLike>(pages: PageCache<R>): Hook<R> {
+  return (request, reply, done) => {
+    const { method, protocol: scheme, host, headers } = request;
+    const asked = { method, scheme, host, target: targetOf(request), headers };
+    const finding = pages.find(request, asked);
+    if (finding === undefined) {
+      done();
+      return;
+    }
+    void finding.then((found) => {
+      // `handlerTimeout` may answer while the request waits for another.
+      const isSent = (reply as { sent?: boolean }).sent === true;
+      if (found instanceof Run) {
+        watch(request, reply, found, isSent);
+      } else if (found !== undefined && !isSent) {
+        const head = headOfHit(found, asked, FieldMap.ofNode(reply.getHeaders()));
+        // `send` would guess a type and serialize a string.
+        (request as Request)[ON_SEND] = () => fill(reply, found, head);
+        reply.send();
+        return;
+      }
+      done();
+    });
+  };
+}
+
+/** Gives a reply the head of a hit, and returns its payload. */
+function fill(reply: FastifyReplyLike, page: Page, { status, headers }: Head): unknown {
+  setHead(reply, status, headers);
+  return status === 304 ? undefined : payloadOf(status, page.body, page.kind);
+}
+
+/** Lets a run see the reply. */
+function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: boolean): void {
+  const raw = reply.raw as FastifyReplyLike['raw'] & { getHeaders?(): NodeFields };
+  const { socket } = request.raw;
+  if (isSent || socket.destroyed) {
+    run.abandon();
+    return;
+  }
+  let made: HandlerResponse | undefined;
+  afterCall(raw, 'writeHead', () => {
+    // Express middleware can set fields in `writeHead`.
+    const fields = { ...reply.getHeaders(), ...raw.getHeaders?.() };
+    const sent = { status: reply.statusCode, headers: FieldMap.ofNode(fields) };
+    run.judge(sent, fields['trailer'] === undefined ? made : undefined);
+  });
+  if (!run.isLoading && !run.hasFallback) {
+    return;
+  }
+  const before = FieldMap.ofNode(reply.getHeaders());
+  raw.once('close', run.abandon);
+  request[ON_SEND] = (payload) => {
+    const head = headOf(reply, payload);
+    if (run.isReplaceable(head.status)) {
+      const replacing = run.fallback(head.status).then((page) => {
+        if (page === undefined) {
+          return payload;
+        }
+        (Object(payload) as NodeStream).destroy?.();
+        return fill(reply, page, headOfHit(page, run.request, before, head.status)) ?? null;
+      });
+      return ignoringSend(reply, replacing);
+    }
+    made = { ...head, before, kind: typeof payload === 'string' ? 'text' : 'bytes' };
+    // A handler whose client has left may cut its body short.
+    const end = (): void => {
+      if (socket.destroyed) {
+        run.abandon();
+      }
+      run.end();
+    };
+    return run.isLoading ? copy(payload, run, end) : payload;
+  };
+}
+
+/** Passes a payload to the run while it is sent. Returns the payload to send. */
+function copy(payload: unknown, run: Run, end: () => void): unknown {
+  const body = isResponse(payload) ? payload.body : payload;
+  const stream = (typeof body === 'string' ? {} : Object(body)) as NodeStream &
+    Partial<ReadableStream>;
+  if (stream.pipeThrough !== undefined && stream.locked === false) {
+    const transform = (chunk: unknown, next: TransformStreamDefaultController): void => {
+      run.add(chunk);
+      next.enqueue(chunk);
+    };
+    const copying = stream.pipeThrough(new TransformStream({ transform, flush: end }));
+    return isResponse(payload) ? new Response(copying, payload) : copying;
+  }
+  if (stream.prependListener === undefined) {
+    run.add(body ?? '');
+    end();
+  } else {
+    // Unlike `on`, this does not switch the stream to flowing mode.
+    stream.prependListener('data', run.add.bind(run));
+    stream.prependListener('end', end);
+  }
+  return payload;
+}

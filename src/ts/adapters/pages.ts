@@ -1,0 +1,351 @@
+/**
+ * The pages of `routeCache`: which responses become one, their bytes, and what a hit sends. A page
+ * has only what its handler has done to the response, because middleware runs again for each hit.
+ */
+
+import { isA } from '../base/platform.js';
+import { sha256 } from '../base/sha256.js';
+import { warnOnce } from '../base/warning.js';
+import { FOR_COOKIE, isForAll, whyNotShared } from '../http/rules/app-rules.js';
+import { cacheStatus, members } from '../http/rules/fields.js';
+import { FieldMap } from './field-map.js';
+import type { BodyKind, HandlerResponse, Head } from './own-fields.js';
+
+/** The fields of a request, by their names in lower case. */
+export type RequestFields = Readonly<Record<string, string | string[] | undefined>>;
+
+/** A request as its framework reports it. */
+export interface PageRequest {
+  readonly method: string;
+  readonly scheme: string;
+  /** The host of the application, which may be that of `X-Forwarded-Host`. */
+  readonly host: string | undefined;
+  /** The path and the query, before any mounting. */
+  readonly target: string;
+  readonly headers: RequestFields;
+}
+
+/** For how long and for whom a response may be stored. Durations are in milliseconds. */
+export interface Terms {
+  /** How old the response was when its handler sent it. */
+  readonly age: number;
+  /** For how long it is fresh from then on. */
+  readonly ttl: number;
+  readonly whileRevalidate: number;
+  readonly ifError: number;
+  /** Whether its lifetime is the route's `ttl`, so that it answers no request with credentials. */
+  readonly isForGuests: boolean;
+}
+
+/** Which requests a page answers. */
+export interface Variant extends Pick<Terms, 'isForGuests'> {
+  /** The names of `Vary`, and the result of {@link variantOf} for them. */
+  readonly vary: readonly string[];
+  readonly variant: string;
+}
+
+/** A field that the handler has set, removed (`null`), or added a value to. */
+type Change = readonly [name: string, value: string | null, isAppended?: true];
+
+/** All of a page but its body. */
+export interface PageHead extends Terms, Variant {
+  readonly status: number;
+  readonly fields: readonly Change[];
+  readonly kind: BodyKind;
+  /** When it was stored, by `Date.now`. */
+  readonly storedAt: number;
+  /** Whether it has tags that were unknown when its load began. */
+  readonly hasLateTags: boolean;
+}
+
+/** A stored response. */
+export interface Page extends PageHead {
+  readonly body: Uint8Array;
+}
+
+/** The largest body. With its head it fits into the 1 MiB of a value in a cluster. */
+export const BODY_BYTES_MAX = 1_000_000;
+
+const VERSION = 1;
+const KEY_PREFIX = 'page1:';
+const KEY_LENGTH_MAX = 200;
+/** The byte `p`, the version, the checksum, and the length of the head. */
+const [MAGIC, CHECKSUM_AT, LENGTH_AT, HEAD_AT] = [0x70, 2, 6, 10];
+const YEAR_MS = 365 * 86_400_000;
+
+/** The statuses that depend on the URL alone. Others, such as 403 or 429, concern one client. */
+const STATUSES = [200, 203, 204, 300, 301, 302, 303, 307, 308, 404, 410];
+const HOST = /^(?:[\w.~-]+|\[[\da-f:.]+\])(?::(\d{0,5}))?$/i;
+const DIRECTIVE = /([^\s,=]+)\s*(?:=\s*("(?:[^"\\]|\\.)*"?|[^,]*))?/g;
+const [FIELD_NAME, FIELD_VALUE] = [/^[a-z\d!#$%&'*+.^_`|~-]+$/, /^[\t -~\x80-\xff]*$/];
+
+/** Fields of a request that only its handler can obey. */
+const FOR_HANDLER = ['range', 'upgrade', 'if-match', 'if-unmodified-since', 'transfer-encoding'];
+
+/** Fields without which a body cannot be read. They are stored also if middleware has set them. */
+const OF_THE_BYTES = ['content-type', 'content-encoding'];
+
+/** The pages that were read from a local cache, which returns the same bytes for each hit. */
+const pagesRead = /* @__PURE__ */ new WeakMap<Uint8Array, Page>();
+
+/** Returns the key of a request, or `undefined` if it passes through. */
+export function keyOf({ method, scheme, host, target, headers }: PageRequest): string | undefined {
+  const rawHost = headers['host'] ?? headers[':authority'];
+  const isCacheable =
+    (method === 'GET' || method === 'HEAD') &&
+    (scheme === 'http' || scheme === 'https') &&
+    isHost(host) &&
+    (rawHost === host || isHost(rawHost)) &&
+    FOR_HANDLER.every((name) => headers[name] === undefined) &&
+    (headers['content-length'] ?? '0') === '0' &&
+    headers['accept']?.includes('text/event-stream') !== true;
+  if (!isCacheable) {
+    return undefined;
+  }
+  const key = `${KEY_PREFIX}${scheme} ${host} ${rawHost} ${target}`;
+  return key.length > KEY_LENGTH_MAX ? `${KEY_PREFIX}#sha256:${hashOf(key)}` : key;
+}
+
+/** Returns the key for a request that the page under `key` does not answer. */
+export function variantKey(key: string, { vary }: Variant, headers: RequestFields): string {
+  return `${KEY_PREFIX}${variantOf(vary, headers)}:${key.slice(KEY_PREFIX.length)}`;
+}
+
+function isHost(host: unknown): host is string {
+  const match = typeof host === 'string' ? HOST.exec(host) : null;
+  return match !== null && Number(match[1] ?? 0) < 65_536;
+}
+
+const hashOf = (data: unknown): string => sha256(new TextEncoder().encode(JSON.stringify(data)));
+
+/** Returns `''` if a request has none of these fields, else a hash, since they may be secrets. */
+export function variantOf(names: readonly string[], headers: RequestFields): string {
+  return names.every((name) => headers[name] === undefined)
+    ? ''
+    : hashOf(names.map((name) => [name, headers[name] ?? null]));
+}
+
+/** Whether a request has `Cookie` or `Authorization`. */
+export const hasCredentials = (headers: RequestFields): boolean =>
+  headers['cookie'] !== undefined || headers['authorization'] !== undefined;
+
+/** Whether a page may answer a request. */
+export function fits(page: Variant, headers: RequestFields): boolean {
+  const isExcluded = page.isForGuests && hasCredentials(headers);
+  return !isExcluded && page.variant === variantOf(page.vary, headers);
+}
+
+/**
+ * Returns the terms on which a response may be stored, or `undefined`. `sent` is the head that the
+ * client gets, and `routeTtl` the option `ttl`.
+ */
+export function termsOf(
+  request: RequestFields,
+  { status, headers }: Head,
+  routeTtl: number | undefined,
+): Terms | undefined {
+  const control = headers.get('cache-control');
+  const isForGuests = control === null && headers.get('expires') === null;
+  if (isForGuests && (routeTtl === undefined || status !== 200 || hasCredentials(request))) {
+    return undefined;
+  }
+  const directives = directivesOf(control ?? '');
+  const has = (...names: string[]): boolean => names.some((name) => directives.has(name));
+  const isRefused =
+    has('private', 'no-store', 'no-cache') ||
+    !STATUSES.includes(status) ||
+    isEventStream(headers) ||
+    Number(headers.get('content-length')) > BODY_BYTES_MAX ||
+    members(headers.get('vary') ?? '').includes('*') ||
+    (headers.cookies.length > 0 && !has('public')) ||
+    (request['authorization'] !== undefined && !isForAll(control ?? '')) ||
+    (!isForGuests && breaksAppRules(request, headers));
+  if (isRefused) {
+    return undefined;
+  }
+  const age = spanOf(headers.get('age'));
+  const left = (isForGuests ? routeTtl! : lifetimeOf(directives, headers)) - age;
+  const mayBeStale = !has('s-maxage', 'must-revalidate', 'proxy-revalidate');
+  const windowOf = (name: string): number =>
+    mayBeStale ? Math.max(0, spanOf(directives.get(name)) + Math.min(0, left)) : 0;
+  const whileRevalidate = windowOf('stale-while-revalidate');
+  const ifError = windowOf('stale-if-error');
+  const isUseful =
+    left > 0 || (whileRevalidate + ifError > 0 && (has('public') || !hasCredentials(request)));
+  const ttl = Math.min(Math.max(0, left), YEAR_MS);
+  return isUseful ? { age, ttl, whileRevalidate, ifError, isForGuests } : undefined;
+}
+
+/** Whether a response is a stream of server-sent events. */
+export const isEventStream = (headers: FieldMap): boolean =>
+  /^text\/event-stream/i.test(headers.get('content-type') ?? '');
+
+function breaksAppRules(request: RequestFields, response: FieldMap): boolean {
+  const options = { targets: [], hasHeuristic: false, hasDefaultTtl: false, isPartitioned: false };
+  const cookie = request['cookie'] === undefined ? '' : 'cookie:\n';
+  const reason = whyNotShared(cookie, response.toBlock(), options);
+  if (reason === FOR_COOKIE) {
+    warnOnce(
+      'routeCache has not stored a response, because its request has a Cookie. ' +
+        'Add s-maxage to Cache-Control if everybody may see the page, or else private',
+    );
+  }
+  return reason !== '';
+}
+
+/** Returns the directives of `Cache-Control`. Of two with one name, the first counts. */
+function directivesOf(control: string): Map<string, string> {
+  const directives = new Map<string, string>();
+  for (const [, name, value = ''] of [...control.matchAll(DIRECTIVE)].reverse()) {
+    directives.set(name!.toLowerCase(), value);
+  }
+  return directives;
+}
+
+/** Returns the milliseconds of a number of seconds; 0 if it is missing or invalid. */
+function spanOf(seconds: string | null | undefined): number {
+  return Math.min(1000 * Number(/^"?(\d+)"?\s*$/.exec(seconds ?? '')?.[1] ?? 0), YEAR_MS);
+}
+
+/** RFC 9111, 4.2.1. */
+function lifetimeOf(directives: Map<string, string>, headers: FieldMap): number {
+  const seconds = directives.get('s-maxage') ?? directives.get('max-age');
+  if (seconds !== undefined) {
+    return spanOf(seconds);
+  }
+  return timeOf(headers.get('expires')) - (timeOf(headers.get('date')) || Date.now()) || 0;
+}
+
+/** Returns the time of an HTTP date, or NaN. `Date.parse` alone takes `3600` for a year. */
+function timeOf(date: unknown): number {
+  return typeof date === 'string' && date.endsWith(' GMT') ? Date.parse(date) : NaN;
+}
+
+/** Returns the names of the request's fields that the handler's response depends on. */
+export function varyOf(made: Head, sent: Head): string[] {
+  const namesOf = ({ headers }: Head): string[] => members(headers.get('vary')?.toLowerCase());
+  // Compression outside the cache runs again for each hit.
+  const isEncoded = made.headers.get('content-encoding') !== null;
+  const added = namesOf(sent).filter((name) => isEncoded || name !== 'accept-encoding');
+  return [...new Set([...namesOf(made), ...added])].sort();
+}
+
+/** Returns what a handler has done to the fields of its response, apart from cookies. */
+export function changesOf({ before, headers }: HandlerResponse): Change[] {
+  const changes: Change[] = [];
+  for (const name of new Set([...before.values.keys(), ...headers.values.keys()])) {
+    const [old, value] = [before.get(name), headers.get(name)];
+    if (old !== null && value?.startsWith(`${old}, `) === true) {
+      changes.push([name, value.slice(old.length + 2), true]);
+    } else if (value !== old || OF_THE_BYTES.includes(name)) {
+      changes.push(name === 'vary' && old === null ? [name, value, true] : [name, value]);
+    }
+  }
+  return changes;
+}
+
+/** Returns the bytes of a page. docs/compatibility.md describes them. */
+export function writePage(head: PageHead, chunks: readonly Uint8Array[]): Uint8Array {
+  const text = new TextEncoder().encode(JSON.stringify(head));
+  const parts = [text, ...chunks];
+  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, HEAD_AT));
+  let at = HEAD_AT;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  const view = new DataView(bytes.buffer);
+  bytes.set([MAGIC, VERSION]);
+  view.setUint32(LENGTH_AT, text.length);
+  view.setUint32(CHECKSUM_AT, checksumOf(bytes));
+  return bytes;
+}
+
+/** Returns the page in a value of the cache, or `undefined` if it is damaged or something else. */
+export function readPage(value: unknown): Page | undefined {
+  const known = pagesRead.get(value as Uint8Array);
+  if (known !== undefined || !isA(value, 'Uint8Array')) {
+    return known;
+  }
+  try {
+    const view = new DataView(value.buffer, value.byteOffset, value.length);
+    const isWhole = view.getUint32(CHECKSUM_AT) === checksumOf(value);
+    const bodyAt = HEAD_AT + view.getUint32(LENGTH_AT);
+    if (!isWhole || value[0] !== MAGIC || value[1] !== VERSION || bodyAt > value.length) {
+      return undefined;
+    }
+    const head = JSON.parse(new TextDecoder().decode(value.subarray(HEAD_AT, bodyAt))) as PageHead;
+    const page = { ...head, body: value.subarray(bodyAt) };
+    return isSendable(page) ? pagesRead.set(value, page).get(value) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether a page can be sent without an error. Throws for some that cannot. */
+function isSendable(page: Page): boolean {
+  const isField = ([name, value]: Change): boolean =>
+    typeof name === 'string' &&
+    FIELD_NAME.test(name) &&
+    name !== 'set-cookie' &&
+    (value === null || (typeof value === 'string' && FIELD_VALUE.test(value))) &&
+    (name !== 'content-length' || value === null || value === String(page.body.length));
+  return (
+    STATUSES.includes(page.status) &&
+    [page.storedAt, page.age, page.ttl, page.ifError].every(Number.isFinite) &&
+    page.vary.every((name) => typeof name === 'string') &&
+    page.fields.every(isField)
+  );
+}
+
+/** FNV-1a in 32 bits of all that follows the checksum. */
+function checksumOf(bytes: Uint8Array): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = LENGTH_AT; at < bytes.length; at++) {
+    hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
+  }
+  return hash >>> 0;
+}
+
+/**
+ * Returns the head with which a page answers a request. `before` has the fields that middleware has
+ * set for this request. `failure` is the status of the handler, if the page is sent in its place.
+ */
+export function headOfHit(
+  page: Page,
+  { headers: request }: Pick<PageRequest, 'headers'>,
+  before: FieldMap,
+  failure?: number,
+): Head {
+  const headers = FieldMap.of(before);
+  const { values } = headers;
+  for (const [name, value, isAppended] of page.fields) {
+    if (value === null) {
+      values.delete(name);
+    } else if (isAppended) {
+      headers.append(name, value);
+    } else {
+      values.set(name, value);
+    }
+  }
+  const heldMs = Math.max(0, Date.now() - page.storedAt);
+  const how = failure === undefined ? { hit: true } : { fwd: 'stale' as const, fwdStatus: failure };
+  values.set('age', String(Math.floor((page.age + heldMs) / 1000)));
+  headers.append('cache-status', cacheStatus('tidecache', { ...how, ttlMs: page.ttl - heldMs }));
+  if (page.status === 200 && isUnchanged(request, headers)) {
+    [...OF_THE_BYTES, 'content-length'].forEach((name) => values.delete(name));
+    return { status: 304, headers };
+  }
+  return { status: page.status, headers };
+}
+
+/** Whether a validator of the request matches (RFC 9110, 13.2.2). */
+function isUnchanged(request: RequestFields, response: FieldMap): boolean {
+  const tags = request['if-none-match'];
+  if (typeof tags !== 'string') {
+    return timeOf(response.get('last-modified')) <= timeOf(request['if-modified-since']);
+  }
+  const own = response.get('etag')?.replace(/^W\//, '');
+  const listed = tags.match(/(?:W\/)?"[^"]*"|[^\s,]+/g) ?? [];
+  return listed.some((tag) => tag === '*' || tag.replace(/^W\//, '') === own);
+}

@@ -1,0 +1,3 @@
+/** The entry `tidecache/express`. */
+
+export * from '../adapters/express.js';

@@ -1,0 +1,40 @@
+/**
+ * A process of routes-shared.test.mjs, with an app for each backend and framework. Its handlers ask
+ * the parent for their responses. It answers `{ id, backend, call }` with the result of the call.
+ */
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { LIBRARIES } from '../../engines/lib/redis-clients.mjs';
+import { need, ROUTE_APPS } from './route-apps.mjs';
+
+const { DistributedCache } = need('tidecache/cluster');
+const { redisEngine } = need('tidecache/redis');
+const { WebSocket } = await import('ws');
+
+const { redisPort, nodes, frameworks } = JSON.parse(process.argv[2]);
+const engine = redisEngine({ client: LIBRARIES.ioredis.single(redisPort).client });
+const caches = {
+  Redis: new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS }),
+  nodes: new DistributedCache({ nodes, WebSocket, timeout: LONG_TIMEOUT_MS }),
+};
+
+const waiting = [];
+const handler = ({ url }) =>
+  new Promise((resolve) => process.send({ run: waiting.push(resolve) - 1, url }));
+
+process.on('message', async ({ run, made, id, backend, call: [name, ...given] = [] }) => {
+  if (run !== undefined) return waiting[run](made);
+  process.send({ id, result: await caches[backend][name](...given) });
+});
+process.on('disconnect', () => process.exit());
+
+const ports = {};
+for (const [backend, cache] of Object.entries(caches)) {
+  cache.on('error', () => {});
+  await cache.connect();
+  for (const name of frameworks) {
+    const options = { tags: (url) => [`url:${url}`] };
+    const pages = cache.namespace('pages', { staleIfError: '1h' });
+    ports[`${backend} ${name}`] = (await ROUTE_APPS[name]({ cache: pages, options, handler })).port;
+  }
+}
+process.send({ ports });

@@ -1,0 +1,171 @@
+/** `routeCache` in two real processes, on Redis and on native nodes. */
+import assert from 'node:assert/strict';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+
+import { PATIENCE } from '../engines/lib/gateway.mjs';
+import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
+import { until } from '../lib/wait.mjs';
+import { Native } from '../node/lib/native.mjs';
+import { exampleModules } from '../package/lib/manual.mjs';
+import { run, write } from '../package/lib/project.mjs';
+import { project } from './lib/apps.mjs';
+import { ask, gate } from './lib/route-client.mjs';
+
+const FRAMEWORKS = ['Express 5', 'Hono', 'Fastify'];
+/** Longer than the `maxTtl` of nodes. */
+const PUBLIC = { 'cache-control': 'public, max-age=31536000' };
+
+const redis = await RedisServers.start(PROGRAMS.redis);
+const natives = await Promise.all([0, 1, 2].map(() => Native.start({ env: PATIENCE })));
+after(() => Promise.all([redis.stop(), ...natives.map((node) => node.end())]));
+
+/** By URL: how often its handler has run, and the function that makes the response of a run. */
+const routes = new Map();
+
+async function startProcess() {
+  const nodes = natives.map(({ ws }, at) => ({ id: `${at}`, address: ws }));
+  const parameters = JSON.stringify({ redisPort: redis.port, nodes, frameworks: FRAMEWORKS });
+  const child = fork(new URL('lib/route-process.mjs', import.meta.url), [parameters]);
+  after(() => child.kill());
+  const ended = once(child, 'exit').then(() => [{}]);
+  const [{ ports }] = await Promise.race([once(child, 'message'), ended]);
+  const calls = [];
+  child.on('message', async ({ run, url, id, result }) => {
+    if (run === undefined) return calls[id](result);
+    const route = routes.get(url);
+    child.send({ run, made: await route.make(++route.runs) });
+  });
+  const call = (backend, ...all) =>
+    new Promise((resolve) => child.send({ id: calls.push(resolve) - 1, backend, call: all }));
+  return { ports, call };
+}
+
+const processes = await Promise.all([startProcess(), startProcess()]);
+
+/** Returns a new route of both processes. Its run `held` waits for `end`. */
+function routeOn(backend, framework, fieldsOf, held = 1) {
+  const url = `/pages/${routes.size}`;
+  const route = {
+    url,
+    runs: 0,
+    end: gate(),
+    isHeld: gate(),
+    async make(run) {
+      if (run === held) await (route.isHeld.open(), route.end);
+      return { ...fieldsOf(run), body: `${run}` };
+    },
+    ask: (at) => ask({ port: processes[at].ports[`${backend} ${framework}`] }, url),
+    get: async (at) => (await route.ask(at)).body,
+    burst: () => Promise.all([0, 1, 0, 1, 0, 1].map(route.get)),
+    call: (at, ...all) => processes[at].call(backend, ...all),
+  };
+  return routes.set(url, route).get(url);
+}
+
+for (const backend of ['Redis', 'nodes']) {
+  for (const framework of FRAMEWORKS) {
+    const name = `${framework} on ${backend}`;
+
+    test(`${name}: one handler runs for a burst, until a tag is invalidated`, async () => {
+      const fields = { ...PUBLIC, 'cache-tag': 'row' };
+      const route = routeOn(backend, framework, () => ({ fields }));
+      const burst = route.burst();
+      await route.isHeld;
+      route.end.open();
+      assert.deepEqual([...new Set(await burst), route.runs], ['1', 1]);
+      for (const [at, tag] of ['row', `url:${route.url}`].entries()) {
+        await route.call(at, 'invalidateTags', tag);
+        assert.deepEqual([...new Set(await route.burst())], [`${at + 2}`]);
+      }
+    });
+
+    test(`${name}: a slow request brings no old page back`, async () => {
+      for (const isOfHandler of [false, true]) {
+        const fields = { ...PUBLIC, ...(isOfHandler && { 'cache-tag': 'row' }) };
+        const route = routeOn(backend, framework, () => ({ fields }));
+        const slow = route.get(0);
+        await route.isHeld;
+        await route.call(1, 'invalidateTags', isOfHandler ? 'row' : `url:${route.url}`);
+        const burst = route.burst();
+        route.end.open();
+        assert.equal(await slow, '1');
+        assert.ok(![...(await burst), ...(await route.burst())].includes('1'));
+      }
+    });
+
+    test(`${name}: each request for a private page runs its own handler`, async () => {
+      const route = routeOn(backend, framework, () => ({ fields: { 'cache-control': 'private' } }));
+      route.end.open();
+      assert.deepEqual((await route.burst()).sort(), ['1', '2', '3', '4', '5', '6']);
+    });
+
+    test(`${name}: one request renews a stale page for both processes`, async () => {
+      const stale = { 'cache-control': 'max-age=0, stale-while-revalidate=3600' };
+      const route = routeOn(backend, framework, (run) => ({ fields: run > 1 ? PUBLIC : stale }), 2);
+      await route.get(0);
+      const answers = [];
+      await until('a request renews the page', async () => {
+        answers.push(route.get(1));
+        await Promise.race([answers.at(-1), route.isHeld]);
+        return route.runs > 1;
+      });
+      assert.deepEqual([...new Set(await route.burst()), route.runs], ['1', 2]);
+      route.end.open();
+      assert.equal(await answers.at(-1), '2');
+      await until('the other process has the new page', async () => (await route.get(0)) === '2');
+      assert.equal(route.runs, 2);
+    });
+
+    test(`${name}: a stale page replaces the failure of a handler`, async () => {
+      const fields = { 'cache-control': 'max-age=0, stale-if-error=3600' };
+      const route = routeOn(
+        backend,
+        framework,
+        (run) => (run > 1 ? { status: 500 } : { fields }),
+        0,
+      );
+      await route.get(0);
+      await until('the handler has failed', async () => (await route.get(1)) && route.runs > 1);
+      assert.deepEqual([...new Set(await route.burst())], ['1']);
+    });
+  }
+}
+
+test('the example shares its pages, and a write removes them', async () => {
+  assert.deepEqual((await run(process.execPath, ['examples/routes/main.mjs'])).split('\n'), [
+    '20 requests to 2 processes, 19 from the cache: <h1>Product 7 costs 4.99</h1>',
+    'one process changes the price, and invalidates product:7',
+    '20 requests to 2 processes, 19 from the cache: <h1>Product 7 costs 5.49</h1>',
+    '',
+  ]);
+});
+
+/** By what an example of the guide needs: an expression for the server of its app. */
+const SERVERS = {
+  'needs express': `app.listen(0, '127.0.0.1')`,
+  'needs hono': `(await import('@hono/node-server'))
+    .createAdaptorServer(app).listen(0, '127.0.0.1')`,
+  'needs fastify': `(await app.listen({ host: '127.0.0.1', port: 0 }), app.server)`,
+  'needs a Redis server': `app.listen(0, '127.0.0.1')
+    .on('close', () => cache.close().then(() => client.destroy()))`,
+};
+
+for (const { reason, line, code } of await exampleModules('guides/routes.md')) {
+  test(`the example of the guide that ${reason} caches a page under its tag`, async (t) => {
+    const file = `routes-${line}.mjs`;
+    const exported = `export { cache };\nexport const server = ${SERVERS[reason]};`;
+    process.env.REDIS_URL = `redis://127.0.0.1:${redis.port}`;
+    await write(project, { [file]: `${code}\n${exported}\n` });
+    const { cache, server } = await import(pathToFileURL(path.join(project, file)).href);
+    t.after(() => server.close().closeAllConnections());
+    await until('the server listens', () => server.listening);
+    const isHit = async () => (await ask(server.address(), '/products/7')).isHit;
+    await until('the page is a hit', isHit);
+    await cache.invalidateTags('product:7');
+    assert.equal(await isHit(), false);
+  });
+}
