@@ -80,7 +80,6 @@ mod tests {
     fn steps_of_the_matrix_are_chosen_by_their_files() {
         for (file, step) in [
             ("tests/cluster/sim.rs", "searches"),
-            ("examples/board/Cargo.toml", "board"),
             ("tests/local/sync_schedules.rs", "schedules"),
             ("src/lib.rs", "rustdoc"),
             ("tests/sim_traces.rs", "sim-wasm"),

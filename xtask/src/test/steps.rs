@@ -63,14 +63,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["*.rs", "examples/board", "examples/page"]],
+        from: &[RUST, &["*.rs"]],
         commands: &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
              --test wasm_network --test sim_traces",
             "cargo clippy --quiet {wasm} --lib --no-default-features \
              --features js-core,js-bytes,js-http,js-slots,js-cluster,js-digits,bare -- -D warnings",
-            "cargo clippy --quiet {pages} --all-targets -- -D warnings",
         ],
     },
     Step {
@@ -78,6 +77,17 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
         from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
         commands: &["WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}"],
+    },
+    Step {
+        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
+        tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
+        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        commands: &[
+            "{linted} cargo build --quiet {pages} --all-targets",
+            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
+             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
+            "{node-test} {tests:tests/browser/rust-}",
+        ],
     },
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
@@ -290,17 +300,6 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: Libtest, needs: &[Cargo],
         from: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{optimised-test} --test sim --test cluster_model --test policies_adaptive"],
-    },
-    Step {
-        name: "board", about: "a Rust page, a JavaScript page and axum share a cluster",
-        tier: Matrix, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
-        commands: &[
-            "{linted} cargo build --quiet {pages} --all-targets",
-            "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
-             --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
-        ],
     },
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
