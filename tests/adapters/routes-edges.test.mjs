@@ -228,3 +228,32 @@ test('Fastify: a Response is stored, and a hijacked reply is not', async () => {
     bodies += (await app.inject(url)).body;
   assert.equal(bodies, '1123');
 });
+
+test('Fastify: a request that skips the hook is neither answered nor stored', async () => {
+  const cached = forFastify.routeCache(new TTLCache(), { ttl: '1m' });
+  const preHandler = (request, reply, done) =>
+    request.headers['x-key'] ? done() : cached(request, reply, done);
+  let runs = 0;
+  const handler = async ({ headers }) => `${headers['x-key'] ?? 'guest'} ${++runs}`;
+  const app = need('fastify')().get('/:page', { preHandler }, handler);
+  const get = async (url, headers) => (await app.inject({ url, headers })).body;
+  const ada = { 'x-key': 'ada' };
+  const bodies = [await get('/a'), await get('/a', ada), await get('/b', ada), await get('/b')];
+  assert.deepEqual(
+    [...bodies, await get('/a')],
+    ['guest 1', 'ada 2', 'ada 3', 'guest 4', 'guest 1'],
+  );
+});
+
+test('Hono: a hit does not have the framing of a streamed response', async (t) => {
+  const { streamText } = await load('hono/streaming');
+  const cache = new TTLCache();
+  const app = new Hono().get('/', forHono.routeCache(cache, { ttl: '1m' }), (context) =>
+    streamText(context, (stream) => stream.write('tides')),
+  );
+  const server = await listen(t, need('@hono/node-server').getRequestListener(app.fetch));
+  await ask(server, '/');
+  await until('the page is stored', () => cache.getStats().items === 1);
+  const { isHit, body } = await ask(server, '/');
+  assert.deepEqual([isHit, body], [true, 'tides']);
+});

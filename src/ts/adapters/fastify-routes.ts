@@ -26,6 +26,8 @@ import { headOfHit, type Page } from './pages.js';
 
 type Hook<R> = (request: R, reply: FastifyReplyLike, done: () => void) => void;
 
+type Marked = Record<symbol, true | undefined>;
+
 /** The hooks that Fastify runs for a route. */
 interface RouteHooks {
   preHandler: unknown[] | null;
@@ -67,9 +69,12 @@ export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
   cache: RouteStore,
   options?: RouteCacheOptions<R>,
 ): (request: R, reply: FastifyReplyLike, done: () => void) => void {
-  const lookUp = lookUpIn(new PageCache(cache, options));
+  // The added hook stays with the route, but a program may call this one for some requests only.
+  const mark = Symbol('tidecache.isCached');
+  const lookUp = lookUpIn(new PageCache(cache, options), mark);
   let key: symbol | undefined;
   return (request, _, done) => {
+    (request as unknown as Marked)[mark] = true;
     key ??= Object.getOwnPropertySymbols(request).find(
       (it) => it.description === 'fastify.context',
     );
@@ -85,12 +90,12 @@ export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
   };
 }
 
-/** Returns the last `preHandler` hook. */
-function lookUpIn<R extends FastifyRequestLike>(pages: PageCache<R>): Hook<R> {
+/** Returns the last `preHandler` hook. It passes requests without `mark` through. */
+function lookUpIn<R extends FastifyRequestLike>(pages: PageCache<R>, mark: symbol): Hook<R> {
   return (request, reply, done) => {
     const { method, protocol: scheme, host, headers } = request;
     const asked = { method, scheme, host, target: targetOf(request), headers };
-    const finding = pages.find(request, asked);
+    const finding = (request as unknown as Marked)[mark] && pages.find(request, asked);
     if (finding === undefined) {
       done();
       return;

@@ -5,7 +5,8 @@ import { headPairs } from '../http/rules/fields.js';
 /** The fields of a message of Node. */
 export type NodeFields = Record<string, number | string | string[] | undefined>;
 
-const OF_CONNECTION = new Set([
+/** The fields that concern one connection, and not the message. */
+export const OF_CONNECTION = new Set([
   'connection',
   'keep-alive',
   'transfer-encoding',

@@ -8,7 +8,7 @@ import { sha256 } from '../base/sha256.js';
 import { warnOnce } from '../base/warning.js';
 import { FOR_COOKIE, isForAll, whyNotShared } from '../http/rules/app-rules.js';
 import { cacheStatus, members } from '../http/rules/fields.js';
-import { FieldMap } from './field-map.js';
+import { FieldMap, OF_CONNECTION } from './field-map.js';
 import type { BodyKind, HandlerResponse, Head } from './own-fields.js';
 
 /** The fields of a request, by their names in lower case. */
@@ -230,10 +230,13 @@ export function varyOf(made: Head, sent: Head): string[] {
   return [...new Set([...namesOf(made), ...added])].sort();
 }
 
-/** Returns what a handler has done to the fields of its response, apart from cookies. */
+/** Returns what a handler has done to the fields of its response, but for cookies and framing. */
 export function changesOf({ before, headers }: HandlerResponse): Change[] {
   const changes: Change[] = [];
   for (const name of new Set([...before.values.keys(), ...headers.values.keys()])) {
+    if (OF_CONNECTION.has(name)) {
+      continue;
+    }
     const [old, value] = [before.get(name), headers.get(name)];
     if (old !== null && value?.startsWith(`${old}, `) === true) {
       changes.push([name, value.slice(old.length + 2), true]);
