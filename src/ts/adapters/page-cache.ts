@@ -236,7 +236,7 @@ export class PageCache<R extends object> {
       return page ?? cache.delete(key).then(() => 'again');
     }
     if (page === undefined) {
-      return typeof value === 'object' && 'vary' in value! ? (value as Variant) : 'again';
+      return 'vary' in Object(value) ? (value as Variant) : 'again';
     }
     if (page.ttl + page.whileRevalidate === 0) {
       return 'failed';
