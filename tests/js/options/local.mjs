@@ -30,11 +30,22 @@ const entries = (sideOf) => ({
   },
 });
 
+const { whenUnavailable } = IGNORED;
+
 const METHODS = {
+  'TTLCache.get': IGNORED,
+  'TTLCache.getOrThrow': IGNORED,
+  'TTLCache.getMany': IGNORED,
+  'TTLCache.has': IGNORED,
+  'TTLCache.delete': { whenUnavailable },
+  'TTLCache.deleteMany': { whenUnavailable },
+  'TTLCache.expire': { whenUnavailable },
+  'TTLCache.clear': { whenUnavailable },
   'TTLCache.getEntry': entries((cache) => cache),
   'TTLCache.set': lives((cache, options) => cache.set('a', '1', options)),
   'TTLCache.setMany': lives((cache, options) => cache.setMany({ a: '1' }, options)),
   'TTLCache.touch': {
+    whenUnavailable,
     ttl: async (option, make) => {
       const { cache, clock } = make();
       await cache.set('a', '1');
