@@ -221,6 +221,39 @@ test('tokens: a wrong one is ERR_CACHE_AUTH, one of a scope opens its keys', asy
   }
 });
 
+for (const scheme of ['ws', 'http']) {
+  test(`${scheme}: after a failover, tokenFor gives the next gateway what it accepts`, async (t) => {
+    const tokens = ['of-the-first', 'of-the-second'];
+    const start = (token) =>
+      startGateway(of('redis', servers.ports), { env: { TIDECACHE_TOKENS: token } });
+    const natives = await Promise.all(tokens.map(start));
+    t.after(() => Promise.all(natives.map((native) => native.end())));
+    const url = natives.map((native) => native[scheme]);
+    const asked = [];
+    const tokenFor = async (target) => {
+      asked.push(target);
+      const at = url.indexOf(target.address);
+      if (scheme === 'http') return tokens[at];
+      const request = { method: 'POST', headers: { authorization: `Bearer ${tokens[at]}` } };
+      return (await (await natives[at].fetch('/v1/tickets', request)).json()).ticket;
+    };
+    const cache = open(t, { url, tokenFor, token: 'the-cache-overrides-this' });
+    await cache.set('failover', scheme);
+    await natives[0].end();
+    assert.equal(await cache.get('failover'), scheme);
+    assert.equal(await cache.get('failover'), scheme);
+    assert.deepEqual(
+      asked,
+      url.map((address) => ({ id: new URL(address).host, address })),
+    );
+    // A new client gets no ticket of the first gateway.
+    const later = newCache({ engine: redisEngine({ url, tokenFor }) });
+    t.after(() => later.close());
+    assert.equal(await later.get('failover'), scheme);
+    assert.equal((await natives[1].metrics(tokens[1])).wrong_logins_total, 0);
+  });
+}
+
 test('what is no gateway is refused by connect()', async (t) => {
   await withNative({}, async (node) => {
     for (const url of [node.ws, node.http]) {

@@ -38,6 +38,7 @@ export type {
   NodeOptions,
   PortLike,
   ReadOptions,
+  TokenTarget,
   Transport,
   ValueType,
   WriteOptions,

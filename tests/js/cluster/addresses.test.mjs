@@ -32,13 +32,15 @@ test('a host and a port, and URLs, are endpoints with an id that does not depend
   ];
   for (const [address, url, id] of urls) {
     const endpoint = { kind: 'websocket', url, WebSocket: Socket };
-    assert.deepEqual(read(address), { id, weight: 1, zone: '', endpoint });
+    const given = Array.isArray(address) ? url : String(address);
+    assert.deepEqual(read(address), { id, address: given, weight: 1, zone: '', endpoint });
   }
   for (const [address, url, id] of [
     ['http://localhost:5000', 'http://localhost:5000', 'localhost:5000'],
     ['https://example.org/a/', 'https://example.org/a', 'example.org:443/a'],
   ]) {
-    assert.deepEqual(read(address), { id, weight: 1, zone: '', endpoint: { kind: 'fetch', url } });
+    const endpoint = { kind: 'fetch', url };
+    assert.deepEqual(read(address), { id, address, weight: 1, zone: '', endpoint });
   }
 });
 

@@ -179,6 +179,11 @@ async function overNetwork(options, clientOptions) {
 
 const NETWORK = {
   token: (option) => overNetwork({ tokens: ['secret'] }, option('secret')),
+  tokenFor: (option) =>
+    overNetwork(
+      { tokens: ['secret'] },
+      option(() => 'secret'),
+    ),
   WebSocket: async (option) => {
     let opened = 0;
     class Counted extends ws.WebSocket {

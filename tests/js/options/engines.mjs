@@ -114,6 +114,7 @@ const REDIS = {
       return (await frameOf(/^SET/, sent, { engine })).split(' ')[1];
     },
     token: byGateway('secret'),
+    tokenFor: byGateway(() => 'secret'),
     WebSocket: bySocket((options) => redisEngine({ url: 'ws://a.example', ...options })),
   },
 };

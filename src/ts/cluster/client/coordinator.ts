@@ -49,7 +49,8 @@ import { closedError, type Failure } from '../links/errors.js';
 import type { Session, SessionListener } from '../links/session.js';
 import { startTimeout } from '../links/timeout.js';
 import type { DistributedStats, NodeHealth } from '../links/types.js';
-import { NOTHING, utf8, type Token } from '../links/wire.js';
+import type { Token } from '../links/tokens.js';
+import { NOTHING, utf8 } from '../links/wire.js';
 import type { FoundEntry, Lease, StatesListener } from './backend.js';
 import { FrameSender, NodeLink, withReasons, type FrameSource } from './links.js';
 import type { ClusterConfig, Membership } from './options.js';
@@ -322,7 +323,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   #linksTo({ nodes }: Membership): NodeLink[] {
-    return nodes.map(({ endpoint }, node) => new NodeLink(this, node, endpoint));
+    return nodes.map((member, node) => new NodeLink(this, node, member));
   }
 
   /** Opens the links, the first time. */
@@ -340,11 +341,11 @@ export class Coordinator implements SessionListener, FrameSource {
    * other links and their pending messages are unaffected.
    */
   #relink({ nodes }: Membership): void {
-    for (const { id, endpoint } of nodes) {
-      const node = this.#ids.indexOf(id);
+    for (const member of nodes) {
+      const node = this.#ids.indexOf(member.id);
       const former = this.links[node];
-      if (former !== undefined && !this.#isClosed && !former.leadsTo(endpoint)) {
-        const next = (this.links[node] = new NodeLink(this, node, endpoint));
+      if (former !== undefined && !this.#isClosed && !former.leadsTo(member.endpoint)) {
+        const next = (this.links[node] = new NodeLink(this, node, member));
         if (this.#isStarted) {
           former.stop();
           this.lost(node);

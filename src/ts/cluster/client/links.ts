@@ -21,7 +21,7 @@ import {
   PAUSE_MS_MAX_KNOWN,
   PAUSE_MS_MIN,
 } from '../../wasm/numbers/timing.js';
-import type { Endpoint } from '../links/addresses.js';
+import type { ClusterMember, Endpoint } from '../links/addresses.js';
 import { NODES_DIFFER, ttlTooLong, type Failure } from '../links/errors.js';
 import {
   listenToPushes,
@@ -48,6 +48,7 @@ export class NodeLink {
   /** The longest TTL that the node has stated. */
   maxTtlMs = Infinity;
   #isStopped = false;
+  readonly #member: ClusterMember;
   readonly #endpoint: Endpoint;
   readonly #host: SessionListener;
   readonly #node: number;
@@ -58,10 +59,11 @@ export class NodeLink {
   #begunAt = 0;
   #pause: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(host: SessionListener, node: number, endpoint: Endpoint) {
+  constructor(host: SessionListener, node: number, member: ClusterMember) {
     this.#host = host;
     this.#node = node;
-    this.#endpoint = endpoint;
+    this.#member = member;
+    this.#endpoint = member.endpoint;
   }
 
   /** Whether it leads to this endpoint. */
@@ -160,7 +162,7 @@ export class NodeLink {
     };
     const check = new Session(listener, this.#node, end);
     this.#checks.add(end);
-    void openSession(check, this.#endpoint);
+    void openSession(check, this.#member);
   }
 
   /** Closes the connection, so that the node forgets this client, and reconnects soon. */
@@ -205,7 +207,7 @@ export class NodeLink {
     // An operation that fails during this attempt reports the last refusal.
     session.refusal = before;
     this.session = session;
-    void openSession(session, this.#endpoint);
+    void openSession(session, this.#member);
   }
 
   /** Closes the connection permanently. */

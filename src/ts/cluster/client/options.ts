@@ -7,8 +7,8 @@ import { checkNames, readFlag } from '../../base/options.js';
 import { findWebSocket } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
 import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
+import { tokenOption, type Token } from '../links/tokens.js';
 import type { DistributedOptions, NearStore, SharedOptions } from '../links/types.js';
-import type { Token } from '../links/wire.js';
 
 /** How many replicas there are, and how many have to answer. */
 interface Quorums {
@@ -70,6 +70,7 @@ const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
   'timeout',
   'maxTtl',
   'token',
+  'tokenFor',
   'near',
   'WebSocket',
   'codec',
@@ -91,7 +92,7 @@ export function readClusterOptions<V>(options: DistributedOptions<V>): ClusterCo
     ...readCacheOptions(options, finite(maxTtl, 'maxTtl')),
     readRepair: readRepair === false ? 'off' : readRepair,
     hedge: readFlag(hedge, 'hedge'),
-    token: readToken(options.token),
+    token: readToken(tokenOption(options)),
   };
 }
 

@@ -17,6 +17,8 @@ export type Endpoint =
 /** The checked options of a node. */
 export interface ClusterMember {
   readonly id: string;
+  /** The URL as it was given; empty for a port or transport. */
+  readonly address: string;
   readonly weight: number;
   readonly zone: string;
   readonly endpoint: Endpoint;
@@ -57,7 +59,7 @@ function readNode(
   const options = isOptions(node) ? node : { address: node };
   checkNames(options, ['address', 'id', 'weight', 'zone']);
   const { address, weight = 1, zone = '' } = options;
-  const { endpoint, id: own } = readAddress(address, findSocket);
+  const { endpoint, id: own, url = '' } = readAddress(address, findSocket);
   const id = options.id === undefined ? own : options.id;
   if (id === undefined) {
     throw wrongType(
@@ -65,7 +67,7 @@ function readNode(
     );
   }
   readInteger(weight, 'weight', 1, WEIGHT_MAX);
-  return { id: readId(id), weight, zone: readString(zone, 'zone'), endpoint };
+  return { id: readId(id), address: url, weight, zone: readString(zone, 'zone'), endpoint };
 }
 
 function isOptions(node: NodeAddress | NodeOptions): node is NodeOptions {
@@ -75,7 +77,7 @@ function isOptions(node: NodeAddress | NodeOptions): node is NodeOptions {
 function readAddress(
   address: NodeAddress,
   findSocket: () => WebSocketConstructor | undefined,
-): { endpoint: Endpoint; id: string | undefined } {
+): { endpoint: Endpoint; id: string | undefined; url?: string } {
   if (typeof address === 'string' || isA(address, 'URL')) {
     return readUrl(String(address), findSocket);
   }
@@ -137,17 +139,17 @@ const PORTS: Readonly<Record<string, string>> = {
 function readUrl(
   text: string,
   findSocket: () => WebSocketConstructor | undefined,
-): { endpoint: Endpoint; id: string } {
+): { endpoint: Endpoint; id: string; url: string } {
   const url = parseUrl(text, 'an address', '[host, port], or a ws:, wss:, http: or https: URL');
   const path = url.pathname.replace(/\/+$/, '');
   const id = `${url.hostname}:${url.port || PORTS[url.protocol]!}${path}`;
   const WebSocket = url.protocol.startsWith('ws') ? findSocket() : undefined;
   if (WebSocket !== undefined) {
-    return { endpoint: { kind: 'websocket', url: socketUrl(url), WebSocket }, id };
+    return { endpoint: { kind: 'websocket', url: socketUrl(url), WebSocket }, id, url: text };
   }
   // The node also answers HTTP, which is slower and cannot push changes to a near cache.
   const protocol = /^(?:wss|https):$/.test(url.protocol) ? 'https:' : 'http:';
-  return { endpoint: { kind: 'fetch', url: `${protocol}//${url.host}${path}` }, id };
+  return { endpoint: { kind: 'fetch', url: `${protocol}//${url.host}${path}` }, id, url: text };
 }
 
 /**

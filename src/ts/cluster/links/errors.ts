@@ -125,7 +125,8 @@ function meaningOf({ state, reason }: NodeCause): string {
     return isKnown ? `${STATES[state][1]} (${reason})` : `answered with ${reason}`;
   }
   if (reason !== undefined) {
-    const what = reason.startsWith(TLS) ? 'cannot be reached' : 'has refused this client';
+    const isUnreached = reason.startsWith(TLS) || reason === NO_TOKEN;
+    const what = isUnreached ? 'cannot be reached' : 'has refused this client';
     return `${reason.startsWith('its address') ? 'does not count' : what}: ${reason}`;
   }
   const origin = (globalThis as { location?: { origin?: string } }).location?.origin;
@@ -136,6 +137,9 @@ function meaningOf({ state, reason }: NodeCause): string {
 
 /** The prefix of the reason if a node has clients with a different node list. */
 export const NODES_DIFFER = 'NODES ';
+
+/** The reason if there is no connection because of the option `tokenFor`. */
+export const NO_TOKEN = 'tokenFor gave no token; check that it returns one within 5 s';
 
 /** The beginning of the reason if there is no connection because of TLS. */
 const TLS = 'TLS ';

@@ -30,10 +30,11 @@ import {
   ORDERED,
 } from '../../wasm/numbers/client.js';
 import { ANSWER_BYTES_MAX, UNDER_WAY_MAX, ERROR_BYTES_MAX } from '../../wasm/numbers/links.js';
-import type { Endpoint } from './addresses.js';
-import { statusText, tlsFailure } from './errors.js';
+import type { ClusterMember } from './addresses.js';
+import { NO_TOKEN, statusText, tlsFailure } from './errors.js';
 import { startTimeout } from './timeout.js';
-import type { PortLike, Transport } from './types.js';
+import type { Token } from './tokens.js';
+import type { PortLike, TokenTarget, Transport } from './types.js';
 import {
   HANDSHAKE_MS,
   listenToPort,
@@ -46,7 +47,6 @@ import {
   statusOf,
   type CloseReason,
   type ListenablePort,
-  type Token,
 } from './wire.js';
 
 /** Sends frames over a session that is up. */
@@ -145,7 +145,8 @@ export class Session {
 }
 
 /** Connects a session; ends it if that fails. */
-export async function openSession(session: Session, endpoint: Endpoint): Promise<void> {
+export async function openSession(session: Session, member: ClusterMember): Promise<void> {
+  const { endpoint } = member;
   // Deferred, because the caller may be inside a call to the coordinator.
   await Promise.resolve();
   if (session.isOver) {
@@ -154,10 +155,10 @@ export async function openSession(session: Session, endpoint: Endpoint): Promise
   try {
     switch (endpoint.kind) {
       case 'websocket':
-        openSocket(session, endpoint.url, endpoint.WebSocket, await askToken(session.host));
+        openSocket(session, endpoint.url, endpoint.WebSocket, await askToken(session.host, member));
         break;
       case 'fetch':
-        await openFetch(session, endpoint.url);
+        openFetch(session, endpoint.url, await askToken(session.host, member));
         break;
       case 'port':
         openPort(session, endpoint.port);
@@ -165,7 +166,10 @@ export async function openSession(session: Session, endpoint: Endpoint): Promise
       default:
         openTransport(session, (endpoint satisfies { kind: 'transport' }).transport);
     }
-  } catch {
+  } catch (error) {
+    if (String((error as Error | undefined)?.message).startsWith(NO_TOKEN)) {
+      session.refusal = { reason: NO_TOKEN };
+    }
     session.end();
   }
 }
@@ -215,11 +219,14 @@ export function maxTtlOf(bytes: Uint8Array): number {
 }
 
 /** Resolves with the token; rejects if the function that gives it fails or takes too long. */
-async function askToken({ token }: SessionListener): Promise<string | undefined> {
+async function askToken(
+  { token }: SessionListener,
+  target: TokenTarget,
+): Promise<string | undefined> {
   if (typeof token !== 'function') {
     return token;
   }
-  const answer = await within<unknown>(HANDSHAKE_MS, token(), () => {
+  const answer = await within<unknown>(HANDSHAKE_MS, token(target), () => {
     throw new Error('the token function timed out');
   });
   return typeof answer === 'string' ? answer.trim() : undefined;
@@ -305,8 +312,7 @@ const STATUSES: Readonly<Record<number, number>> = {
 };
 
 /** Opens a session over HTTP. */
-async function openFetch(session: Session, url: string): Promise<void> {
-  const token = await askToken(session.host);
+function openFetch(session: Session, url: string, token: string | undefined): void {
   openRequests(session, ALONE, LATE, async (body, signal) => {
     const response = await postFrame(url, token, body, signal);
     const { status } = response;

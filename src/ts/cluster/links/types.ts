@@ -64,6 +64,14 @@ export interface NodeOptions {
   zone?: string;
 }
 
+/** The node or gateway for which `tokenFor` is called. */
+export interface TokenTarget {
+  /** Its id, as in `cache.nodes`. That of a gateway is the `host` of its URL. */
+  readonly id: string;
+  /** Its URL as it was given; `ws://HOST:PORT` for a host and port. */
+  readonly address: string;
+}
+
 /** The cache that `near` takes, such as a `TTLCache`. */
 export interface NearStore<V> {
   /** Resolves with the value, or `undefined`. */
@@ -173,6 +181,11 @@ export interface DistributedOptions<V> extends SharedOptions {
   maxTtl?: Duration;
   /** Token for the nodes, or a function that returns it and is called for each connection. */
   token?: string | (() => Promise<string>);
+  /**
+   * Returns the token or ticket for one node, in place of `token`. It is called for each attempt to
+   * connect. If it fails, that node counts as down. Ports and transports need no token.
+   */
+  tokenFor?: (target: TokenTarget) => string | Promise<string>;
   /** Keeps copies for reads with consistency `one`: a `TTLCache` that nothing else uses. */
   near?: NearStore<V>;
   /**

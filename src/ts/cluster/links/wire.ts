@@ -13,9 +13,6 @@ export { HANDSHAKE_MS } from '../../wasm/numbers/timing.js';
 /** No bytes. */
 export const NOTHING: Uint8Array = /* @__PURE__ */ new Uint8Array(0);
 
-/** A token, or a function that gives it. */
-export type Token = undefined | string | (() => Promise<string>);
-
 /** Concatenates arrays; a single array is not copied. Browsers have no `Buffer.concat`. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) {

@@ -8,7 +8,8 @@ import { checkNames, readString } from '../../../base/options.js';
 import { findWebSocket, type WebSocketConstructor } from '../../../base/platform.js';
 import type { Engine, FoundEntry } from '../../client/backend.js';
 import { parseUrl, socketUrl } from '../../links/addresses.js';
-import type { NodeHealth } from '../../links/types.js';
+import { tokenOption } from '../../links/tokens.js';
+import type { NodeHealth, TokenTarget } from '../../links/types.js';
 import { makeEngine, type EngineLimits } from '../backend.js';
 import { asCacheError } from '../opening.js';
 import { ErrorReply, textOf, type Argument, type Reply } from '../resp.js';
@@ -39,6 +40,12 @@ export interface GatewayOptions {
   readonly url: string | URL | readonly (string | URL)[];
   /** Token for the gateway, or a function that returns it. The cache's `token` works too. */
   readonly token?: string | (() => Promise<string>);
+  /**
+   * Returns the token or ticket for one gateway, in place of `token`. It is called for each
+   * WebSocket; over HTTP its token is kept until it is rejected. If it fails, that gateway counts
+   * as down.
+   */
+  readonly tokenFor?: (target: TokenTarget) => string | Promise<string>;
   /** Prefix of the keys, behind the gateway's own prefix. @defaultValue none */
   readonly prefix?: string;
   /** Constructor for connections. @defaultValue the platform's, else that of `ws`, else HTTP */
@@ -47,8 +54,9 @@ export interface GatewayOptions {
 
 /** Returns the engine. */
 export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): Engine {
-  checkNames(options, ['url', 'token', 'prefix', 'WebSocket']);
-  const { prefix = '', token } = options;
+  checkNames(options, ['url', 'token', 'tokenFor', 'prefix', 'WebSocket']);
+  const { prefix = '' } = options;
+  const token = tokenOption(options);
   readString(prefix, 'prefix');
   if (token !== undefined && typeof token !== 'string' && typeof token !== 'function') {
     throw wrongType(`token is ${kindOf(token)}; give a string, or a function that returns one`);
@@ -72,7 +80,7 @@ export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): En
 function readAddress(given: string | URL): GatewayAddress {
   const wanted = "the address of tidecache-node --engine, such as wss://HOST, or a Redis 'client'";
   const url = parseUrl(String(given), 'url', wanted);
-  return { url: socketUrl(url), id: url.host };
+  return { url: socketUrl(url), id: url.host, address: String(given) };
 }
 
 /** A gateway without guards is asked again after this time: it may have been upgraded. */

@@ -14,8 +14,9 @@ import type { CacheError } from '../../../base/errors.js';
 import { plainToken } from '../../../base/inputs.js';
 import { checkAborted, onAbort, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
+import type { Token } from '../../links/tokens.js';
 import type { NodeHealth } from '../../links/types.js';
-import { joinBytes, postFrame, type Token } from '../../links/wire.js';
+import { joinBytes, postFrame } from '../../links/wire.js';
 import { asCacheError, engineClosed } from '../opening.js';
 import { decodeAll, encodeCommand, type Argument, type Reply } from '../resp.js';
 import type { CallSignal } from '../store.js';
@@ -49,8 +50,8 @@ export class FetchLink implements GatewayTransport {
   /** The first address is the current gateway. */
   readonly #addresses: GatewayAddress[];
   token: Token;
-  /** The cached result of the token function, kept until a request is rejected. */
-  #lastToken: string | undefined;
+  /** The result of the token function for each gateway, kept until that rejects a request. */
+  readonly #tokens = new Map<GatewayAddress, string | undefined>();
   #body: Body | undefined;
   /** Whether the current gateway has reported its engine. */
   #hasHandshake = false;
@@ -60,9 +61,9 @@ export class FetchLink implements GatewayTransport {
   #isClosed = false;
 
   constructor(addresses: readonly GatewayAddress[], token: Token) {
-    this.#addresses = addresses.map(({ url, id }) => ({
+    this.#addresses = addresses.map(({ url, ...target }) => ({
       url: url.replace(/^ws/, 'http').replace(/\/$/, ''),
-      id,
+      ...target,
     }));
     this.token = token;
   }
@@ -183,13 +184,14 @@ export class FetchLink implements GatewayTransport {
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     for (;;) {
-      const kept = this.#lastToken;
-      const given = typeof this.token === 'function' ? (kept ?? (await this.token())) : this.token;
+      const kept = this.#tokens.get(address);
+      const given =
+        typeof this.token === 'function' ? (kept ?? (await this.token(address))) : this.token;
       const token = plainToken(given);
       const response = await postFrame(address.url, token, body(), signal);
       const bytes = new Uint8Array(await response.arrayBuffer());
       const { status } = response;
-      this.#lastToken = status === 200 ? token : undefined;
+      this.#tokens.set(address, status === 200 ? token : undefined);
       if (status === 200) {
         return bytes;
       }

@@ -13,6 +13,7 @@ import { setIdleTimer } from '../../../base/clock.js';
 import type { WebSocketConstructor } from '../../../base/platform.js';
 import { DELAY_MAX_MS, pause, reasonOf, within } from '../../../base/waiting.js';
 import { connectionError, statusText } from '../../links/errors.js';
+import type { Token } from '../../links/tokens.js';
 import type { NodeHealth } from '../../links/types.js';
 import {
   FRAME_BYTES_MAX,
@@ -25,7 +26,6 @@ import {
   TOKEN_STATUSES,
   type ClientSocket,
   type CloseReason,
-  type Token,
 } from '../../links/wire.js';
 import { asCacheError, engineClosed, meanOf, remedyOf, watchRefused } from '../opening.js';
 import { decodeAll, encodeCommand, ErrorReply, Push, type Argument, type Reply } from '../resp.js';
@@ -177,7 +177,7 @@ export class SocketLink implements GatewayTransport {
       const address = this.#addresses[this.#next++ % this.#addresses.length]!;
       let connection: Connection | undefined;
       try {
-        const token = typeof this.token === 'function' ? await this.token() : this.token;
+        const token = typeof this.token === 'function' ? await this.token(address) : this.token;
         connection = await Connection.open(address.url, token, this.#WebSocket);
         checkEngine(await connection.ask(HELLO));
         return this.#use(connection, address, start);

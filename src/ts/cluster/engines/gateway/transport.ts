@@ -2,8 +2,8 @@
 
 import { CacheError, CacheSerializationError } from '../../../base/errors.js';
 import { CacheConnectionError, connectionError, statusText } from '../../links/errors.js';
-import type { NodeHealth } from '../../links/types.js';
-import type { Token } from '../../links/wire.js';
+import type { Token } from '../../links/tokens.js';
+import type { NodeHealth, TokenTarget } from '../../links/types.js';
 import { ErrorReply, type Argument, type Reply } from '../resp.js';
 import type { CallSignal, RefusalListener } from '../store.js';
 
@@ -13,10 +13,9 @@ export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 const WRONG_TOKEN = 'the gateway rejects the token; give another as the option token';
 const NOT_ALLOWED = 'the token does not allow this key or command';
 
-/** The URL of a gateway, and its id in `nodes`. */
-export interface GatewayAddress {
+/** A gateway, and the URL by which its transport reaches it. */
+export interface GatewayAddress extends TokenTarget {
   readonly url: string;
-  readonly id: string;
 }
 
 /** Sends commands to the gateways of one engine, one of which is in use at a time. */
