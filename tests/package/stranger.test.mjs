@@ -24,8 +24,10 @@ import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
 
-const [readme, http] = await Promise.all(
-  ['README.md', 'docs/http.md'].map((paper) => readFile(inRoot(paper), 'utf8')),
+const [readme, http, details] = await Promise.all(
+  ['README.md', 'docs/http.md', 'docs/details/http.md'].map((paper) =>
+    readFile(inRoot(paper), 'utf8'),
+  ),
 );
 const folder = await mkdtemp(path.join(tmpdir(), 'stranger-'));
 /** A project that also finds Workbox, for the workers of the manual. */
@@ -198,7 +200,7 @@ async function install(page) {
 }
 
 test('the worker with the module as a separate file keeps the module, and caches', async (t) => {
-  const [, { code }] = await unrunExamples('http.md');
+  const code = exampleWith(details, 'tidecache/http/slim');
   const page = await openSite(t, {
     '/sw.js': { body: await bundle([code]) },
     '/http.wasm': { body: await readFile(path.join(project, 'node_modules/tidecache/http.wasm')) },
@@ -234,7 +236,7 @@ test("the worker of From Workbox routes requests and deletes only Workbox's cach
 });
 
 test('the line for other bundlers lets a waiting worker take over', async (t) => {
-  const { code } = (await unrunExamples('guides/service-worker.md')).at(-1);
+  const code = exampleWith(details, 'SKIP_WAITING');
   const page = await openSite(t, { '/sw.js': { body: '// old' }, '/next.js': { body: code } });
   await install(page);
   await page.evaluate(async () => void (await navigator.serviceWorker.register('/next.js')));
