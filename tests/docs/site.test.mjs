@@ -156,7 +156,8 @@ test('the table of members leads to the description of each', async () => {
 });
 
 test('no link has the name of a file for its text', async () => {
-  const names = (await readdir(site)).filter((name) => name.endsWith('.html'));
+  const isPage = (name) => name.endsWith('.html') && !name.startsWith(`rust${path.sep}`);
+  const names = (await readdir(site, { recursive: true })).filter(isPage);
   const links = names.flatMap((name) => {
     const text = readFileSync(path.join(site, name), 'utf8');
     return (text.match(/<a [^>]*>(?:<code>)?[^<]*\.md(?:<\/code>)?<\/a>/g) ?? []).map(
