@@ -111,6 +111,12 @@ pub use time::{Clock, Instant, ManualClock, Timer};
 #[doc = include_str!("../docs/rust.md")]
 struct Readme;
 
+/// The examples of the other pages about the local caches, run as tests.
+#[cfg(all(doctest, feature = "std"))]
+#[doc = include_str!("../docs/from-moka.md")]
+#[doc = include_str!("../docs/details/rust.md")]
+struct OtherPages;
+
 /// The examples of the client's manual, compiled as tests.
 #[cfg(all(doctest, feature = "client"))]
 #[doc = include_str!("../docs/rust-cluster.md")]

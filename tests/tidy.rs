@@ -81,6 +81,16 @@ fn manual_prints_the_test_that_runs_in_a_page() {
     assert!(read("docs/rust.md").contains(&format!("```rs\n{test}```")));
 }
 
+/// It lacks axum for this one.
+#[test]
+fn manual_prints_the_smallest_service() {
+    let read = |path| fs::read_to_string(path).expect("the file is there");
+    let file = read("examples/axum/src/smallest.rs");
+    let (_, code) = file.split_once("\n\n").expect("a comment comes first");
+    let (service, _) = code.split_once("\n#[tokio::test]").expect("a test comes last");
+    assert!(read("docs/rust.md").contains(&format!("```rs\n{service}```")));
+}
+
 /// Nor can it compile this one, whose size is measured.
 #[test]
 fn manual_prints_the_smallest_page_with_a_client() {

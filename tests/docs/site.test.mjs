@@ -24,6 +24,7 @@ const PAGES = [
   'start',
   'guides/server',
   'cluster',
+  'details/rust',
   'playground',
   'benchmarks',
   'reference/adapters',

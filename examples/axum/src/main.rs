@@ -9,6 +9,9 @@
 
 mod database;
 #[cfg(test)]
+#[expect(dead_code, reason = "its `main` is compiled, but needs a fixed port")]
+mod smallest;
+#[cfg(test)]
 mod tests;
 
 use std::sync::Arc;

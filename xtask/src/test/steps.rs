@@ -43,7 +43,10 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust-features", about: "the Rust tests that features change; xtask, axum, fuzz/",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
-        from: &[RUST, &["*.rs", "docs/rust*", "tests/golden", "tests/released"]],
+        from: &[
+            RUST, &["*.rs", "tests/golden", "tests/released"],
+            &["docs/rust.md", "docs/rust-cluster.md", "docs/details/rust.md", "docs/from-moka.md"],
+        ],
         commands: &[
             // Only the programs that a feature changes: the server's adds commands to `wire`.
             "{linted} cargo test --quiet --no-fail-fast {programs} --lib --test released \
@@ -187,7 +190,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
+        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md", "docs/details/rust.md"]],
         commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
