@@ -1,5 +1,6 @@
 //! Runs the examples of docs/rust-cluster.md that need servers; rustdoc only compiles them.
 
+use std::io;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -39,13 +40,9 @@ async fn on_nodes(nodes: &[Node]) -> Result<(), ClientError> {
     Ok(())
 }
 
-async fn load_report(cache: &Client) {
-    let read_report = async || std::io::Result::Ok(String::from("calm"));
-    match cache.with_ttl(Duration::from_secs(60)).try_get_with("report", read_report()).await {
-        Ok(report) => println!("{report}"),
-        Err(LoadError::Loader(error)) => eprintln!("no report: {error}"),
-        Err(LoadError::Client(error)) => eprintln!("no cache: {error}"),
-    }
+async fn name_of(cache: &Client, id: u32) -> Result<Option<String>, LoadError<io::Error>> {
+    let select = async move { Ok((id == 7).then(|| "Ada".to_string())) }; // your database
+    cache.try_get_with(&format!("name:v1:{id}"), select).await
 }
 
 async fn invalidate_prices(options: ClientBuilder) -> Result<(), ClientError> {
@@ -93,14 +90,18 @@ fn this_file_has_each_example_of_the_manual_that_rustdoc_does_not_run() {
 async fn the_examples_for_nodes_store_what_javascript_reads() {
     let nodes = three_nodes(&[]);
     on_nodes(&nodes).await.unwrap();
-    load_report(&connected(options(&nodes)).await).await;
+    let cache = connected(options(&nodes)).await;
+    assert_eq!(name_of(&cache, 7).await.unwrap().as_deref(), Some("Ada"));
+    assert_eq!(name_of(&cache, 8).await.unwrap(), None);
+    assert_eq!(name_of(&cache, 8).await.unwrap(), None);
+    assert_eq!(cache.stats().loads, 2);
     invalidate_prices(options(&nodes)).await.unwrap();
     let script = "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: 60_000 });
-        const found = await cache.getMany(['report', 'user:1', 'user:2']);
+        const found = await cache.getMany(['name:v1:7', 'user:1', 'user:2']);
         console.log(JSON.stringify([...found.values()]));
         await cache.close();";
     let found = javascript(&nodes, script).await;
-    assert_eq!(found.trim(), r#"["calm",{"name":"Ada"},{"name":"Grace"}]"#);
+    assert_eq!(found.trim(), r#"["Ada",{"name":"Ada"},{"name":"Grace"}]"#);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

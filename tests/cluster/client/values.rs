@@ -1,4 +1,4 @@
-//! The tables of "Values" in docs/rust-cluster.md and of values.md, line by line through a node.
+//! The tables of "Values" in docs/details/rust.md and of values.md, line by line through a node.
 //! The expressions of JavaScript are those of the pages; the values of Rust are here.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use tidecache::cluster::{Client, ClientError, Codec, JsBytes, JsDate, JsMap, JsS
 use crate::support::{Node, connected, javascript, options};
 
 const PAGE: &str =
-    concat!(include_str!("../../../docs/rust-cluster.md"), include_str!("values.md"));
+    concat!(include_str!("../../../docs/details/rust.md"), include_str!("values.md"));
 
 #[derive(Debug, Serialize, Deserialize)]
 struct User {
