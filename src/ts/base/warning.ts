@@ -13,12 +13,18 @@ export function warnOnce(message: string): void {
   }
 }
 
-/** Warns if the options are a Promise, a Map or an invalid Date. */
+/** Warns if the options are a Promise, a Map or a Date. */
 export function warnUnlessPlain(options: object): void {
   const { getTime, then, forEach } = options as Partial<Date & Promise<0> & Map<0, 0>>;
   if (then !== undefined) {
     warnOnce('options must be a plain object; await the Promise');
-  } else if ((getTime ?? forEach) !== undefined) {
+  } else if (typeof getTime === 'function') {
+    warnOnce(
+      Number.isNaN(getTime.call(options))
+        ? 'the TTL is an invalid Date, so the default applies; check what new Date() was given'
+        : 'options must be a plain object; this call takes no Date',
+    );
+  } else if (forEach !== undefined) {
     warnOnce('options must be a plain object; note that map.forEach(f) calls f(value, key, map)');
   }
 }
