@@ -82,12 +82,9 @@ export function unconditional<D extends Defaults>(defaults: D): D {
 
 /** Converts a lifetime to the defaults for further options. */
 export function defaultsOf(lifetime: Lifetime): Omit<Defaults, 'clock'> {
-  const {
-    ttl: defaultTtl,
-    whileRevalidate: staleWhileRevalidate,
-    ifError: staleIfError,
-  } = lifetime;
-  return { ...lifetime, defaultTtl, staleWhileRevalidate, staleIfError };
+  const { ttl: defaultTtl, sliding, tags, ifAbsent } = lifetime;
+  const { whileRevalidate: staleWhileRevalidate, ifError: staleIfError } = lifetime;
+  return { defaultTtl, sliding, staleWhileRevalidate, staleIfError, tags, ifAbsent };
 }
 
 /** Returns the lifetime of a `set` with `options`, whose names were checked. */

@@ -540,14 +540,10 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     const root = this.#root;
     const namespaces = (root.callbacks.namespaces ??= new Namespaces());
     const namespace = namespaces.of(this.#scope.namespace.prefix, readString(name, 'name'));
-    const config = {
-      ...this.#scope.config,
-      ...defaultsOf(lifetime),
+    // A second spread, a getter or a new field would make this call many times slower.
+    const config = Object.assign({ ...this.#scope.config }, defaultsOf(lifetime), {
       hasOwnTtl: this.#scope.config.hasOwnTtl || asOptions(defaults).ttl !== undefined,
-      get maxSize() {
-        return root.config.maxSize;
-      },
-    };
+    });
     const view = new TTLCache<V>(new Scope(root, namespace, config) as object);
     if (this.#scope.hooks.areOverridden()) {
       view.preSet = this.preSet.bind(this);

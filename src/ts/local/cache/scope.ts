@@ -48,15 +48,15 @@ export class Scope<V> {
   /** The store of the whole cache. */
   readonly root: LazyStore<V>;
   readonly namespace: Namespace;
-  /** The options of the cache, with the defaults of the namespace. */
-  readonly config: Config<V>;
+  /** The options of the cache, with the defaults of the namespace. `maxSize` is the root's. */
+  readonly config: Omit<Config<V>, 'maxSize'>;
   /** Set by the constructor of `TTLCache`. */
   hooks!: Hooks<V>;
   #view: NamespaceStore<V> | undefined;
   /** The options of a load without any. */
   #plainLoad: CheckedLoad<V> | undefined;
 
-  constructor(root: LazyStore<V>, namespace = root.callbacks.topLevel, config = root.config) {
+  constructor(root: LazyStore<V>, namespace = root.callbacks.topLevel, config: Scope<V>['config'] = root.config) {
     this.root = root;
     this.namespace = namespace;
     this.config = config;

@@ -216,7 +216,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   }
 
   #checkRoom(): void {
-    const { maxSize, maxWeight, enabled } = this.#scope.config;
+    const { maxSize, maxWeight, enabled } = this.#scope.root.config;
     const sets = enabled ? this.#sets() : [];
     if (sets.length > maxSize) {
       throw outOfRange(
