@@ -81,6 +81,11 @@ export function isA<K extends keyof Kinds>(value: unknown, kind: K): value is Ki
   return Object.prototype.toString.call(value) === `[object ${kind}]`;
 }
 
+/** Whether a value is an object or a function. */
+export function isObject(value: unknown): boolean {
+  return typeof value === 'object' ? value !== null : typeof value === 'function';
+}
+
 /** Whether a value is an error, or has a message like one. */
 export function isError(cause: unknown): cause is Error {
   return typeof (Object(cause) as { message?: unknown }).message === 'string';

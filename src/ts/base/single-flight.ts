@@ -7,7 +7,7 @@
 
 import { setTimer } from './clock.js';
 import { CacheLoadError, describe } from './errors.js';
-import { DELAY_MAX_MS, onAbort, reasonOf } from './waiting.js';
+import { DELAY_MAX_MS, onAbort, onSettled, reasonOf } from './waiting.js';
 
 /** A run and its callers. */
 export class Flight<T> {
@@ -55,11 +55,13 @@ export class Flight<T> {
       const end = (): void => {
         clearTimer?.();
         stopListening?.();
+        stopWaiting?.();
       };
+      const take = (): undefined => void this.result.then(resolve, reject).finally(end);
+      const stopWaiting = this.waiting === 1 ? take() : onSettled(this.result, take);
       if (signal?.aborted) {
         abort();
       }
-      this.result.then(resolve, reject).finally(end);
     });
   }
 }

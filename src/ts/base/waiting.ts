@@ -28,6 +28,28 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   };
 }
 
+const settling = /* @__PURE__ */ new WeakMap<Promise<unknown>, Waiting>();
+
+/**
+ * Calls `callback` when `work` has settled. Returns a function that cancels this. A callback of
+ * `then` cannot be removed, so work that hangs would keep each caller that has left in memory.
+ */
+export function onSettled(work: Promise<unknown>, callback: () => void): () => void {
+  const all = (settling.get(work) ?? listenTo(work)).add(callback);
+  return () => void all.delete(callback);
+}
+
+function listenTo(work: Promise<unknown>): Waiting {
+  const all = new Waiting();
+  const call = (): void => {
+    settling.delete(work);
+    all.handleEvent();
+  };
+  settling.set(work, all);
+  work.then(call, call);
+  return all;
+}
+
 /** The reason in React Native, whose signals have none. */
 const ABORTED = /* @__PURE__ */ (() =>
   Object.assign(new Error('the signal has aborted'), { name: 'AbortError' }))();

@@ -40,9 +40,18 @@ const WARNINGS = {
   },
   'options must be a plain object': async ({ TTLCache }) => {
     const cache = new TTLCache({ defaultTtl: '1h' });
-    for (const given of [new Map([['ttl', 1]]), new Date(NaN), []]) {
+    for (const given of [new Map([['ttl', 1]]), []]) {
       await cache.set('a', 1, given);
       const { createdAt, expiresAt } = await cache.getEntry('a');
+      assert.equal(expiresAt - createdAt, 3_600_000, 'as ever');
+    }
+  },
+  'the TTL is an invalid Date': async ({ TTLCache }) => {
+    const cache = new TTLCache({ defaultTtl: '1h' });
+    await cache.set('a', 1, new Date(NaN));
+    await cache.getOrSet('b', () => 1, new Date(NaN));
+    for (const key of ['a', 'b']) {
+      const { createdAt, expiresAt } = await cache.getEntry(key);
       assert.equal(expiresAt - createdAt, 3_600_000, 'as ever');
     }
   },

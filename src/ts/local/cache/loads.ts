@@ -13,11 +13,12 @@ import { isUsable, needsRefresh, statusOf, type CheckedLoad } from '../../base/l
 import type { Loaded } from '../../base/load-types.js';
 import { lateLoad } from '../../base/single-flight.js';
 import type { Key } from '../../base/types.js';
-import { checkAborted, DELAY_MAX_MS, onAbort, reasonOf } from '../../base/waiting.js';
+import { checkAborted, DELAY_MAX_MS, onAbort, onSettled, reasonOf } from '../../base/waiting.js';
 import type { TableEntry } from '../store/entry-table.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
 import {
+  EAGER,
   SharedLoad,
   type Compute,
   type Failure,
@@ -105,6 +106,8 @@ export class Call<V> implements Starter<V> {
   readonly #source: Compute<V> | Batcher<V>;
   #joinLimit: JoinLimit | undefined;
   #hasFailed = false;
+  /** A new load whose loader {@link find} has to start. */
+  #eager: SharedLoad<V> | undefined;
 
   constructor(
     scope: Scope<V>,
@@ -124,7 +127,12 @@ export class Call<V> implements Starter<V> {
     const storeKey = this.scope.keyOf(key);
     const held = table.held(storeKey);
     const status = this.#serve(key, storeKey, held);
-    return status ? { value: table.copy(held!.value!), status } : this.#join(key, storeKey, held);
+    const found = status
+      ? { value: table.copy(held!.value!), status }
+      : this.#join(key, storeKey, held);
+    // This comes last, because the loader may use the cache.
+    this.#eager?.startNow(this.#source as Compute<V>);
+    return found;
   }
 
   /** The same in a class with hooks. A value that `postGet` refuses is loaded. */
@@ -173,6 +181,9 @@ export class Call<V> implements Starter<V> {
         }
       }
     });
+    for (const { load } of ms === Infinity ? waiters : []) {
+      load.noteBackground();
+    }
     this.scope.config.waitUntil?.(settled);
   }
 
@@ -276,6 +287,7 @@ export class Call<V> implements Starter<V> {
     const source = this.#source;
     if (typeof source === 'function') {
       load.done = load.run(source);
+      this.#eager = source[EAGER] && load;
       this.#count('loads');
     } else if (source.add(load)) {
       this.#count('loads');
@@ -326,11 +338,11 @@ export async function readOutcomes<V>(
   read: (ended: readonly Waiter<V>[]) => void,
 ): Promise<void> {
   const readAfter = async (end: Promise<unknown>, some: readonly Waiter<V>[]): Promise<void> => {
-    await Promise.race([waiting, end]);
+    await firstOf(waiting, end);
     read(some);
   };
   const { done } = waiters[0]!.load;
-  await Promise.race([waiting, done]);
+  await firstOf(waiting, done);
   const late = waiters.filter(({ load }) => load.rest !== undefined);
   if (late.length === 0) {
     read(waiters);
@@ -338,6 +350,17 @@ export async function readOutcomes<V>(
   }
   const others = waiters.filter(({ load }) => load.rest === undefined);
   await Promise.all([readAfter(done, others), ...late.map((w) => readAfter(w.load.rest!, [w]))]);
+}
+
+/** `Promise.race`, except that an `end` that never comes keeps nothing in memory. */
+function firstOf(waiting: Promise<unknown>, end: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const cancel = onSettled(end, resolve);
+    void waiting.then(() => {
+      cancel();
+      resolve();
+    });
+  });
 }
 
 /**
@@ -351,14 +374,14 @@ function waitWithin<V>(
   onTime: (late: readonly Waiter<V>[]) => void,
 ): Promise<unknown> {
   const { load } = waiters[0]!;
-  const done = load.isInBatch ? load.done.then(() => restOf(waiters)) : load.done;
-  if (signal === undefined && ms > DELAY_MAX_MS) {
-    return done;
+  if (signal === undefined && ms > DELAY_MAX_MS && !load.isInBatch) {
+    return load.done;
   }
   return new Promise<void>((resolve) => {
     const end = (): void => {
       clearTimer?.();
       stopListening?.();
+      stopWaiting?.();
       resolve();
     };
     const abort = (): void => {
@@ -376,19 +399,34 @@ function waitWithin<V>(
     };
     const clearTimer = ms > DELAY_MAX_MS ? undefined : setTimer(pass, ms);
     const stopListening = signal && onAbort(signal, abort);
+    // A load has only one first caller, so that one can take the cheaper `then`.
+    const isFirst = load.waiting === 1 && !load.isInBatch;
+    const stopWaiting = isFirst ? void load.done.then(end) : onEnded(waiters, end);
     if (signal?.aborted === true) {
       abort();
     }
-    void done.then(end);
   });
 }
 
 const isRunning = <V>({ load }: Waiter<V>): boolean => !load.isEnded;
 
-/** Resolves when the loads have ended that outlast their batch. */
-function restOf<V>(waiters: readonly Waiter<V>[]): Promise<unknown> {
-  const late = waiters.filter(({ load }) => load.rest !== undefined);
-  return Promise.all(late.map(({ load }) => load.rest!));
+/** Calls `end` after the loads, also those that outlast their batch. The result cancels this. */
+function onEnded<V>(waiters: readonly Waiter<V>[], end: () => void): () => void {
+  let at = 0;
+  const next = (): void => {
+    while (at < waiters.length) {
+      const { rest, isEnded } = waiters[at++]!.load;
+      if (rest !== undefined && !isEnded) {
+        cancel = onSettled(rest, next);
+        return;
+      }
+    }
+    end();
+  };
+  let cancel = onSettled(waiters[0]!.load.done, next);
+  return () => {
+    cancel();
+  };
 }
 
 /** Returns a copy if the cache copies values, or the value itself if it cannot be copied. */

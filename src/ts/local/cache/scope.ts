@@ -56,7 +56,11 @@ export class Scope<V> {
   /** The options of a load without any. */
   #plainLoad: CheckedLoad<V> | undefined;
 
-  constructor(root: LazyStore<V>, namespace = root.callbacks.topLevel, config: Scope<V>['config'] = root.config) {
+  constructor(
+    root: LazyStore<V>,
+    namespace = root.callbacks.topLevel,
+    config: Scope<V>['config'] = root.config,
+  ) {
     this.root = root;
     this.namespace = namespace;
     this.config = config;

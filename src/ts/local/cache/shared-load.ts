@@ -45,12 +45,32 @@ interface Refresh<V> {
   readonly begun: number;
 }
 
+/** How long callers join a load in the background that has no timeout, as in the crate. */
+const BACKGROUND_JOIN_MS = 60_000;
+
+/** How many loaders may start inside each other. The next waits, so recursion needs no stack. */
+const NESTED_STARTS_MAX = 32;
+let nestedStarts = 0;
+
+/** Marks a loader that has to start during the call, because its inputs may change afterwards. */
+export const EAGER = /* @__PURE__ */ Symbol();
+
 /** Computes the value of a load. */
-export type Compute<V> = (load: SharedLoad<V>) => V | PromiseLike<V>;
+export interface Compute<V> {
+  (load: SharedLoad<V>): V | PromiseLike<V>;
+  [EAGER]?: true;
+}
 
 /** Returns a function that calls a program's loader with its context. */
 export function withContext<V>(loader: Loader<V>): Compute<V> {
-  return (load) => loader(load.context());
+  const compute: Compute<V> = (load) => loader(load.context());
+  return EAGER in loader ? eager(compute) : compute;
+}
+
+/** Returns `loader` with the mark {@link EAGER}. */
+export function eager<L extends object>(loader: L & { [EAGER]?: true }): L {
+  loader[EAGER] = true;
+  return loader;
 }
 
 /** A thrown value, which may be `undefined`. */
@@ -82,12 +102,20 @@ export class SharedLoad<V> {
   /** The changes of the key and the invalidations of tags before the load. */
   readonly #changes: number;
   readonly #invalidations: number;
+  readonly #takeovers: number;
+  /** From this time of the cache's clock on, callers start another load beside it. */
+  #overdueAt: number | undefined;
+  /** The result of a loader that {@link startNow} has called. */
+  #started: Promise<V> | undefined;
   /** The starter's options for storing, with those of `setOptions`. */
   #storing: Pick<CheckedLoad<V>, 'lifetime' | 'ttl'>;
   #isSkipped = false;
   #controller: AbortController | undefined;
 
-  /** Takes the place of an earlier load of the key, whose callers still get its value. */
+  /**
+   * Takes the place of an earlier load of the key, whose callers still get its value. If that load
+   * is merely overdue, the first value of the two is stored.
+   */
   constructor(starter: Starter<V>, key: string, refresh: Refresh<V> | undefined) {
     const { watches } = starter.store.table;
     const watch = watches.begin(starter.scope.keyOf(key));
@@ -95,6 +123,11 @@ export class SharedLoad<V> {
     const limit = starter.joinLimit();
     // If every load outlasted its timeout, none would be stored. So the next one gets more time.
     const more = before !== undefined && before.#isLate() ? before.#limit!.ms : 0;
+    const { fresh, lifetime } = starter.options;
+    if (fresh || (before && !(before.#isOverdue() && before.#isCurrent(lifetime.tags)))) {
+      watch.takeovers++;
+    }
+    this.#takeovers = watch.takeovers;
     this.starter = starter;
     this.key = key;
     this.#refresh = refresh;
@@ -122,7 +155,14 @@ export class SharedLoad<V> {
 
   /** Whether a call with these tags may join. */
   canJoin(tags: readonly string[]): boolean {
-    return this.#isCurrent(tags) && !this.#isLate();
+    return this.#isCurrent(tags) && !this.#isLate() && !this.#isOverdue();
+  }
+
+  /** Limits how long calls join a load without a timeout, since it may hang unnoticed. */
+  noteBackground(): void {
+    if (this.#limit === undefined) {
+      this.#overdueAt ??= this.starter.store.table.exactNow() + BACKGROUND_JOIN_MS;
+    }
   }
 
   /** Whether the key was not changed since the load began. */
@@ -135,12 +175,24 @@ export class SharedLoad<V> {
     // The load has to be set up first, because the loader may ask for the same key.
     await RESOLVED;
     try {
-      this.value = await compute(this);
+      this.value = await (this.#started ?? compute(this));
     } catch (error) {
       this.fail(error);
       return;
     }
     return this.finish();
+  }
+
+  /** Calls the loader ahead of {@link run}, in the same synchronous run. */
+  startNow(compute: Compute<V>): void {
+    if (nestedStarts < NESTED_STARTS_MAX) {
+      nestedStarts++;
+      try {
+        this.#started = (async () => compute(this))();
+      } finally {
+        nestedStarts--;
+      }
+    }
   }
 
   /** Goes on with the {@link value} that a batch's loader has given, which may be a Promise. */
@@ -254,7 +306,7 @@ export class SharedLoad<V> {
     const { cacheErrors = false } = options.given;
     try {
       const span = typeof cacheErrors === 'function' ? cacheErrors(error) : cacheErrors;
-      if (span !== false && this.#isCurrent([])) {
+      if (span !== false && this.#watch.load === this && this.#isCurrent([])) {
         store.fail(this.storeKey, error, milliseconds(span, 'cacheErrors'));
       }
     } catch (cause) {
@@ -278,14 +330,15 @@ export class SharedLoad<V> {
   }
 
   /**
-   * Whether the value may be stored: this is still the load of its key, the key was not changed,
+   * Whether the value may be stored: no other load has taken over, the key was not changed,
    * and none of the starter's tags and of `tags` was invalidated.
    */
   #isCurrent(tags: readonly string[]): boolean {
     const { store, options } = this.starter;
     const { watches } = store.table;
     return (
-      this.#watch.load === this &&
+      !this.isEnded &&
+      this.#watch.takeovers === this.#takeovers &&
       this.isUntouched() &&
       !watches.isInvalidated(options.lifetime.tags, this.#invalidations) &&
       !watches.isInvalidated(tags, this.#invalidations)
@@ -298,6 +351,10 @@ export class SharedLoad<V> {
    */
   #isLate(): boolean {
     return this.#limit !== undefined && Date.now() - this.#limit.begun >= this.#limit.ms;
+  }
+
+  #isOverdue(): boolean {
+    return this.#overdueAt !== undefined && this.starter.store.table.now() >= this.#overdueAt;
   }
 }
 

@@ -12,10 +12,11 @@ import { asOptions } from '../../base/inputs.js';
 import { readLoad } from '../../base/load-rules.js';
 import { isMapCallback, mayUseExtraArguments } from '../../base/mapped-calls.js';
 import { checkFunction, needFunction, readString } from '../../base/options.js';
-import { isA } from '../../base/platform.js';
+import { isA, isObject } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
 import { plainGetOrSet, scopeOf, TTLCache } from './cache.js';
 import { loadOne, plainHit, valueOf } from './loads.js';
+import { eager } from './shared-load.js';
 import type {
   CachedDecorator,
   LoadingOptions,
@@ -45,6 +46,10 @@ let wraps = 0;
  * plain objects, Maps and Sets, also nested. If the function is a method of a class and uses
  * `this`, each instance has its own results, unless `key` is given. A default key that is too long
  * for a `DistributedCache` is replaced by its SHA-256.
+ *
+ * If an argument is an object, a `TTLCache` starts `fn` during the call. It starts later in a
+ * cluster, with hooks, before the cache has loaded, and below 32 nested calls: there, do not change
+ * an argument until the call has ended.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: thrown by the wrapped function for arguments
  * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
  */
@@ -137,7 +142,11 @@ function resultsOf<This, A extends unknown[], V, R>(
   fn: (this: This, ...args: A) => R | PromiseLike<R>,
   options: LoadingOptions<R>,
 ): (key: string, self: This, args: A, tag?: string) => R | Promise<R> {
-  const loaderOf = (self: This, args: A) => () => fn.apply(self, args);
+  const loaderOf = (self: This, args: A): (() => R | PromiseLike<R>) => {
+    const loader = () => fn.apply(self, args);
+    // The caller may change an object as soon as the call returns, and the key would not match it.
+    return args.some(isObject) ? eager(loader) : loader;
+  };
   const byGetOrSet = (key: string, self: This, args: A, tag?: string): Promise<R> => {
     const how = tag === undefined ? options : { ...options, tags: [...(options.tags ?? []), tag] };
     return (cache as unknown as CommonCache<R>).getOrSet(key, loaderOf(self, args), how);

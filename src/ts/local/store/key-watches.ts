@@ -13,6 +13,8 @@ export interface KeyWatch {
   readonly key: string;
   /** The newest load of the key, while it runs. */
   load: unknown;
+  /** How often a new load has kept the earlier ones from being stored. */
+  takeovers: number;
   /** How often the key was written. */
   writes: number;
   /** How often the key was deleted or the cache cleared, whether or not the key was held. */
@@ -66,7 +68,7 @@ export class KeyWatches {
   begin(key: string): KeyWatch {
     let watched = this.#find(key);
     if (watched === undefined) {
-      watched = { key, load: undefined, writes: 0, deletes: 0, watchers: 0 };
+      watched = { key, load: undefined, takeovers: 0, writes: 0, deletes: 0, watchers: 0 };
       if (this.#first === undefined) {
         this.#first = watched;
       } else {

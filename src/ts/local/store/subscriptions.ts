@@ -5,6 +5,7 @@
  */
 
 import { setIdleTimer } from '../../base/clock.js';
+import { isObject } from '../../base/platform.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import type { LazyStore } from './lazy-store.js';
 
@@ -112,5 +113,3 @@ export class Subscriptions<V> {
     return until <= now || !(Object.is(value, one.value) || [value, one.value].every(isObject));
   }
 }
-
-const isObject = (value: unknown): boolean => Object(value) === value;

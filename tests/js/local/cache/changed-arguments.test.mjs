@@ -1,0 +1,72 @@
+/** A cached function sees the arguments of which its key was made. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load } from '../../lib/package.mjs';
+import { turn } from '../../lib/tools.mjs';
+
+const { cached, TTLCache, withCache } = await load();
+
+const TENANTS = ['a', 'b', 'c'];
+const rowsOf = async ({ tenant }) => `rows of ${tenant}`;
+
+/** Calls `find` for each tenant with one filter, which it changes in between. */
+function askAll(find) {
+  const filter = {};
+  return Promise.all(TENANTS.map((tenant) => find(Object.assign(filter, { tenant }))));
+}
+
+class Traced extends TTLCache {
+  getOrSet(...words) {
+    return super.getOrSet(...words);
+  }
+}
+
+const FUNCTIONS = {
+  'a function': () => withCache(new TTLCache(), rowsOf),
+  'a function with a key and tags': () =>
+    withCache(new TTLCache(), rowsOf, { key: ({ tenant }) => tenant, tags: ['rows'] }),
+  'a function of a namespace': () => withCache(new TTLCache().namespace('rows'), rowsOf, '1m'),
+  'a function of a subclass': () => withCache(new Traced(), rowsOf),
+  'a function of a cache that is off': () => withCache(new TTLCache({ enabled: false }), rowsOf),
+  'a function that is cached twice': () =>
+    withCache(new TTLCache(), withCache(new TTLCache(), rowsOf)),
+  'a decorated method': () => cached(new TTLCache())(rowsOf, { name: 'rows' }).bind({}),
+};
+
+for (const [name, make] of Object.entries(FUNCTIONS)) {
+  test(`${name} gives and stores what it does without the cache`, async () => {
+    const [find, expected] = [make(), await askAll(rowsOf)];
+    assert.deepEqual(await askAll(find), expected);
+    assert.deepEqual(await Promise.all(TENANTS.map((tenant) => find({ tenant }))), expected);
+  });
+}
+
+test('a refresh in the background stores the result for the arguments of its call', async () => {
+  const cache = new TTLCache({ staleWhileRevalidate: '1h' });
+  for (const tenant of TENANTS) await cache.set(tenant, 'old').then(() => cache.expire(tenant));
+  const find = withCache(cache, rowsOf, { key: ({ tenant }) => tenant });
+  assert.deepEqual(await askAll(find), ['old', 'old', 'old']);
+  await turn();
+  assert.deepEqual(await askAll(find), await askAll(rowsOf));
+});
+
+test('a function that throws at once rejects all its callers, after one run', async () => {
+  let runs = 0;
+  const find = withCache(new TTLCache(), () => assert.fail(`run ${++runs}`));
+  await Promise.all([find({}), find({})].map((call) => assert.rejects(call, /run 1/)));
+});
+
+test('a function that clears its cache at once is not stored', async () => {
+  const cache = new TTLCache();
+  assert.equal(await withCache(cache, () => (cache.sync.clear(), 1))({}), 1);
+  assert.equal(cache.size, 0);
+});
+
+test('a cached recursion of 20,000 needs no stack, with numbers or objects', async () => {
+  const cache = new TTLCache();
+  const byNumber = withCache(cache, async (n) => n && 1 + (await byNumber(n - 1)));
+  const byObject = withCache(cache, async ({ n }) => n && 1 + (await byObject({ n: n - 1 })));
+  assert.deepEqual([await byNumber(20_000), await byObject({ n: 20_000 })], [20_000, 20_000]);
+  assert.deepEqual(await askAll(withCache(cache, rowsOf)), await askAll(rowsOf));
+});
