@@ -4,7 +4,7 @@
  */
 
 import { describe, outOfRange, wrongType } from './errors.js';
-import { nodeGlobals } from './platform.js';
+import { nodeGlobals, outsideRequest } from './platform.js';
 import type { Clock } from './types.js';
 
 /**
@@ -176,6 +176,11 @@ export function setTimer(callback: () => void, ms: number): () => void {
   };
 }
 
+/** The same for a timer that may outlive the current call, see {@link outsideRequest}. */
+export function setLastingTimer(callback: () => void, ms: number): () => void {
+  return outsideRequest(() => setTimer(callback, ms));
+}
+
 /**
  * The same for work that is not urgent. In an Angular application it runs outside the zone, because
  * zone.js would otherwise wait for the timer before it reports the page as ready.
@@ -183,7 +188,7 @@ export function setTimer(callback: () => void, ms: number): () => void {
 export function setIdleTimer(callback: () => void, ms: number): () => void {
   const { Zone: zones } = globalThis as { Zone?: Partial<Zones> };
   const call = zones?.root && zones.current?.wrap(callback, '');
-  return call ? zones.root.run(() => setTimer(call, ms)) : setTimer(callback, ms);
+  return call ? zones.root.run(() => setLastingTimer(call, ms)) : setLastingTimer(callback, ms);
 }
 
 /** Lets the process end while the timer is pending, in runtimes where a timer prevents that. */

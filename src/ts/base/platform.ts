@@ -39,6 +39,37 @@ export function nodeBuiltin(name: string): unknown {
   return nodeGlobals().process?.getBuiltinModule?.(`node:${name}`);
 }
 
+/** Node's `async_hooks`, or the global object in the edge runtime of Next.js. */
+interface AsyncHooks {
+  readonly AsyncLocalStorage?: { snapshot?(): <T>(work: () => T) => T };
+}
+
+const inFirstContext = /* @__PURE__ */ (() => {
+  try {
+    const hooks = (nodeBuiltin('async_hooks') ?? globalThis) as AsyncHooks;
+    return hooks.AsyncLocalStorage?.snapshot?.();
+  } catch {
+    // Polyfills of Node throw for what they lack.
+    return undefined;
+  }
+})();
+
+/**
+ * Calls `set`, which sets a timer that may outlive the current call, in the async context in which
+ * the package was imported. A timer keeps the stores of `AsyncLocalStorage` in memory, and with them
+ * a whole request; and its listeners would take that request for theirs.
+ */
+export function outsideRequest<T>(set: () => T): T {
+  if (inFirstContext !== undefined) {
+    try {
+      return inFirstContext(set);
+    } catch {
+      // workerd refuses if an earlier request imported the package. Its timers end with a request.
+    }
+  }
+  return set();
+}
+
 /**
  * Returns an optional package that the program has installed, or `undefined`. It is resolved from
  * the program's first file, then from the working directory.

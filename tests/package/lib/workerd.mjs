@@ -13,7 +13,7 @@ import { WORKERD } from './runtimes.mjs';
 export const TODAY = '2026-01-01';
 
 /** Returns workerd's configuration of a worker: its files by the names that modules call them. */
-function configuration(files, compatibility) {
+function configuration(files, { compatibility = TODAY, flags = [] }) {
   const modules = Object.entries(files).map(([name, file]) => {
     const kind = file.endsWith('.wasm') ? 'wasm' : 'esModule';
     return `      ( name = "${name}", ${kind} = embed "${file}" ),`;
@@ -22,6 +22,7 @@ function configuration(files, compatibility) {
 const config :Workerd.Config = (
   services = [( name = "main", worker = (
     compatibilityDate = "${compatibility}",
+    compatibilityFlags = ${JSON.stringify(flags)},
     modules = [
 ${modules.join('\n')}
     ]
@@ -35,8 +36,8 @@ ${modules.join('\n')}
  * Starts workerd with `files` of a project, by the names that modules call them, and returns what
  * the worker, the first of them, answers, request by request.
  */
-export async function askWorkerd(project, files, { requests = 1, compatibility = TODAY } = {}) {
-  await write(project, { 'config.capnp': configuration(files, compatibility) });
+export async function askWorkerd(project, files, { requests = 1, ...settings } = {}) {
+  await write(project, { 'config.capnp': configuration(files, settings) });
   const args = ['serve', '--control-fd=3', path.join(project, 'config.capnp')];
   const server = spawn(WORKERD.program, args, { stdio: ['ignore', 'pipe', 'pipe', 'pipe'] });
   const said = [];

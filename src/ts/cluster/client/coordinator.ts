@@ -9,6 +9,7 @@
  * The module reports every outcome by its deadline, regardless of the state of the connections.
  */
 
+import { outsideRequest } from '../../base/platform.js';
 import { ClientCore } from '../../../../target/wasm/client/client.js';
 import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
@@ -452,7 +453,7 @@ export class Coordinator implements SessionListener, FrameSource {
       };
       if (at < Infinity) {
         const ms = Math.max(0, Math.ceil(at - performance.now()));
-        this.#timer = setTimeout(wake, Math.min(ms, DELAY_MAX_MS));
+        this.#timer = outsideRequest(() => setTimeout(wake, Math.min(ms, DELAY_MAX_MS)));
         if (!isAwaited) {
           unref(this.#timer);
         }

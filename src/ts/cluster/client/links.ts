@@ -10,7 +10,7 @@
  */
 
 import { unref } from '../../base/clock.js';
-import { nodeGlobals } from '../../base/platform.js';
+import { nodeGlobals, outsideRequest } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
 import { FAILED } from '../../wasm/numbers/client.js';
 import {
@@ -139,14 +139,16 @@ export class NodeLink {
         this.dial();
       }
     };
-    const timer = setTimeout(end, kind === 'fetch' ? CHECK_FETCH_MS : HANDSHAKE_MS);
+    const timer = outsideRequest(() =>
+      setTimeout(end, kind === 'fetch' ? CHECK_FETCH_MS : HANDSHAKE_MS),
+    );
     const listener: SessionListener = {
       token: this.#host.token,
       up({ writer }) {
         const ping = (): void => writer?.send(new TextEncoder().encode('*1\r\n$4\r\nPING\r\n'));
         ping();
         // `fetch` keeps idle connections, and all of them may be silent. Each request takes one.
-        pings = kind === 'fetch' ? setInterval(ping, PING_MS) : undefined;
+        pings = kind === 'fetch' ? outsideRequest(() => setInterval(ping, PING_MS)) : undefined;
       },
       received,
       refused: received,
@@ -232,9 +234,11 @@ export class NodeLink {
 
   #wait(ms: number): void {
     clearTimeout(this.#pause);
-    this.#pause = setTimeout(() => {
-      this.#begin();
-    }, ms);
+    this.#pause = outsideRequest(() =>
+      setTimeout(() => {
+        this.#begin();
+      }, ms),
+    );
     unref(this.#pause);
   }
 }

@@ -15,7 +15,7 @@
  */
 
 import { plainBytes } from '../../base/bytes-io.js';
-import { nodeBuiltin, type WebSocketConstructor } from '../../base/platform.js';
+import { nodeBuiltin, outsideRequest, type WebSocketConstructor } from '../../base/platform.js';
 import { within } from '../../base/waiting.js';
 import {
   ALONE,
@@ -253,10 +253,12 @@ function openSocket(
     // `close` would wait for the peer and keep all unsent data, so a silent socket is terminated.
     socket[socket.terminate !== undefined && host.isSilent(node) ? 'terminate' : 'close']?.();
   };
-  const timer = setTimeout(() => {
-    session.end();
-    close();
-  }, HANDSHAKE_MS);
+  const timer = outsideRequest(() =>
+    setTimeout(() => {
+      session.end();
+      close();
+    }, HANDSHAKE_MS),
+  );
   session.close = () => {
     muteSocket(socket);
     // A browser logs an error if a socket is closed before it is open, so there it is closed later.

@@ -1,5 +1,6 @@
 /** Timeouts that do not count the time in which the event loop was blocked. */
 
+import { outsideRequest } from '../../base/platform.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { BLOCKED_MS, EXTENSIONS_MAX } from '../../wasm/numbers/timing.js';
 
@@ -25,7 +26,7 @@ export function startTimeout(ms: number, onLate: () => void): () => void {
       (left > 0 ? wait : onLate)();
     }, step);
   };
-  wait();
+  outsideRequest(wait);
   return () => {
     clearTimeout(timer);
   };

@@ -7,6 +7,7 @@
  * is closed. The replies to an HTTP request are likewise made only as fast as they are sent.
  */
 
+import { outsideRequest } from '../../base/platform.js';
 import { initSync, NodeCore, type NodeCounters } from '../../../../target/wasm/node/node.js';
 import { unref } from '../../base/clock.js';
 import { CacheError } from '../../base/errors.js';
@@ -220,9 +221,11 @@ export class NodeHost {
     if (this.#timer !== undefined) {
       return;
     }
-    this.#timer = setInterval(() => {
-      this.#check();
-    }, CHECK_MS);
+    this.#timer = outsideRequest(() =>
+      setInterval(() => {
+        this.#check();
+      }, CHECK_MS),
+    );
     unref(this.#timer);
   }
 
@@ -447,9 +450,11 @@ export class ClientConnection {
   }
 
   #pollLater(): void {
-    this.#poll = setTimeout(() => {
-      this.#pollUnsent();
-    }, POLL_MS);
+    this.#poll = outsideRequest(() =>
+      setTimeout(() => {
+        this.#pollUnsent();
+      }, POLL_MS),
+    );
     unref(this.#poll);
   }
 

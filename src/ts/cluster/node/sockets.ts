@@ -3,6 +3,7 @@
 import { plainBytes } from '../../base/bytes-io.js';
 import { unref } from '../../base/clock.js';
 import { kindOf, wrongType } from '../../base/errors.js';
+import { outsideRequest } from '../../base/platform.js';
 import { AUTHENTICATED } from '../../wasm/numbers/node.js';
 import { hasMethods } from '../links/addresses.js';
 import type { PortLike } from '../links/types.js';
@@ -73,9 +74,11 @@ export function acceptNodeSocket(node: NodeHost, socket: NodeSocket, trust: numb
       isClosing = true;
       socket.close(code);
       // A client that does not read does not answer the closing handshake either.
-      const timer = setTimeout(() => {
-        socket.terminate();
-      }, CLOSE_MS);
+      const timer = outsideRequest(() =>
+        setTimeout(() => {
+          socket.terminate();
+        }, CLOSE_MS),
+      );
       unref(timer);
       socket.on('close', () => {
         clearTimeout(timer);

@@ -5,6 +5,7 @@
  * ahead of the caller, or at the store's pace if other requests wait for the response.
  */
 
+import { outsideRequest } from '../../base/platform.js';
 import type { Bucket } from '../storage/bucket.js';
 import { TooLong } from '../storage/buffered-body.js';
 import { CALL_MS } from '../storage/timeouts.js';
@@ -217,7 +218,7 @@ export const waitMsFor = (headers: string): number =>
 
 /** Sets a timer that keeps no process alive. */
 export function later(ms: number, call: () => void): ReturnType<typeof setTimeout> {
-  const timer = setTimeout(call, ms);
+  const timer = outsideRequest(() => setTimeout(call, ms));
   (timer as { unref?: () => void }).unref?.();
   return timer;
 }

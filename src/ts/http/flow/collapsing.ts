@@ -3,6 +3,7 @@
  * network; the others wait until its response is stored. Between tabs a Web Lock does the same.
  */
 
+import { outsideRequest } from '../../base/platform.js';
 import { endFlight } from '../../base/single-flight.js';
 import { abortable, within } from '../../base/waiting.js';
 import type { StoredHead } from '../rules/rules.js';
@@ -150,6 +151,6 @@ async function lock(name: string, ended: Promise<void>, ms: number): Promise<boo
   if (!(await isTaken({ ifAvailable: true }))) {
     return false;
   }
-  await isTaken({ signal: AbortSignal.timeout(ms) });
+  await isTaken({ signal: outsideRequest(() => AbortSignal.timeout(ms)) });
   return true;
 }

@@ -3,7 +3,7 @@
  * This object exists before the store does, so it also holds the namespaces and the watched keys.
  */
 
-import { setTimer } from '../../base/clock.js';
+import { setLastingTimer } from '../../base/clock.js';
 import { CacheError, describe, wrongType } from '../../base/errors.js';
 import { needFunction, type Config } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
@@ -136,7 +136,7 @@ export class Callbacks<V> {
       this.#running = false;
     }
     if (this.queue.length !== 0) {
-      setTimer(() => {
+      setLastingTimer(() => {
         this.run();
       }, 0);
     }

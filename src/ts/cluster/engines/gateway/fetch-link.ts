@@ -12,6 +12,7 @@
 
 import type { CacheError } from '../../../base/errors.js';
 import { plainToken } from '../../../base/inputs.js';
+import { outsideRequest } from '../../../base/platform.js';
 import { checkAborted, onAbort, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
 import type { Token } from '../../links/tokens.js';
@@ -70,7 +71,10 @@ export class FetchLink implements GatewayTransport {
 
   async open(): Promise<void> {
     this.#hasHandshake = false;
-    await this.ask(['PING'], AbortSignal.timeout(OPEN_MS));
+    await this.ask(
+      ['PING'],
+      outsideRequest(() => AbortSignal.timeout(OPEN_MS)),
+    );
   }
 
   async ask(

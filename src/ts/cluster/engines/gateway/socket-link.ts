@@ -10,6 +10,7 @@
  */
 
 import { setIdleTimer } from '../../../base/clock.js';
+import { outsideRequest } from '../../../base/platform.js';
 import type { WebSocketConstructor } from '../../../base/platform.js';
 import { DELAY_MAX_MS, pause, reasonOf, within } from '../../../base/waiting.js';
 import { connectionError, statusText } from '../../links/errors.js';
@@ -356,10 +357,12 @@ class Connection {
         muteSocket(socket);
         socket.close();
       };
-      const timer = setTimeout(() => {
-        close();
-        reject(connectionError(SILENT));
-      }, HANDSHAKE_MS);
+      const timer = outsideRequest(() =>
+        setTimeout(() => {
+          close();
+          reject(connectionError(SILENT));
+        }, HANDSHAKE_MS),
+      );
       socket.onopen = () => {
         clearTimeout(timer);
         resolve(new Connection(socket));

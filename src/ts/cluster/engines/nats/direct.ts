@@ -7,6 +7,7 @@
  * and a direct read is accepted only if its server has reached that sequence.
  */
 
+import { outsideRequest } from '../../../base/platform.js';
 import { abortable } from '../../../base/waiting.js';
 import { streamInfo, type Bucket } from './bucket.js';
 import type { NatsConnection, NatsHeaders } from './client.js';
@@ -148,9 +149,11 @@ export class DirectReads {
   async #allow(config: object): Promise<void> {
     const name = `STREAM.UPDATE.${this.#link.subjects.stream}`;
     const allowed = { ...config, allow_direct: true };
-    const timer = setTimeout(() => {
-      this.#endAllowing.abort();
-    }, UPDATE_MS);
+    const timer = outsideRequest(() =>
+      setTimeout(() => {
+        this.#endAllowing.abort();
+      }, UPDATE_MS),
+    );
     // A user without this permission reads as if the bucket were local.
     await this.#link.api(name, allowed, this.#endAllowing.signal).catch(() => undefined);
     clearTimeout(timer);

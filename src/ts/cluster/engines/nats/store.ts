@@ -12,6 +12,7 @@
  * still have near copies, and reads say which entries are old, so that those of tags are renewed.
  */
 
+import { outsideRequest } from '../../../base/platform.js';
 import type { FoundEntry } from '../../client/backend.js';
 import { startTimeout } from '../../links/timeout.js';
 import type { NodeHealth } from '../../links/types.js';
@@ -349,7 +350,11 @@ export class NatsSession {
     options: BucketOptions,
   ): Promise<NatsSession> {
     const link = new NatsLink(connection, subjects);
-    const bucket = await openBucket(link, options, AbortSignal.timeout(OPEN_MS));
+    const bucket = await openBucket(
+      link,
+      options,
+      outsideRequest(() => AbortSignal.timeout(OPEN_MS)),
+    );
     return new NatsSession(link, options, bucket);
   }
 
@@ -454,7 +459,7 @@ export class NatsSession {
   /** Measures the clock, and creates the bucket again if the server has lost it. */
   async #measure(): Promise<void> {
     this.#measuredAt = performance.now();
-    const signal = AbortSignal.timeout(OPEN_MS);
+    const signal = outsideRequest(() => AbortSignal.timeout(OPEN_MS));
     try {
       const bucket = await openBucket(this.link, this.#options, signal);
       // The reply may have been delayed, so the old offset is only clamped to the measured range.

@@ -6,6 +6,7 @@
  * messages were lost; then any key may have changed.
  */
 
+import { outsideRequest } from '../../../base/platform.js';
 import { createInbox } from '@nats-io/nats-core';
 
 import { pause } from '../../../base/waiting.js';
@@ -132,7 +133,9 @@ export class NatsWatch {
   /** Restarts the timer that detects missing heartbeats. */
   #expectHeartbeat(): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.restart(), 2 * HEARTBEAT_MS + HEARTBEAT_MS / 2);
+    this.#timer = outsideRequest(() =>
+      setTimeout(() => void this.restart(), 2 * HEARTBEAT_MS + HEARTBEAT_MS / 2),
+    );
   }
 
   #take(message: NatsMessage): void {

@@ -7,6 +7,7 @@
  * still silent a while later. A server that is busy, down or has paused writes runs no such script.
  */
 
+import { outsideRequest } from '../../../base/platform.js';
 import { within } from '../../../base/waiting.js';
 import { startTimeout } from '../../links/timeout.js';
 import { SILENT_MS } from '../opening.js';
@@ -36,7 +37,7 @@ export class SilenceCheck {
   check(): void {
     if (performance.now() - this.#checkedAt > CHECK_MS) {
       this.#checkedAt = performance.now();
-      this.#checkAll().catch(() => undefined);
+      outsideRequest(() => this.#checkAll()).catch(() => undefined);
     }
   }
 

@@ -7,6 +7,7 @@
  */
 
 import { unref } from '../../../base/clock.js';
+import { outsideRequest } from '../../../base/platform.js';
 import { connectionError } from '../../links/errors.js';
 import { utf8 } from '../../links/wire.js';
 import { watchRefused } from '../opening.js';
@@ -52,8 +53,8 @@ export class RedisWatch {
     }
     if (!this.#isOver) {
       this.#timers = [
-        setInterval(this.#refresh.bind(this), REFRESH_MS),
-        setInterval(this.#ping.bind(this), PING_MS),
+        outsideRequest(() => setInterval(this.#refresh.bind(this), REFRESH_MS)),
+        outsideRequest(() => setInterval(this.#ping.bind(this), PING_MS)),
       ];
       this.#timers.forEach(unref);
     }

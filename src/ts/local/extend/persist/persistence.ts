@@ -18,7 +18,7 @@
  *    nothing over data of a newer version or another program.
  */
 
-import { setTimer } from '../../../base/clock.js';
+import { setLastingTimer } from '../../../base/clock.js';
 import { reason as messageOf } from '../../../base/codec.js';
 import { beforePageHide } from '../../../base/database.js';
 import { CacheError } from '../../../base/errors.js';
@@ -303,7 +303,7 @@ export class Persistence implements Extension {
         this.#hasExitWriteFailed = false;
         void this.#writeNow();
       };
-      this.#clearTimer = setTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
+      this.#clearTimer = setLastingTimer(write, Math.min(wait * 2 ** this.#failures, DELAY_MAX_MS));
     }
   }
 
