@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const BLOCK = /(<!-- bench:([\w-]+) -->)[^]*?(<!-- bench:end -->)/g;
-/** The block that names the machine once for its whole page. */
+/** The block that names the machine, the date and the build once for its whole page. */
 const MACHINE = 'machine';
 
 /** Resolves with the parts for which a page has a block. */
@@ -22,10 +22,11 @@ export async function documentedParts(folder = root) {
 
 /** Writes the parts that the journal has and a page has a block for. */
 export async function writeDocs({ reports, machine }, folder = root) {
-  const measuredOn = `${machine.cpu}, ${machine.cores} cores, Node ${machine.node}`;
+  const { cpu, cores, node, date, build } = machine;
+  const measuredOn = `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}, build ${build}`;
   for (const file of await pagesOf(folder)) {
     await rewrite(file, (part, text) => {
-      // After a run of some parts the page keeps its machine, and their tables name another.
+      // After a run of some parts the page keeps that block, and their tables name their run.
       const isWhole = partsOf(text).every((one) => one in reports);
       if (part === MACHINE) return isWhole ? measuredOn : undefined;
       if (reports[part]?.tables === undefined) return undefined;
@@ -60,11 +61,11 @@ async function rewrite(file, contentOf) {
   if (written !== text) await writeFile(file, written);
 }
 
-/** Returns the line below a table: the arguments, the date, the build and what was compared. */
-function sourceOf(part, { versions = {} }, { settings, date, build }, machine) {
+/** Returns the line below a table: the arguments, the run if it is another, and what was compared. */
+function sourceOf(part, { versions = {} }, { settings }, run) {
   const words = ['--only', part, ...settings].join(' ');
   const compared = Object.entries(versions).map((pair) => pair.join(' '));
-  const facts = [`\`${words}\``, date.slice(0, 10), `build ${build}`, ...machine, ...compared];
+  const facts = [`\`${words}\``, ...run, ...compared];
   return `${facts.join(', ')}.`.replace(/(.{1,119})(?: |$)/g, '$1\n').trim();
 }
 

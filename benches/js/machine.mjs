@@ -30,8 +30,7 @@ export function describeMachine(packageFolder, args) {
     // The arguments that change a figure.
     settings: args.filter(
       (word, at) =>
-        /^--(quick|full|rounds|cells|before)/.test(word) ||
-        /^--(rounds|cells|before)$/.test(args[at - 1]),
+        /^--(quick|full|rounds|cells)/.test(word) || /^--(rounds|cells)$/.test(args[at - 1]),
     ),
     cpu: cpu?.model.trim() ?? 'unknown',
     cores: os.cpus().length,

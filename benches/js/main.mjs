@@ -18,9 +18,9 @@
  *         --against A,B       libraries in `peers`: all unless given
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there
  *         --docs              with the other options: writes the tables of the parts that ran
- *         --before PATH       `loading`, `sync`, `browser` and `apps` also measure this build: a
- *                             folder or a tarball, such as those in packaging/releases; by
- *                             default `TIDECACHE_BENCH_BEFORE` of the environment
+ *         --before PATH       `loading`, `sync`, `browser`, `shared` and `apps` also measure this
+ *                             build: a folder or a tarball, such as those in packaging/releases; by
+ *                             default `TIDECACHE_BENCH_BEFORE` of the environment; not with --docs
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
@@ -146,6 +146,8 @@ async function readArguments(args) {
   if (!(Number.isInteger(rounds) && rounds >= 1)) {
     throw new Error(`--rounds ${values.rounds}: give a whole number, at least 1`);
   }
+  const before = values.before ?? process.env.TIDECACHE_BENCH_BEFORE;
+  if (before && values.docs) console.warn('--before is ignored: the documents show one version');
   return {
     parts,
     rounds,
@@ -158,7 +160,7 @@ async function readArguments(args) {
     against: values.against.split(','),
     sizes: values.sizes?.split(',').map(Number),
     json: values.json,
-    before: values.before ?? process.env.TIDECACHE_BENCH_BEFORE,
+    before: values.docs ? undefined : before,
     hasBrowser: values.browser || isForPages,
   };
 }

@@ -1,10 +1,10 @@
-/** Tags and stale values on one Redis beside BentoCache, and plain calls beside version 0.2.0. */
+/** Tags and stale values on one Redis beside BentoCache, and plain calls also beside `--before`. */
 import { execFileSync } from 'node:child_process';
 import { cp, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { packageOf, releasedProject, root } from '../../tests/released/api/lib/packages.mjs';
+import { root } from '../../tests/released/api/lib/packages.mjs';
 import { redisVersion, Server } from './node-servers.mjs';
 import { casesOf, figure, figureOf, printHead, printTable } from './report.mjs';
 import { chosen, runRounds } from './rounds.mjs';
@@ -15,15 +15,13 @@ const ABOUT = `1,000 keys with small objects, through ioredis. Microseconds of C
 64 calls at once; in parentheses the commands that Redis runs for a single call, those of scripts
 included, and the round trips that the call waits for.`;
 
-const RELEASE = '0.2.0';
-const ALL = ['Tidecache', 'BentoCache', RELEASE];
-const WITH_TAGS = ALL.slice(0, 2);
-const CASES = [
+const WITH_TAGS = ['Tidecache', 'BentoCache'];
+const casesFor = (all) => [
   { name: 'hot hit', contestants: WITH_TAGS },
   { name: 'hit from Redis', contestants: WITH_TAGS },
   { name: 'miss', contestants: WITH_TAGS },
   { name: 'invalidating 100,000', contestants: WITH_TAGS, isSingle: true },
-  ...['get', 'set', 'hit', 'miss'].map((call) => ({ name: `plain ${call}`, contestants: ALL })),
+  ...['get', 'set', 'hit', 'miss'].map((call) => ({ name: `plain ${call}`, contestants: all })),
 ];
 
 /** Installs BentoCache apart from our tools, whose ioredis it refuses. */
@@ -37,14 +35,15 @@ export async function installPeers() {
 
 /** Measures the cases that `--cells` names, and returns the report. */
 export async function runShared(options) {
-  const cases = chosen(CASES, options);
+  const all = options.before ? [...WITH_TAGS, 'before'] : WITH_TAGS;
+  const cases = chosen(casesFor(all), options);
   const { project, versions } = await installPeers();
-  const folders = { Tidecache: options.folder, [RELEASE]: packageOf(releasedProject(RELEASE)) };
+  const folders = { Tidecache: options.folder, before: options.before };
   const redis = await Server.start('redis-server');
   try {
     const where = { project, folders, port: redis.respPort, ms: options.quick ? 400 : 1000 };
     const run = async (mode, some, count) => {
-      const cells = [{ name: mode, parameters: { ...where, mode, cases: some }, contestants: ALL }];
+      const cells = [{ name: mode, parameters: { ...where, mode, cases: some }, contestants: all }];
       return (await runRounds({ ...options, part: 'shared', script, cells, count }))[0];
     };
     const [counted] = await run('count', cases, 1);
@@ -58,9 +57,9 @@ export async function runShared(options) {
       ),
     );
     printHead('shared', ABOUT);
-    const rows = cases.map(({ name }, at) => [name, ...ALL.map((who) => shown(results[at], who))]);
+    const rows = cases.map(({ name }, at) => [name, ...all.map((who) => shown(results[at], who))]);
     return {
-      tables: [printTable(['µs of CPU (commands, round trips)', ...ALL], rows)],
+      tables: [printTable(['µs of CPU (commands, round trips)', ...all], rows)],
       cases: casesOf(cases, results),
       versions: { ...versions, 'redis-server': await redisVersion() },
     };

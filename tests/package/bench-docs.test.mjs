@@ -22,6 +22,7 @@ const machine = {
   build: 'f0',
   settings: [],
 };
+const RUN = 'Z80, 2 cores, Node 20, 2026-01-02, build f0';
 const report = {
   tables: [{ heads: ['call', 'ns'], rows: [['get', '$1']] }],
   cases: { heads: ['case', 'ns'], rows: [['get, "hot"', 1]] },
@@ -44,17 +45,15 @@ async function written(context, reports) {
 
 test('a whole run writes the machine once, tables, cases and README', async (context) => {
   const read = await written(context, { a: report, b: report });
-  const tables = ['a', 'b'].map((part) =>
-    tableOf(`\`--only ${part}\`, 2026-01-02, build f0, other 1.0.`),
-  );
-  assert.equal(await read('docs/page.md'), pageOf('Z80, 2 cores, Node 20', ...tables));
+  const tables = ['a', 'b'].map((part) => tableOf(`\`--only ${part}\`, other 1.0.`));
+  assert.equal(await read('docs/page.md'), pageOf(RUN, ...tables));
   assert.equal(await read('docs/data/a.csv'), 'case,ns\n"get, ""hot""",1\n');
   assert.equal(await read('README.md'), `Speed: ${block('a', 'Fast.')}`);
 });
 
 test('a run of one part names its other machine, and leaves the rest', async (context) => {
   const read = await written(context, { b: report });
-  const table = tableOf('`--only b`, 2026-01-02, build f0, Z80, 2 cores, Node 20, other 1.0.');
+  const table = tableOf(`\`--only b\`, ${RUN}, other 1.0.`);
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
