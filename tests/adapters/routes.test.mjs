@@ -259,6 +259,15 @@ function testStoring(site) {
     }
   });
 
+  test('the limit counts the bytes of a text, not its characters', async () => {
+    for (const length of [500_000, 500_001]) {
+      site.serve(() => ({ fields: PUBLIC, body: chunks('ä', 'ä'.repeat(length - 1)) }));
+      await site.ask();
+      const { isHit, bytes } = await site.ask();
+      assert.deepEqual([isHit, bytes.length], [length === 500_000, 2 * length]);
+    }
+  });
+
   test('a hit has Age and Cache-Status, and answers validators and HEAD', async () => {
     const date = 'Mon, 01 Jan 2024 00:00:00 GMT';
     site.count(control('max-age=9000', { etag: '"a,b"', 'last-modified': date, age: '100' }));

@@ -219,7 +219,8 @@ class Recording {
     }
     const result = this.#outer.writeHead.apply(response, given);
     const hasTrailers = response.getHeaders()['trailer'] !== undefined;
-    const own = hasTrailers ? undefined : { ...made, before: this.#before };
+    const { status, headers } = made;
+    const own = hasTrailers ? undefined : { status, headers, before: this.#before };
     this.#run.judge(sentHead(response, given), own);
     return result;
   }

@@ -134,7 +134,7 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
   let made: HandlerResponse | undefined;
   afterCall(raw, 'writeHead', () => {
     // Express middleware can set fields in `writeHead`.
-    const fields = { ...reply.getHeaders(), ...raw.getHeaders?.() };
+    const fields = Object.assign(reply.getHeaders(), raw.getHeaders?.());
     const sent = { status: reply.statusCode, headers: FieldMap.ofNode(fields) };
     run.judge(sent, fields['trailer'] === undefined ? made : undefined);
   });
@@ -155,7 +155,8 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
       });
       return ignoringSend(reply, replacing);
     }
-    made = { ...head, before, kind: typeof payload === 'string' ? 'text' : 'bytes' };
+    const kind = typeof payload === 'string' ? 'text' : 'bytes';
+    made = { status: head.status, headers: head.headers, before, kind };
     // A handler whose client has left may cut its body short.
     const end = (): void => {
       if (socket.destroyed) {

@@ -125,7 +125,12 @@ async function runHandler(
   } else if (status >= 500) {
     run.judge(headOf(context.res));
   } else if (run.isLoading) {
-    record(context, run, { ...headOf(context.res), before: before! }, outer);
+    record(
+      context,
+      run,
+      { status, headers: FieldMap.of(context.res.headers), before: before! },
+      outer,
+    );
   } else {
     whenFinal(context, () => {
       run.judge(sentHead(context));
@@ -160,7 +165,7 @@ function record(context: Context, run: Run, made: HandlerResponse, outer: Outer)
   whenFinal(context, () => {
     const isOwn = outgoingOf(context)?.headersSent !== true;
     const kind = copy === null ? 'none' : 'bytes';
-    run.judge(sentHead(context), isOwn ? { ...made, kind } : undefined);
+    run.judge(sentHead(context), isOwn ? Object.assign(made, { kind }) : undefined);
     if (!isAllowed) {
       outer.addsLifetime ||= run.isLoading;
     }

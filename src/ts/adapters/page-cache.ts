@@ -83,7 +83,7 @@ class HandlerError extends Error {}
 /** A request while it is looked up. */
 interface Visit {
   readonly method: string;
-  readonly headers: RequestFields;
+  headers: RequestFields;
   readonly tags: readonly string[];
   readonly routeTtl: number | undefined;
   /** The key of its URL, and then that of its variant. */
@@ -321,7 +321,8 @@ export class Run {
   /** Unset if the request does not load, and when the load has ended. */
   #load: Load | undefined;
   #head: Omit<PageHead, 'storedAt' | 'hasLateTags'> | undefined;
-  #chunks: Uint8Array[] = [];
+  /** Text is encoded only for a page that is stored. Until then a character counts as a byte. */
+  #chunks: (string | Uint8Array)[] = [];
   #bytes = 0;
   #isJudged = false;
   #isEnded = false;
@@ -330,7 +331,8 @@ export class Run {
   constructor(entries: PageEntries, visit: Visit, stale: Page | undefined, load?: Load) {
     this.#entries = entries;
     // The handler may change the fields of its request.
-    this.#visit = { ...visit, headers: { ...visit.headers } };
+    visit.headers = { ...visit.headers };
+    this.#visit = visit;
     this.#stale = stale;
     this.#routeTtl = visit.routeTtl;
     this.#load = load;
@@ -415,12 +417,11 @@ export class Run {
       this.abandon();
       return;
     }
-    const size = typeof chunk === 'string' ? chunk.length : chunk.byteLength;
-    const bytes = size > BODY_BYTES_MAX ? undefined : copyOf(chunk);
-    if (bytes === undefined || (this.#bytes += bytes.length) > BODY_BYTES_MAX) {
+    this.#bytes += typeof chunk === 'string' ? chunk.length : chunk.byteLength;
+    if (this.#bytes > BODY_BYTES_MAX) {
       this.refuse(true);
     } else {
-      this.#chunks.push(bytes);
+      this.#chunks.push(typeof chunk === 'string' ? chunk : copyOf(chunk));
     }
   }
 
@@ -469,11 +470,18 @@ export class Run {
   }
 
   #storeIfWhole(): void {
-    const [head, chunks] = [this.#head, this.#chunks];
-    const load = head !== undefined && this.#isEnded ? this.#endLoad() : undefined;
-    if (head === undefined || load === undefined) {
+    const [head, load] = [this.#head, this.#load];
+    if (head === undefined || load === undefined || !this.#isEnded) {
       return;
     }
+    const chunks = this.#chunks.map((it) =>
+      typeof it === 'string' ? new TextEncoder().encode(it) : it,
+    );
+    if (chunks.reduce((sum, { length }) => sum + length, 0) > BODY_BYTES_MAX) {
+      this.refuse(true);
+      return;
+    }
+    this.#endLoad();
     const tags = this.#lateTags.filter((tag) => !this.#visit.tags.includes(tag));
     const bytes = writePage(
       { ...head, storedAt: Date.now(), hasLateTags: tags.length > 0 },
@@ -501,8 +509,6 @@ export class Run {
   }
 }
 
-function copyOf(chunk: string | ArrayBufferView): Uint8Array {
-  return typeof chunk === 'string'
-    ? new TextEncoder().encode(chunk)
-    : new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();
+function copyOf(chunk: ArrayBufferView): Uint8Array {
+  return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();
 }

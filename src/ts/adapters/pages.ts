@@ -196,8 +196,10 @@ function breaksAppRules(request: RequestFields, response: FieldMap): boolean {
 /** Returns the directives of `Cache-Control`. Of two with one name, the first counts. */
 function directivesOf(control: string): Map<string, string> {
   const directives = new Map<string, string>();
-  for (const [, name, value = ''] of [...control.matchAll(DIRECTIVE)].reverse()) {
-    directives.set(name!.toLowerCase(), value);
+  // `matchAll` would copy the expression for each response.
+  for (let match; (match = DIRECTIVE.exec(control));) {
+    const name = match[1]!.toLowerCase();
+    directives.set(name, directives.get(name) ?? match[2] ?? '');
   }
   return directives;
 }
