@@ -7,7 +7,7 @@ import { all, gateway, one, open, wrapped } from './lib/gateway-client.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-/** The access list of docs/redis.md. */
+/** The access list of docs/details/engines.md. */
 const RIGHTS =
   '+eval +evalsha +get +getrange +set +del +unlink +pttl +pexpire +persist +exists +scan +info';
 

@@ -356,7 +356,7 @@ test('what is no client of one server is refused when the node is made', async (
 });
 
 test('commands of a list of rights as the documentation has it are enough', async (t) => {
-  const docs = readFileSync(new URL('../../docs/redis.md', import.meta.url), 'utf8');
+  const docs = readFileSync(new URL('../../docs/details/engines.md', import.meta.url), 'utf8');
   const [, text] = /## Independent servers[^]*?Access lists need ([^]*?), the names/.exec(docs);
   const rights = text.match(/[A-Z]+/g).map((name) => `+${name.toLowerCase()}`);
   const world = await World.start(t);

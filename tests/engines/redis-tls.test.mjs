@@ -103,7 +103,7 @@ for (const name of Object.keys(LIBRARIES)) {
   });
 
   test(`${name}: the rights that the documentation lists are enough`, async () => {
-    const docs = readFileSync(new URL('../../docs/redis.md', import.meta.url), 'utf8');
+    const docs = readFileSync(new URL('../../docs/details/engines.md', import.meta.url), 'utf8');
     const [, text] = /Access lists need ([^]*?); and what the library/.exec(docs);
     const rights = text.match(/`[A-Z]+`/g).map((one) => `+${one.slice(1, -1).toLowerCase()}`);
     const own = ['+hello', '+select', '+auth'];

@@ -4,6 +4,9 @@ import { readFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
+import { wsconnect } from '@nats-io/nats-core';
+import { WebSocket } from 'ws';
+
 import { Cluster } from '../js/lib/cluster.mjs';
 import { elapse, timeOf, virtualTest } from '../js/lib/virtual-time.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
@@ -61,6 +64,16 @@ const CALLS = {
   '`invalidateTags`': [({ cache, key }) => cache.invalidateTags(key)],
 };
 
+/** The same with the conditional writes, which nodes lack. */
+const ENGINE_CALLS = {
+  ...CALLS,
+  '`set` with `ifAbsent`': [({ cache, key }) => cache.set(key, 'set', { ifAbsent: true })],
+  '`compareAndSet`': [
+    async ({ cache, key }, { version }) => assert.ok(await cache.compareAndSet(key, version, 1)),
+    (given) => set(given).then(() => given.cache.getEntry(given.key)),
+  ],
+};
+
 /** Calls that the manual does not list. */
 const MORE = {
   'a miss of consistency one': [
@@ -79,10 +92,10 @@ const MORE = {
   ],
 };
 
-/** Resolves with one column of the table below the heading "Cost" of a page, by its first. */
-async function column(page, heading) {
+/** Resolves with one column of the table below a title of a page, by its first. */
+async function column(page, heading, title = 'Cost') {
   const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
-  const [table] = /(^\|.*\n)+/m.exec(text.slice(text.indexOf('\n## Cost\n')));
+  const [table] = /(^\|.*\n)+/m.exec(text.slice(text.indexOf(`## ${title}\n`)));
   const cells = (line) => line.split('|').map((cell) => cell.trim());
   const [head, , ...rows] = table.trim().split('\n').map(cells);
   return Object.fromEntries(rows.map((row) => [row[1], row[head.indexOf(heading)]]));
@@ -99,8 +112,8 @@ async function costs(t, api, options, calls, measure) {
   for (const [name, [call, prepare]] of Object.entries(calls)) {
     for (const key of [`${name} 1`, `${name} 2`]) {
       const given = { cache, users: cache.namespace('users'), key, refreshed: () => refresh };
-      await prepare?.(given);
-      all[name] = await measure(() => call(given));
+      const prepared = await prepare?.(given);
+      all[name] = await measure(() => call(given, prepared));
     }
   }
   await cache.close();
@@ -155,7 +168,8 @@ async function redisCosts(t, servers, { client, end }, prefix) {
       .matchAll(/cmdstat_(?!info|cluster|client|ping|script)\S+:calls=(\d+)/g);
     return [...counts].reduce((sum, [, calls]) => sum + Number(calls), 0);
   };
-  return costs(t, TODAY, { engine: TODAY.redisEngine({ client, prefix }) }, CALLS, async (call) => {
+  const engine = TODAY.redisEngine({ client, prefix });
+  return costs(t, TODAY, { engine }, ENGINE_CALLS, async (call) => {
     const start = await commands();
     return `${await trips.of(call)} / ${(await commands()) - start}`;
   });
@@ -167,27 +181,27 @@ const stopRenewals = (t) => t.mock.timers.enable({ apis: ['setInterval'] });
 test('calls on one Redis cost what the manual says', async (t) => {
   stopRenewals(t);
   const counted = await redisCosts(t, redis, LIBRARIES.ioredis.single(redis.port), 'single:');
-  assert.deepEqual(counted, await column('redis.md', 'One server'));
+  assert.deepEqual(counted, await column('details/engines.md', 'One server'));
 });
 
 test('calls on a Redis Cluster cost what the manual says', async (t) => {
   stopRenewals(t);
   const counted = await redisCosts(t, cluster, LIBRARIES.ioredis.cluster(cluster.ports), 'many:');
-  assert.deepEqual(counted, await column('redis.md', 'Cluster'));
+  assert.deepEqual(counted, await column('details/engines.md', 'Cluster'));
 });
 
 /** Checks the round trips that `count` gives for a package against the manual and 0.3.0. */
 async function compare(heading, count) {
   const [today, released] = [await count(TODAY, 'today'), await count(RELEASED, 'released')];
   const listed = Object.fromEntries(Object.keys(CALLS).map((name) => [name, `${today[name]}`]));
-  assert.deepEqual(listed, await column('shared.md', heading));
+  assert.deepEqual(listed, await column('details/cluster.md', heading));
   for (const [name, trips] of Object.entries(today)) {
     assert.ok(trips <= released[name], `${name}: ${trips} round trips, not ${released[name]}`);
   }
 }
 
-/** Resolves with the round trips of each call: the requests of the engine's store in sequence. */
-function storeTrips(t, api, engine) {
+/** Returns the round trips of an engine: the requests of its store in sequence. */
+function tripsOf(engine) {
   const trips = new Trips();
   const watch = (owner, names) => {
     for (const name of names.filter((it) => typeof owner[it] === 'function')) {
@@ -202,6 +216,12 @@ function storeTrips(t, api, engine) {
   };
   const store = engine[Symbol.for('tidecache.engine')];
   watch(store, ['read', 'put', 'delete', 'touch', 'lease', 'guard']);
+  return trips;
+}
+
+/** Resolves with the round trips of each call. */
+function storeTrips(t, api, engine) {
+  const trips = tripsOf(engine);
   return costs(t, api, { engine }, { ...CALLS, ...MORE }, (call) => trips.of(call));
 }
 
@@ -222,6 +242,24 @@ test('calls on NATS take the round trips of the manual, and no more than in 0.3.
   await compare('Gateway, NATS', (api, bucket) =>
     storeTrips(t, api, api.natsEngine({ servers, bucket })),
   );
+});
+
+test('calls on NATS send as many requests as the manual says', async (t) => {
+  const nats = await NatsServers.start();
+  t.after(() => nats.stop());
+  stopRenewals(t);
+  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
+  const connection = await wsconnect({ servers: nats.urls, wsFactory, reconnect: false });
+  t.after(() => connection.close());
+  const engine = TODAY.natsEngine({ connection, bucket: 'requests' });
+  const trips = tripsOf(engine);
+  const sent = () => trips.settled().then(() => connection.stats().outMsgs);
+  const counted = await costs(t, TODAY, { engine }, ENGINE_CALLS, async (call) => {
+    const start = await sent();
+    await call();
+    return `${(await sent()) - start}`;
+  });
+  assert.deepEqual(counted, await column('details/engines.md', 'Requests', 'Requests to NATS'));
 });
 
 virtualTest('calls on nodes take the round trips of the manual, and no more than in 0.3.0', (t) =>
