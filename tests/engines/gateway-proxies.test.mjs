@@ -14,7 +14,7 @@ import { of, PATIENCE, startGateway } from './lib/gateway.mjs';
 import { startNginx, startTwemproxy } from './lib/proxies.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
-const guide = await readFile(new URL('../../docs/guides/production.md', import.meta.url), 'utf8');
+const guide = await readFile(new URL('../../docs/details/server.md', import.meta.url), 'utf8');
 const [, GUIDE] = /```nginx\n([^`]+)```/.exec(guide);
 
 const redis = await RedisServers.start(PROGRAMS.redis, ['user app on >pw ~* &* +@all -@dangerous']);
