@@ -44,18 +44,36 @@ async function runModule(name, code, env) {
 }
 
 test('the examples on Redis give what they say', async () => {
-  const [engine, nodes] = await exampleModules('redis.md');
+  const [engine, , , nodes] = await exampleModules('redis.md');
   await runModule('redis', patient(engine.code), { REDIS_URL: urls[0] });
   const client = `redisNode({ client, maxTimeout: ${LONG_TIMEOUT_MS} })`;
   const code = replaced(patient(nodes.code), 'redisNode({ client })', client);
   await runModule('redis-nodes', code, { REDIS_URLS: urls.join(',') });
 });
 
-test('the example on NATS gives what it says', async (t) => {
+test('a module with the recipe for hot reloading connects once, however often it runs', async (t) => {
+  const servers = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => servers.stop());
+  const [first, , recipe] = await unrunExamples('redis.md');
+  const imports = first.code.match(/^import .*\n/gm).join('');
+  await write(project, { 'reloaded.mjs': imports + patient(recipe.code) });
+  const code = `${imports}
+    for (const edit of [1, 2, 3]) await (await import('./reloaded.mjs?' + edit)).cache.connect();
+    const observer = await createClient({ url: process.env.REDIS_URL }).connect();
+    const others = (await observer.clientList()).length - 1;
+    process.stdout.write('connections: ' + others, () => process.exit());`;
+  const printed = await runModule('reloads', code, { REDIS_URL: of('redis', servers.ports) });
+  assert.match(printed, /connections: 1$/m);
+});
+
+test('the examples on NATS give what they say', async (t) => {
   const servers = await NatsServers.start();
   t.after(() => servers.stop());
   const [{ code }] = await exampleModules('nats.md');
+  const [, bounded] = await unrunExamples('nats.md');
   await runModule('nats', patient(code), { NATS_URL: servers.urls[0] });
+  const other = replaced(patient(code), /^const engine.*\n/m.exec(code)[0], bounded.code);
+  await runModule('nats-bounded', other, { NATS_URL: servers.urls[0] });
 });
 
 test('the example with a gateway gives what it says', async () => {
