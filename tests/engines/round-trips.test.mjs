@@ -124,15 +124,18 @@ async function costs(t, api, options, calls, measure) {
 class Trips {
   #answered = 0;
   #pending = 0;
+  #waiting = [];
 
+  /** Resolves when this request and all others under way are answered. */
   note(request) {
     const trip = this.#answered + 1;
     const end = () => {
       this.#answered = Math.max(this.#answered, trip);
-      this.#pending--;
+      if (--this.#pending === 0) this.#waiting.splice(0).forEach((resolve) => resolve());
     };
     this.#pending++;
     request.then(end, end);
+    return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   /** Resolves when the releases of leases, for which no call waits, are answered too. */
@@ -207,8 +210,9 @@ function tripsOf(engine) {
     for (const name of names.filter((it) => typeof owner[it] === 'function')) {
       const request = owner[name].bind(owner);
       owner[name] = (...words) => {
-        const answer = request(...words);
-        trips.note(answer);
+        const sent = request(...words);
+        // If one key of a batch overtook another, their requests would count as a sequence.
+        const answer = trips.note(sent).then(() => sent);
         return answer.then((it) => (it?.release ? watch(it, Object.keys(it)) : it));
       };
     }
