@@ -22,11 +22,13 @@ const PAGE = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data
 const SCRIPT = `
 import { TTLCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
+import { DistributedCache as Lite } from 'tidecache/cluster/lite';
 import { redisEngine } from 'tidecache/redis';
-globalThis.open = (url, token) => {
+globalThis.open = (url, token, isLite) => {
   const near = new TTLCache({ maxSize: 100 });
   const engine = redisEngine({ url, token });
-  globalThis.cache = new DistributedCache({ engine, near, timeout: ${LONG_TIMEOUT_MS} });
+  const Cache = isLite ? Lite : DistributedCache;
+  globalThis.cache = new Cache({ engine, near, timeout: ${LONG_TIMEOUT_MS} });
   return globalThis.cache.connect();
 };
 `;
@@ -65,12 +67,12 @@ async function start(t, cluster, engine, options) {
 }
 
 /** Resolves with a page whose cache is connected. */
-async function openPage(gateway) {
+async function openPage(gateway, isLite) {
   const page = await browser.newPage();
   await page.goto(`${site.url}/page.html`);
   await page.addScriptTag({ url: '/page.js', type: 'module' });
   await page.waitForFunction(() => globalThis.open);
-  await page.evaluate(([url, token]) => globalThis.open(url, token), [gateway.ws, TOKEN]);
+  await page.evaluate((given) => globalThis.open(...given), [gateway.ws, TOKEN, isLite]);
   return page;
 }
 
@@ -98,7 +100,7 @@ test('pages and Node share a cluster of Redis, also after a master has died', as
     await direct.close();
     client.destroy();
   });
-  await share(gateway, direct, () => cluster.killMaster());
+  await share(gateway, direct, () => cluster.killMaster(), true);
 });
 
 test('pages and Node share a bucket of NATS, also after a server has died', async (t) => {
@@ -108,12 +110,15 @@ test('pages and Node share a bucket of NATS, also after a server has died', asyn
   const engine = natsEngine({ servers: cluster.urls, bucket: 'pages', replicas: 3 });
   const direct = newCache({ engine });
   t.after(() => direct.close());
-  await share(gateway, direct, () => cluster.servers[0].stop('SIGKILL'));
+  await share(gateway, direct, () => cluster.servers[0].stop('SIGKILL'), false);
 });
 
-/** Has two pages and a program of Node use one cache, and kills a server meanwhile. */
-async function share(gateway, direct, kill) {
-  const [one, two] = [await openPage(gateway), await openPage(gateway)];
+/**
+ * Has two pages and a program of Node use one cache, and kills a server meanwhile. One page has
+ * `tidecache/cluster/lite`: with `isLiteFirst` the one that does most.
+ */
+async function share(gateway, direct, kill, isLiteFirst) {
+  const [one, two] = [await openPage(gateway, isLiteFirst), await openPage(gateway, !isLiteFirst)];
 
   await call(one, 'set', 'ключ', { from: 'a page' }, '10m');
   assert.deepEqual(await call(two, 'get', 'ключ'), { from: 'a page' });

@@ -21,9 +21,9 @@ const [CROWD, CROWDS] = [24, 3];
  * A worker that counts its requests in a cache, and asks for more than one key at a time. Requests
  * with an id have a key of their own, and one that all load. Those for news share a tagged entry.
  */
-const worker = (options) => `
+const worker = (options, entry) => `
 import { waitUntil } from 'cloudflare:workers';
-import { DistributedCache } from 'tidecache/cluster';
+import { DistributedCache } from '${entry}';
 import { redisEngine } from 'tidecache/redis';
 const timeout = ${LONG_TIMEOUT_MS};
 const token = async () => 'r1ght-s3cret';
@@ -57,8 +57,8 @@ export default {
  * Runs a worker with these options and resolves with what it answers: request by request, then many
  * at once.
  */
-async function ask(name, options) {
-  const project = await makeProject(`workerd-${name}`, { 'app.js': worker(options) });
+async function ask(name, options, entry = 'tidecache/cluster') {
+  const project = await makeProject(`workerd-${name}`, { 'app.js': worker(options, entry) });
   const scriptPath = path.join(project, 'bundled/app.js');
   await build({
     bundle: true,
@@ -122,13 +122,14 @@ test('a cache on nodes serves all requests, also many at once', () =>
     assert.deepEqual(await ask('nodes', `nodes: ['${native.ws}']`), EXPECTED);
   }));
 
-test('a cache behind a gateway serves all requests, also many at once', async () => {
+test('a cache behind a gateway serves all requests, also many at once, by both entries', async () => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const gateway = await startGateway(of('redis', servers.ports), { env });
   try {
-    for (const [at, url] of [gateway.ws, gateway.http].entries()) {
+    const cases = [[gateway.ws], [gateway.http, 'tidecache/cluster/lite']];
+    for (const [at, [url, entry]] of cases.entries()) {
       const options = `engine: redisEngine({ url: '${url}', prefix: '${at}:' })`;
-      assert.deepEqual(await ask(`gateway-${at}`, options), EXPECTED);
+      assert.deepEqual(await ask(`gateway-${at}`, options, entry), EXPECTED);
     }
   } finally {
     await gateway.end();

@@ -9,6 +9,7 @@ import {
   ADAPTER_NAMES,
   BYTES_NAMES,
   CHANNEL_NAMES,
+  CLUSTER_LITE_NAMES,
   CLUSTER_NAMES,
   HTTP_LITE_NAMES,
   HTTP_NAMES,
@@ -55,6 +56,7 @@ const REASONS = {
 const FACES = {
   bytes: BYTES_NAMES,
   channel: CHANNEL_NAMES,
+  'cluster-lite': CLUSTER_LITE_NAMES,
   cluster: CLUSTER_NAMES,
   'http-lite': HTTP_LITE_NAMES,
   http: HTTP_NAMES,
@@ -116,7 +118,7 @@ test('every condition of the exports map has a reason, and each entry has the sa
   const { '.': main, './http': http, './metrics': metrics, './slim': slim } = manifest.exports;
   const [native, ...conditions] = Object.keys(main);
   assert.equal(native, 'react-native');
-  for (const face of ['bytes', 'channel', 'cluster', 'lru', 'persist']) {
+  for (const face of ['bytes', 'channel', 'cluster', 'cluster/lite', 'lru', 'persist']) {
     assert.deepEqual(Object.keys(manifest.exports[`./${face}`]), conditions);
   }
   assert.deepEqual(

@@ -28,6 +28,7 @@ const FIXTURES = [
   'loading',
   'adapters',
   'cluster',
+  'cluster-lite',
   'http',
   'lru',
   'offline',
@@ -178,6 +179,7 @@ async function main() {
   const entries = [
     'index.d.cts',
     'cluster.d.cts',
+    'cluster-lite.d.cts',
     'http.d.cts',
     'persist.d.cts',
     'channel.d.cts',

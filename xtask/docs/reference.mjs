@@ -51,7 +51,13 @@ const PAGES = {
 const ENTRIES = Object.values(PAGES).flatMap(({ entries }) => Object.keys(entries));
 
 /** Imports that have the exports of another, or some of them. */
-const VARIANTS = { slim: '', js: '', 'http/slim': 'http', 'http/lite': 'http' };
+const VARIANTS = {
+  slim: '',
+  js: '',
+  'http/slim': 'http',
+  'http/lite': 'http',
+  'cluster/lite': 'cluster',
+};
 
 /** The exports that most readers look for. They come first. */
 const MAIN = ['TTLCache', 'createCache', 'HttpCache', 'DistributedCache'];
@@ -99,7 +105,7 @@ export function writeReference() {
 
 /** Makes the pages. What several imports export is described under the first. */
 class Reference {
-  #source = new Declarations([...ENTRIES, 'http/lite']);
+  #source = new Declarations([...ENTRIES, 'http/lite', 'cluster/lite']);
   /** The examples that no page has taken yet, by heading. */
   #examples = readExamples();
   /** The page, import and anchor of each symbol, in the order of the pages. */
@@ -204,8 +210,11 @@ class Reference {
     const names = Object.keys(VARIANTS).filter((name) => VARIANTS[name] === entry);
     return names.map((name) => {
       const kept = name.endsWith('lite') ? this.#source.exportsOf(name) : values;
-      const lacking = this.#links(values.filter((one) => !kept.includes(one)));
-      return `${code(importOf(name))} ${lacking ? `lacks ${lacking}` : 'has the same exports'}.`;
+      const lacking = this.#links(
+        values.filter((one) => !kept.some(({ name }) => name === one.name)),
+      );
+      const note = name === 'cluster/lite' ? ' It takes an `engine`, and no `nodes`.' : '';
+      return `${code(importOf(name))} ${lacking ? `lacks ${lacking}` : 'has the same exports'}.${note}`;
     });
   }
 

@@ -56,6 +56,11 @@ export const CLUSTER_NAMES = [
   'jsonCodec',
 ];
 
+/** What `tidecache/cluster/lite` exports. */
+export const CLUSTER_LITE_NAMES = CLUSTER_NAMES.filter(
+  (name) => !['CacheNode', 'CacheQuorumError', 'EvictionPolicy'].includes(name),
+);
+
 /** What `tidecache/http` exports. */
 export const HTTP_NAMES = [
   'CacheError',
