@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { copyFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 
 import * as esbuild from 'esbuild';
 import { Miniflare } from 'miniflare';
@@ -116,25 +117,76 @@ test('three Durable Objects are a cluster', async (t) => {
   await roundTrip(t, [`${host}/a`, `${host}/b`, `${host}/c`]);
 });
 
-test('a page gets in by a ticket, and keeps a near copy until the value changes', async (t) => {
-  const flags = [...PATIENT, '--origins', site.url];
-  const native = await Native.start({ flags, env: { TIDECACHE_TOKENS: token } });
-  const writer = newCache({ nodes: [native.ws], token });
-  t.after(() => writer.close().then(() => native.end()));
-  assert.equal((await native.fetch('/v1/kv/tide')).status, 401);
-  await writer.set('tide', 'high');
+/** Starts three native nodes. Resolves with them, their writer, and the guide's code for them. */
+async function behindLogin(t) {
+  process.env.PAGES_TOKEN = 'a-token-that-only-reads';
+  const [a, b, c] = await reservePorts(3);
+  const ports = { a, b, c };
+  const local = (what) =>
+    example(what).replace(
+      's://${id}.cache.example',
+      `://127.0.0.1:\${${JSON.stringify(ports)}[id]}`,
+    );
+  await write(project, {
+    'node.toml': `[[tokens]]\nsecret = "${process.env.PAGES_TOKEN}"\naccess = "read"\n`,
+    'server/package.json': '{ "type": "module" }',
+    'server/login.js': "export const isSignedIn = (it) => it.headers.get('cookie') === 'user=ada';",
+    'server/ticket.js': local('a native node').replace('2_000', LONG_TIMEOUT_MS),
+  });
+  const flags = [...PATIENT, '--origins', site.url, '--config', path.join(project, 'node.toml')];
+  const natives = {};
+  const start = async (id) => {
+    const web = `127.0.0.1:${ports[id]}`;
+    natives[id] = await Native.start({ flags, web, env: { TIDECACHE_TOKENS: token } });
+    return { id, address: natives[id].ws };
+  };
+  const writer = newCache({ nodes: await Promise.all(Object.keys(ports).map(start)), token });
+  t.after(() => Promise.all([writer.close(), ...Object.values(natives).map((one) => one.end())]));
+  const { ticket } = await import(pathToFileURL(path.join(project, 'server/ticket.js')));
+  return { natives, start, writer, ticket, main: local('a page with tickets') };
+}
 
-  const handler = example('a native node').replace('https://cache.example', native.http);
-  const { ticket } = await import(`data:text/javascript,${encodeURIComponent(handler)}`);
-  const main = example('a page with tickets').replace('wss://cache.example', native.ws);
+test('a page reads from three nodes by tickets while one restarts, and keeps near copies', async (t) => {
+  const { natives, start, writer, ticket, main } = await behindLogin(t);
+  const ask = (url, cookie) => ticket(new Request(url, { method: 'POST', headers: { cookie } }));
+  assert.equal((await natives.a.fetch('/v1/kv/tide')).status, 401);
+  assert.equal((await ask(`${site.url}/ticket?node=a`, '')).status, 401);
+  assert.equal((await ask(`${site.url}/ticket?node=d`, 'user=ada')).status, 404);
+  // A write resolves when two nodes have it. This one is on all three afterwards.
+  const setTide = async (tide) => {
+    await until('the writer has all nodes', () =>
+      writer.connect().then(() => writer.nodes.every(({ state }) => state === 'up')),
+    );
+    await writer.set('tide', tide);
+    assert.equal(await writer.get('tide', undefined, { consistency: 'all' }), tide);
+  };
+  await setTide('high');
+
   const page = await browser.newPage();
-  await page.route('**/ticket', async (route) =>
-    route.fulfill({ json: await (await ticket()).json() }),
-  );
+  await page.context().addCookies([{ name: 'user', value: 'ada', url: site.url }]);
+  await page.route(/\/ticket\?/, async (route) => {
+    const response = await ask(route.request().url(), await route.request().headerValue('cookie'));
+    await route.fulfill({ status: response.status, body: await response.text() });
+  });
   await open(page, main, 'cache, readTide');
+  await untilInPage(page, () => globalThis.cache.nodes.every(({ state }) => state === 'up'));
   assert.equal(await page.evaluate('readTide().then(readTide)'), 'high');
   assert.equal(await page.evaluate('cache.getStats().nearHits'), 1);
-  await writer.set('tide', 'low');
+  await setTide('low');
   await untilInPage(page, async () => (await globalThis.readTide()) === 'low');
+  await assert.rejects(page.evaluate("cache.set('tide', 'mine')"), /rejects the token/);
+
+  const readUntil = (states) =>
+    until(`the nodes are ${states}`, async () => {
+      assert.equal(await page.evaluate("cache.get('tide')"), 'low');
+      return (await page.evaluate('cache.nodes.map(({ state }) => state).join()')) === states;
+    });
+  await Promise.all([readUntil('up,down,up'), natives.b.end()]);
+  await Promise.all([readUntil('up,up,up'), start('b')]);
+  // This read rejects unless all three nodes answer.
+  assert.equal(await page.evaluate("cache.has('other', { consistency: 'all' })"), false);
+  for (const native of Object.values(natives)) {
+    assert.equal((await native.metrics(token)).wrong_logins_total, 0);
+  }
   await page.close();
 });
