@@ -80,8 +80,8 @@ For the crate, run \`cargo doc --open\`.`;
 const COMPARISON = `A local cache is a \`TTLCache\`. A \`DistributedCache\` runs on
 [nodes](cluster.md) or on an engine: [Redis](redis.md), [NATS](nats.md) or a gateway.
 \`withCache\` and \`@cached\` work with all three. The options \`ifAbsent\` and \`ifVersion\` work
-where \`compareAndSet\` does. Shared members differ in [limits](cluster.md#methods-and-values) and
-in [some results and options](shared.md#what-differs-from-a-local-cache).`;
+where \`compareAndSet\` does. Shared members differ in [limits](details/cluster.md#limits) and
+in [some results and options](details/cluster.md#what-differs-from-a-local-cache).`;
 
 const importOf = (entry) => `tidecache${entry && `/${entry}`}`;
 const code = (text) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``);
@@ -354,7 +354,7 @@ function paragraphsOf(node) {
   return [text, ...notes].filter(Boolean).map((paragraph) =>
     paragraph
       .replace(/\{@link\s+(\S+?)\s*\}/g, '`$1`')
-      .replace(/\bdocs\/([\w-]+\.md)/g, '[the manual](../$1)')
+      .replace(/\bdocs\/([\w/-]+\.md)/g, '[the manual](../$1)')
       .replace(/(^|\.\s+)\[the manual/g, '$1[The manual')
       .replace(/^```[jt]s$/gm, '$& no-run an excerpt of a program'),
   );

@@ -9,13 +9,14 @@ const GROUPS = {
   Guides:
     'guides/server guides/redis guides/routes guides/memoize guides/browser ' +
     'guides/service-worker guides/*',
-  'One process': 'semantics loading policies persistence bytes monitoring errors',
-  HTTP: 'http conformance adapters',
-  'Shared caches': 'cluster shared redis nats node',
+  'One process': 'semantics loading policies persistence bytes monitoring',
+  'Shared caches': 'shared redis cluster nats node',
+  HTTP: 'http adapters',
   Rust: 'rust rust-cluster',
-  Reference: 'api reference/local reference/http reference/cluster reference/*',
   'Moving from': 'from-lru-cache from-keyv from-workbox from-*',
-  Facts: 'runtimes benchmarks compatibility design *',
+  Details: 'details/local details/cluster details/engines details/server details/http details/*',
+  Reference: 'api reference/local reference/http reference/cluster reference/*',
+  Facts: 'errors runtimes benchmarks conformance compatibility design *',
   'The project': 'changelog contributing tests examples security',
 };
 
