@@ -33,6 +33,9 @@ export function spanOf(ttl: Duration | Date, clock?: MonotonicClock): Duration {
   if (end === undefined) {
     return ttl as Duration;
   }
+  if (Number.isNaN(end)) {
+    throw outOfRange('ttl is NaN, an invalid Date; check what new Date() was given');
+  }
   const now = clock === undefined ? Date.now() : clock.now() - clock.offset;
   return Math.max(end - now, Number.MIN_VALUE);
 }

@@ -55,9 +55,9 @@ const inFirstContext = /* @__PURE__ */ (() => {
 })();
 
 /**
- * Calls `set`, which sets a timer that may outlive the current call, in the async context in which
- * the package was imported. A timer keeps the stores of `AsyncLocalStorage` in memory, and with them
- * a whole request; and its listeners would take that request for theirs.
+ * Calls `set` in the async context in which the package was imported; a second time if it throws.
+ * It is for a timer that may outlive the current call. That would keep a whole request in memory
+ * by the stores of `AsyncLocalStorage`, and its listeners would take that request for theirs.
  */
 export function outsideRequest<T>(set: () => T): T {
   if (inFirstContext !== undefined) {

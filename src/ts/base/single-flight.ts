@@ -7,6 +7,7 @@
 
 import { setTimer } from './clock.js';
 import { CacheLoadError, describe } from './errors.js';
+import { outsideRequest } from './platform.js';
 import { DELAY_MAX_MS, onAbort, onSettled, reasonOf } from './waiting.js';
 
 /** A run and its callers. */
@@ -100,6 +101,19 @@ export function endFlight<K, F>(
 export function lateLoad(key: string, ms: number): CacheLoadError {
   const message = `the loader of ${describe(key)} took longer than ${ms} ms`;
   return new CacheLoadError('ERR_CACHE_LOAD_TIMEOUT', message, { key });
+}
+
+/** Reports the error of a load in the background. A timeout comes from a timer, in no request. */
+export function reportBackground(
+  to: { reportLoad(error: unknown, key: string): void },
+  error: unknown,
+  key: string,
+): void {
+  if (error instanceof CacheLoadError) {
+    outsideRequest(to.reportLoad.bind(to, error, key));
+  } else {
+    to.reportLoad(error, key);
+  }
 }
 
 /** Runs asynchronous work for each key in the order of the calls, one after the other. */

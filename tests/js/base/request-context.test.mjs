@@ -1,11 +1,14 @@
 /** No timer keeps the request that caused it. `tests/package` has other runtimes. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import test from 'node:test';
 
 import { timersLeftBy } from '../../lib/request-timers.mjs';
+import { until } from '../../lib/wait.mjs';
 import { withCluster } from '../lib/cluster.mjs';
 import { load } from '../lib/package.mjs';
 import { newFile } from '../lib/persist-files.mjs';
+import { test as withClients } from '../lib/two-clients.mjs';
 
 const { TTLCache } = await load();
 const [{ LRUCache }, { file }, { createCache }] = await Promise.all(
@@ -26,6 +29,34 @@ test('a TTLCache sweeps, notifies and saves outside of the request', async (t) =
     await cache.getOrSet('k', () => 1, { timeout: '1h' });
   });
   assert.deepEqual(left, []);
+});
+
+test('the timeout of a refresh waits outside of the request', async () => {
+  const cache = new TTLCache({ staleWhileRevalidate: '1h' });
+  await cache.set('k', 1).then(() => cache.expire('k'));
+  const refresh = () => cache.getOrSet('k', () => new Promise(() => {}), { timeout: '1h' });
+  assert.deepEqual(await timersLeftBy(refresh), []);
+});
+
+withClients('the timeout of a refresh is reported outside of the request', async ({ a }) => {
+  const [request, how] = [new AsyncLocalStorage(), { staleWhileRevalidate: '1h', timeout: '1s' }];
+  for (const cache of [new TTLCache(), a]) {
+    const reported = new Promise((resolve) => cache.on('error', () => resolve(request.getStore())));
+    await cache.getOrSet('k', () => 1, how).then(() => cache.expire('k'));
+    await request.run('ada', () => cache.getOrSet('k', () => new Promise(() => {}), how));
+    assert.equal(await reported, undefined);
+  }
+});
+
+test('a channel calls listeners outside of the request that has opened it', async (t) => {
+  const [request, seen] = [new AsyncLocalStorage(), []];
+  const { broadcast } = await load('tidecache/channel');
+  const [here, there] = [0, 1].map(() => new TTLCache({ channel: broadcast('contexts') }));
+  t.after(() => Promise.all([here.close(), there.close()]));
+  await request.run('ada', () => here.set('k', 1));
+  here.on('remove', () => seen.push(request.getStore()));
+  await until('the entry is removed', () => there.delete('k').then(() => seen.length > 0));
+  assert.deepEqual(seen, [undefined]);
 });
 
 test('tidecache/lru purges outside of the request', async () => {

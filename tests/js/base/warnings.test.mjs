@@ -50,6 +50,7 @@ const WARNINGS = {
     const cache = new TTLCache({ defaultTtl: '1h' });
     await cache.set('a', 1, new Date(NaN));
     await cache.getOrSet('b', () => 1, new Date(NaN));
+    await assert.rejects(cache.set('c', 1, { ttl: new Date(NaN) }), /RangeError.*invalid Date/);
     for (const key of ['a', 'b']) {
       const { createdAt, expiresAt } = await cache.getEntry(key);
       assert.equal(expiresAt - createdAt, 3_600_000, 'as ever');

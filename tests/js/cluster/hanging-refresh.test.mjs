@@ -90,6 +90,44 @@ test(
   ['TTLCache'],
 );
 
+test(
+  'the first load is not stored after the second has found nothing',
+  async (given) => {
+    await startTwo(given);
+    await given.end(1, undefined);
+    await given.end(0, 'first');
+    assert.equal(await given.cache.get('k'), undefined);
+  },
+  ['TTLCache'],
+);
+
+test(
+  'the first load is not stored if a tag of a later caller was invalidated',
+  async (given) => {
+    await given.ask();
+    await given.cache.invalidateTags('rows');
+    await elapse(60_000);
+    await given.ask();
+    await given.ask({ ...HOW, tags: ['rows'] });
+    await given.end(0, 'first');
+    await given.end(1, 'second');
+    assert.equal(await given.cache.get('k'), 'second');
+  },
+  ['TTLCache'],
+);
+
+test('overdue loads that can never end do not stay in memory', async ({ cache }) => {
+  const loaders = [];
+  const refresh = () => {
+    const hangs = () => new Promise(() => undefined);
+    loaders.push(new WeakRef(hangs));
+    return cache.getOrSet('k', hangs, HOW).then(() => elapse(61_000));
+  };
+  while (loaders.length < 5) await refresh();
+  collect();
+  assert.ok(loaders.filter((loader) => loader.deref()).length <= 2);
+});
+
 test('a refresh with a longer timeout is joined for that long', async ({ ask, loads }) => {
   await ask({ ...HOW, timeout: '2m' });
   await elapse(61_000);

@@ -31,7 +31,8 @@ export interface CacheNodeOptions {
   maxWeight?: number;
   /**
    * Which entry is evicted when the node is full. A read is answered faster if the replicas of a
-   * key evict the same entries, which `'s3-fifo'` and `'lru'` nearly always do (docs/cluster.md).
+   * key evict the same entries, which `'s3-fifo'` and `'lru'` nearly always do
+   * (docs/details/cluster.md).
    * @defaultValue `'s3-fifo'`
    */
   evictionPolicy?: EvictionPolicy;

@@ -16,7 +16,7 @@ export type { PairStore, Storage } from '../../base/storage.js';
  *
  * Values are copied when they are stored and returned. Other values cause a
  * {@link CacheSerializationError}. The weight of an entry is 8 plus the bytes of its key and value;
- * docs/bytes.md says how much memory that needs.
+ * docs/details/local.md says how much memory that needs.
  */
 export function bytes(): Storage {
   return {

@@ -11,7 +11,8 @@
 import { setTimer } from '../../base/clock.js';
 import { isUsable, needsRefresh, statusOf, type CheckedLoad } from '../../base/load-rules.js';
 import type { Loaded } from '../../base/load-types.js';
-import { lateLoad } from '../../base/single-flight.js';
+import { outsideRequest } from '../../base/platform.js';
+import { lateLoad, reportBackground } from '../../base/single-flight.js';
 import type { Key } from '../../base/types.js';
 import { checkAborted, DELAY_MAX_MS, onAbort, onSettled, reasonOf } from '../../base/waiting.js';
 import type { TableEntry } from '../store/entry-table.js';
@@ -52,11 +53,17 @@ export async function loadOne<V, R>(
   checkAborted(options.signal);
   const store = scope.root.atOnce() ?? (await scope.root.ready());
   const call = new Call(scope, store, options, compute);
-  const found = scope.hooks.areOverridden() ? await call.findWithHooks(key) : call.find(key);
+  const hasHooks = scope.hooks.areOverridden();
+  const found = hasHooks ? await call.findWithHooks(key) : call.find(key);
+  const waiting = found instanceof Waiter && call.wait([found]);
+  if (!hasHooks) {
+    // This comes last: the loader may use the cache, and its time counts for `timeout`.
+    call.startEager();
+  }
   if (!(found instanceof Waiter)) {
     return pick(found);
   }
-  await call.wait([found]);
+  await waiting;
   return pick(call.resultOf(found));
 }
 
@@ -106,7 +113,7 @@ export class Call<V> implements Starter<V> {
   readonly #source: Compute<V> | Batcher<V>;
   #joinLimit: JoinLimit | undefined;
   #hasFailed = false;
-  /** A new load whose loader {@link find} has to start. */
+  /** A new load for {@link startEager}. */
   #eager: SharedLoad<V> | undefined;
 
   constructor(
@@ -127,12 +134,12 @@ export class Call<V> implements Starter<V> {
     const storeKey = this.scope.keyOf(key);
     const held = table.held(storeKey);
     const status = this.#serve(key, storeKey, held);
-    const found = status
-      ? { value: table.copy(held!.value!), status }
-      : this.#join(key, storeKey, held);
-    // This comes last, because the loader may use the cache.
+    return status ? { value: table.copy(held!.value!), status } : this.#join(key, storeKey, held);
+  }
+
+  /** Calls a loader with the mark `EAGER`, if {@link find} has just begun a load with it. */
+  startEager(): void {
     this.#eager?.startNow(this.#source as Compute<V>);
-    return found;
   }
 
   /** The same in a class with hooks. A value that `postGet` refuses is loaded. */
@@ -171,13 +178,13 @@ export class Call<V> implements Starter<V> {
 
   /** Waits for loads that no caller needs: reports their errors, and calls `waitUntil`. */
   waitInBackground(waiters: readonly Waiter<V>[], ms = this.options.timeout): void {
-    const waiting = waitWithin(waiters, undefined, ms, (late) => {
-      this.#timeOut(late);
-    });
+    const waiting = outsideRequest(() =>
+      waitWithin(waiters, undefined, ms, this.#timeOut.bind(this)),
+    );
     const settled = readOutcomes(waiters, waiting, (ended) => {
       for (const { failure, load } of ended) {
         if (failure !== undefined) {
-          this.store.callbacks.reportLoad(failure.error, load.storeKey);
+          reportBackground(this.store.callbacks, failure.error, load.storeKey);
         }
       }
     });
@@ -274,7 +281,9 @@ export class Call<V> implements Starter<V> {
 
   #joinable(storeKey: string): SharedLoad<V> | undefined {
     const load = this.store.table.watches.loadOf(storeKey) as SharedLoad<V> | undefined;
-    return load?.canJoin(this.options.lifetime.tags) === true ? load : undefined;
+    const { tags } = this.options.lifetime;
+    load?.admit(tags);
+    return load?.canJoin(tags) === true ? load : undefined;
   }
 
   #start(key: Key, held: TableEntry<V> | undefined, background: boolean): SharedLoad<V> {

@@ -102,7 +102,7 @@ export class SharedLoad<V> {
   /** The changes of the key and the invalidations of tags before the load. */
   readonly #changes: number;
   readonly #invalidations: number;
-  readonly #takeovers: number;
+  readonly #number: number;
   /** From this time of the cache's clock on, callers start another load beside it. */
   #overdueAt: number | undefined;
   /** The result of a loader that {@link startNow} has called. */
@@ -123,11 +123,6 @@ export class SharedLoad<V> {
     const limit = starter.joinLimit();
     // If every load outlasted its timeout, none would be stored. So the next one gets more time.
     const more = before !== undefined && before.#isLate() ? before.#limit!.ms : 0;
-    const { fresh, lifetime } = starter.options;
-    if (fresh || (before && !(before.#isOverdue() && before.#isCurrent(lifetime.tags)))) {
-      watch.takeovers++;
-    }
-    this.#takeovers = watch.takeovers;
     this.starter = starter;
     this.key = key;
     this.#refresh = refresh;
@@ -136,7 +131,12 @@ export class SharedLoad<V> {
     this.#changes = watch.writes + watch.deletes;
     this.#invalidations = watches.invalidations;
     this.#storing = starter.options;
+    this.#number = watch.loads++;
     watch.load = this;
+    if (starter.options.fresh || (before !== undefined && !before.#isOverdue())) {
+      this.#voidEarlier();
+    }
+    this.admit(starter.options.lifetime.tags);
   }
 
   /** The key with the prefix of its namespace. */
@@ -156,6 +156,13 @@ export class SharedLoad<V> {
   /** Whether a call with these tags may join. */
   canJoin(tags: readonly string[]): boolean {
     return this.#isCurrent(tags) && !this.#isLate() && !this.#isOverdue();
+  }
+
+  /** Notes a caller. No earlier load may store a value from before an invalidation of its tags. */
+  admit(tags: readonly string[]): void {
+    if (this.starter.store.table.watches.isInvalidated(tags, this.#watch.oldestSince)) {
+      this.#voidEarlier();
+    }
   }
 
   /** Limits how long calls join a load without a timeout, since it may hang unnoticed. */
@@ -221,6 +228,7 @@ export class SharedLoad<V> {
   finish(): Promise<void> | undefined {
     const { value } = this;
     const { scope, options } = this.starter;
+    this.#voidEarlier();
     try {
       // `undefined` is a miss: it is returned and not stored.
       if (value !== undefined && !this.#isSkipped && (options.given.shouldCache?.(value) ?? true)) {
@@ -252,6 +260,14 @@ export class SharedLoad<V> {
       this.#end(true);
       this.aborted = { error: reason };
       this.#controller?.abort(reason);
+    }
+  }
+
+  /** Keeps the earlier loads of the key from being stored. */
+  #voidEarlier(): void {
+    if (this.#number > this.#watch.oldestLoad) {
+      this.#watch.oldestLoad = this.#number;
+      this.#watch.oldestSince = this.#invalidations;
     }
   }
 
@@ -338,7 +354,7 @@ export class SharedLoad<V> {
     const { watches } = store.table;
     return (
       !this.isEnded &&
-      this.#watch.takeovers === this.#takeovers &&
+      this.#number >= this.#watch.oldestLoad &&
       this.isUntouched() &&
       !watches.isInvalidated(options.lifetime.tags, this.#invalidations) &&
       !watches.isInvalidated(tags, this.#invalidations)

@@ -109,7 +109,7 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
   const options: WrapOptions<A, R> = asOptions(how);
   const wrap = <This>(method: Method<This, A, R>, name: string | symbol): Method<This, A, R> => {
     const { load, prefix, ownArgs, keyOf } = readWrap(cache, method, options, name);
-    const resultOf = resultsOf(cache, method, load);
+    const resultOf = resultsOf(cache, method, load, options.key !== undefined);
     const own: Method<This, A, R> = async function (...given) {
       const args = ownArgs(given, own);
       const ownKey = keyOf(args, this);
@@ -136,16 +136,18 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
 /**
  * Returns a function that gets the result of a call of `fn` from `cache`, or stores it there, with
  * a further `tag` if one is given. For a `TTLCache` the options are checked only once.
+ * `hasOwnKey` is for a method whose `key` may read its instance.
  */
 function resultsOf<This, A extends unknown[], V, R>(
   cache: TTLCache<V> | EitherCache<V>,
   fn: (this: This, ...args: A) => R | PromiseLike<R>,
   options: LoadingOptions<R>,
+  hasOwnKey = false,
 ): (key: string, self: This, args: A, tag?: string) => R | Promise<R> {
   const loaderOf = (self: This, args: A): (() => R | PromiseLike<R>) => {
     const loader = () => fn.apply(self, args);
     // The caller may change an object as soon as the call returns, and the key would not match it.
-    return args.some(isObject) ? eager(loader) : loader;
+    return args.some(isObject) || (hasOwnKey && isObject(self)) ? eager(loader) : loader;
   };
   const byGetOrSet = (key: string, self: This, args: A, tag?: string): Promise<R> => {
     const how = tag === undefined ? options : { ...options, tags: [...(options.tags ?? []), tag] };

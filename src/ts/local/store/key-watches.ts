@@ -13,8 +13,11 @@ export interface KeyWatch {
   readonly key: string;
   /** The newest load of the key, while it runs. */
   load: unknown;
-  /** How often a new load has kept the earlier ones from being stored. */
-  takeovers: number;
+  /** How many loads have begun, and the number of the oldest one that may be stored. */
+  loads: number;
+  oldestLoad: number;
+  /** {@link KeyWatches.invalidations} when that one began. */
+  oldestSince: number;
   /** How often the key was written. */
   writes: number;
   /** How often the key was deleted or the cache cleared, whether or not the key was held. */
@@ -68,7 +71,16 @@ export class KeyWatches {
   begin(key: string): KeyWatch {
     let watched = this.#find(key);
     if (watched === undefined) {
-      watched = { key, load: undefined, takeovers: 0, writes: 0, deletes: 0, watchers: 0 };
+      watched = {
+        key,
+        load: undefined,
+        loads: 0,
+        oldestLoad: 0,
+        oldestSince: this.#tags.count,
+        writes: 0,
+        deletes: 0,
+        watchers: 0,
+      };
       if (this.#first === undefined) {
         this.#first = watched;
       } else {

@@ -51,6 +51,21 @@ test('a refresh in the background stores the result for the arguments of its cal
   assert.deepEqual(await askAll(find), await askAll(rowsOf));
 });
 
+test('a method sees the fields of its instance that its key has seen', async () => {
+  const how = {
+    key() {
+      return this.tenant;
+    },
+  };
+  const find = cached(new TTLCache(), how)(
+    function () {
+      return rowsOf(this);
+    },
+    { name: 'rows' },
+  );
+  assert.deepEqual(await askAll((instance) => find.call(instance)), await askAll(rowsOf));
+});
+
 test('a function that throws at once rejects all its callers, after one run', async () => {
   let runs = 0;
   const find = withCache(new TTLCache(), () => assert.fail(`run ${++runs}`));

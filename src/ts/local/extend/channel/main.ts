@@ -4,6 +4,7 @@ import { CacheError, describe, wrongType } from '../../../base/errors.js';
 import { once, type Attachable } from '../../../base/extension.js';
 import { milliseconds } from '../../../base/inputs.js';
 import { checkNames, readFlag, readString } from '../../../base/options.js';
+import { outsideRequest } from '../../../base/platform.js';
 import type { Duration } from '../../../base/types.js';
 import { Member, type CacheChannel } from './member.js';
 
@@ -58,7 +59,7 @@ function openBroadcast(name: string): CacheChannel {
   if (typeof BroadcastChannel === 'undefined') {
     throw new CacheError('ERR_CACHE_UNSUPPORTED', 'this runtime has no BroadcastChannel');
   }
-  const channel = new BroadcastChannel(name);
+  const channel = outsideRequest(() => new BroadcastChannel(name));
   return {
     post(message) {
       channel.postMessage(message);
