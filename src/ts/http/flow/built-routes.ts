@@ -9,6 +9,9 @@ import { CacheState } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { cacheFirst, cacheOnly, networkFirst, networkOnly, staleWhileRevalidate } from './flows.js';
 import { isRead } from './responses.js';
+import type { AddListener } from './worker-scope.js';
+
+declare const addEventListener: AddListener;
 
 const FLOWS = {
   CacheFirst: cacheFirst,
@@ -54,6 +57,11 @@ export function serveRoutes(
       method,
       config,
     };
+  });
+  addEventListener('fetch', ({ request }) => {
+    for (const { config } of request.mode === 'navigate' ? given : []) {
+      state.openEarly(config);
+    }
   });
   serveFiles(files, options, (call) => {
     const { request, event } = call;

@@ -173,6 +173,20 @@ export class CacheState implements BucketHost {
   }
 
   /**
+   * Opens the bucket of a strategy that reads it before the network. A worker calls this at a
+   * navigation, so that IndexedDB opens while the page loads and not during its first request.
+   */
+  openEarly({ name, cacheName }: StrategyConfig): void {
+    try {
+      if (!name.startsWith('Network') && !this.isClosing) {
+        this.bucket(cacheName);
+      }
+    } catch {
+      // The first request for the bucket reports that the module is missing.
+    }
+  }
+
+  /**
    * Resolves with a bucket after it has tried to open its store. Waits for a running `init`.
    * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
    */

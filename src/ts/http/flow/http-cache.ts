@@ -154,6 +154,13 @@ export class HttpCache {
           event.respondWith(answer(call, () => found));
         }
       }
+      if (event.request.mode === 'navigate') {
+        for (const { strategy } of [...routes, ...registered, { strategy: options.fallback }]) {
+          if (typeof strategy === 'object') {
+            this.#state.openEarly(planOf(strategy).config);
+          }
+        }
+      }
     });
   }
 
