@@ -1,5 +1,8 @@
 /** Which requests `cache.listen` answers, and the warnings of routes. */
 import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 
 import { listenerOf } from '../lib/listener.mjs';
@@ -9,7 +12,8 @@ const { CacheFirst, createCache, NetworkOnly, route } = await load('tidecache/ht
 
 const SITE = 'https://a.example';
 const request = (path, init) => new Request(SITE + path, init);
-const navigation = (path) => Object.defineProperty(request(path), 'mode', { value: 'navigate' });
+const navigation = (path, init) =>
+  Object.defineProperty(request(path, init), 'mode', { value: 'navigate' });
 
 /** Returns a cache whose network answers with the number of its requests. */
 function countingCache() {
@@ -25,7 +29,7 @@ test('listen leaves to the browser what no file, route or option names', async (
     const send = listenerOf(cache, options);
     const requests = [
       ...['/about.html', '/api/a', '/other'].map((path) => request(path)),
-      ...['/about', '/auth', '/deep'].map(navigation),
+      ...['/about', '/auth', '/deep'].map((path) => navigation(path)),
       request('/api/upload', { method: 'POST' }),
       new Request('data:,a'),
     ];
@@ -102,4 +106,71 @@ test('a route warns if its opaque responses cannot all fit', (t) => {
   createCache().handler({ routes });
   assert.equal(mock.callCount(), 1);
   assert.match(mock.calls[0].arguments[0], /exceeds maxBytes of 'of 51'/);
+});
+
+test('a navigation opens the storage of the strategies that read it first', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'tidecache-listen-'));
+  t.after(() => rm(directory, { recursive: true }));
+  const open = () => createCache({ storage: { directory }, fetch: async () => new Response('') });
+  const strategy = new CacheFirst({ cacheName: 'data' });
+  const first = open();
+  await first.warm([`${SITE}/data/a`], strategy);
+  await first.close();
+  for (const [sent, entries] of [
+    [request('/page'), 0],
+    [navigation('/page'), 1],
+  ]) {
+    const cache = open();
+    listenerOf(cache, { routes: [route(`${SITE}/data/*`, strategy)] })(sent);
+    await cache.close();
+    assert.equal(cache.stats().entries, entries);
+  }
+});
+
+/** Returns a cache that has precached `/about.html` and an offline page, and then asks `host`. */
+async function siteWith(host, options) {
+  let answer = async ({ url }) => new Response(url.slice(SITE.length));
+  const cache = createCache({ fetch: (one) => answer(one) });
+  const urls = [`${SITE}/offline.html`, `${SITE}/about.html`];
+  await cache.precache(urls.map((url) => ({ url, revision: '1' })));
+  answer = host;
+  const send = listenerOf(cache, { offlinePage: urls[0], ...options });
+  return { cache, textOf: async (one) => (await send(one)).text() };
+}
+
+/** The requests that wait for the host, and get its errors. */
+const unreplaced = () => [
+  navigation('/about?a=1'),
+  navigation('/other'),
+  navigation('/about', { method: 'POST' }),
+  request('/about', { headers: { accept: 'text/html' } }),
+];
+
+test('a precached page answers its clean URL in place of 502 to 504', async () => {
+  for (const status of [200, 404, 500, 501, 502, 503, 504, 505]) {
+    const { cache, textOf } = await siteWith(async ({ url }) =>
+      url.endsWith('.html') ? new Response('', { status: 404 }) : new Response('host', { status }),
+    );
+    const isDown = [502, 503, 504].includes(status);
+    assert.equal(await textOf(navigation('/about')), isDown ? '/about.html' : 'host');
+    for (const one of unreplaced()) assert.equal(await textOf(one), 'host');
+    await cache.clear();
+    assert.equal(await textOf(navigation('/about')), 'host');
+  }
+});
+
+test('a precached page answers its clean URL after 3 s of silence, also on a route', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  for (const routes of [[], [route(`${SITE}/*`, new NetworkOnly())]]) {
+    let speak;
+    const silence = new Promise((resolve) => (speak = resolve));
+    const { textOf } = await siteWith(() => silence.then(() => new Response('host')), { routes });
+    const [page, ...others] = [navigation('/about'), ...unreplaced()].map(textOf);
+    t.mock.timers.tick(1);
+    others.push(textOf(navigation('/about')));
+    t.mock.timers.tick(2_999);
+    assert.equal(await page, '/about.html');
+    speak();
+    assert.deepEqual(new Set(await Promise.all(others)), new Set(['host']));
+  }
 });

@@ -1,5 +1,6 @@
 /** Navigations: the app shell, the offline page, and stored pages that were redirected. */
 
+import { within } from '../../base/waiting.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, type PrecacheList } from '../storage/precache-list.js';
 import { withoutRedirectFlag } from './responses.js';
@@ -16,6 +17,8 @@ export interface PageOptions {
 
 /** How long a page waits for the browser to follow the redirect to it. */
 const FOLLOW_MS = 10_000;
+/** How long a navigation waits for the host if its page is precached under a similar URL. */
+const SILENCE_MS = 3_000;
 
 /** The pages of one handler. */
 export class Pages {
@@ -46,7 +49,10 @@ export class Pages {
   ): Promise<Response> {
     const { request } = call;
     try {
-      return this.#redirected(request) ?? this.#deliver(request, await respond(call));
+      return (
+        this.#redirected(request) ??
+        this.#deliver(request, await this.#unlessDown(call, respond(call), mayReplace))
+      );
     } catch (error) {
       const instead = !request.signal.aborted && mayReplace() && (await this.#replacement(call));
       if (!instead) {
@@ -75,6 +81,28 @@ export class Pages {
     const at = url.split('#', 1)[0]!;
     const page = mode === 'navigate' && method === 'GET' ? this.#awaited.get(at) : undefined;
     return page && (this.#awaited.delete(at), page);
+  }
+
+  /**
+   * Settles as `asking` does, or with `about.html` for a navigation to `/about` if the host is
+   * silent or its proxy reports it as down. With a query, a slow host may have another page.
+   */
+  async #unlessDown(call: RouteCall, asking: Promise<Response>, mayReplace: () => boolean) {
+    const { request, url } = call;
+    if (request.mode !== 'navigate' || url.search || this.#options.list.find(url.href)) {
+      return asking;
+    }
+    const isUp = ({ status }: Response): boolean => status < 502 || status > 504;
+    if ((await within(SILENCE_MS, asking.then(isUp))) || !mayReplace()) {
+      return asking;
+    }
+    // A file that was deleted from the storage is fetched, so it may fail or come last.
+    const stored = this.#similar(call).then((page) => (page && page.status < 400 ? page : asking));
+    const first = await Promise.race([stored, asking.then((late) => (isUp(late) ? late : stored))]);
+    asking
+      .then((late) => (late === first ? undefined : late.body?.cancel()))
+      .catch(() => undefined);
+    return first;
   }
 
   /** Resolves with the precached file for a request that has failed, if there is one. */
