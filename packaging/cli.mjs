@@ -34,6 +34,8 @@ Example of FILE:
   { "routes": [{ "match": "/api/*", "strategy": "NetworkFirst", "cacheName": "api" }] }`;
 
 const FLAGS = { config: { type: 'string', short: 'c' }, help: { type: 'boolean', short: 'h' } };
+/** The files that a user may expect the command to read without `--config`. */
+const CONFIGS = ['mjs', 'js', 'cjs', 'mts', 'ts', 'cts', 'json'].map((end) => `sw.config.${end}`);
 
 async function main() {
   const { values, positionals } = parseArgs({ options: FLAGS, allowPositionals: true });
@@ -43,6 +45,8 @@ async function main() {
     const message = 'give the command service-worker and one folder, in quotes if it has spaces';
     throw Object.assign(new Error(message), { code: 'ERR_PARSE_ARGS' });
   }
+  const unread = values.config === undefined && CONFIGS.find(existsSync);
+  if (unread) console.warn(`tidecache: ${unread} is not read; add --config ${unread}`);
   const options = values.config === undefined ? {} : await readOptions(values.config);
   const { files, bytes } = await writeServiceWorker(folder, options);
   const { fileName = 'sw.js', base = '/', remove } = options;

@@ -323,6 +323,14 @@ test('wrong options are refused at once, also by the entry for require', () => {
   }
 });
 
+test('the plugin warns of an unread sw.config.mjs, and of a pattern that misses', async () => {
+  const root = await makeApp({ 'sw.config.mjs': 'export default {};', 'public/notes/a.txt': '' });
+  assert.match((await buildApp(root)).warnings.join(), /does not read sw\.config\.mjs/);
+  assert.deepEqual((await buildApp(root, { exclude: 'public/notes' })).warnings, [
+    "tidecache: 'public/notes' in exclude names no file; write 'notes/**'",
+  ]);
+});
+
 test('a build without a page warns, and names the command', async () => {
   const root = await makeApp({ 'public/offline.html': PAGE });
   const config = { build: { rollupOptions: { input: path.join(root, 'src/main.js') } } };

@@ -1,5 +1,6 @@
 /** `tidecache service-worker` and `writeServiceWorker`, in a project without Vite. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -19,8 +20,8 @@ const { serviceWorker, writeServiceWorker } = createRequire(`${project}/`)('tide
 const PAGE = '<!doctype html><meta charset="utf-8"><h1>Häfen</h1>';
 const ROUTE = { match: '/api/*', strategy: 'NetworkFirst' };
 
-const command = (...words) =>
-  run(path.join(project, 'node_modules/.bin/tidecache'), words, { cwd: project });
+const COMMAND = path.join(project, 'node_modules/.bin/tidecache');
+const command = (...words) => run(COMMAND, words, { cwd: project });
 const invalid = (message) => ({ code: 'ERR_CACHE_INVALID_ARGUMENT', message });
 
 async function makeSite(files = { 'index.html': PAGE }) {
@@ -177,8 +178,8 @@ test('a bundled worker gets the list of files, also in place and twice', async (
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 5_300],
-    [[ROUTE], 24_000],
+    [[], 5_800],
+    [[ROUTE], 25_400],
   ]) {
     await writeServiceWorker(folder, { routes });
     const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });
@@ -221,4 +222,115 @@ test('the command explains a mistake without a stack, and its help has every opt
   const { message } = await writeServiceWorker('dist', { unknown: 1 }).catch((error) => error);
   for (const name of message.split('the options are ')[1].split(', '))
     assert.ok(help.includes(` ${name}`), name);
+});
+
+test('the command says that it does not read sw.config.mjs by itself', async () => {
+  const cwd = await makeSite({ 'dist/index.html': PAGE, 'sw.config.mjs': 'export default {};' });
+  const said = (...flags) =>
+    String(spawnSync(COMMAND, ['service-worker', 'dist', ...flags], { cwd }).stderr);
+  assert.match(said(), /sw\.config\.mjs is not read; add --config sw\.config\.mjs/);
+  assert.equal(said('--config', 'sw.config.mjs'), '');
+});
+
+/** Returns a function that resolves with the warnings for some options. */
+async function warningsIn(t) {
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const files = ['videos/a.mp4', 'videos/b.mp4', 'img/old/a.png', 'assets/a.js', 'assets/a.webp'];
+  const names = ['index.html', 'about.html', 'version.json', ...files];
+  const root = await makeSite(Object.fromEntries(names.map((name) => [`dist/${name}`, PAGE])));
+  return async (options) => {
+    mock.resetCalls();
+    await writeServiceWorker(path.join(root, 'dist'), options);
+    return mock.calls.map((call) => call.arguments).join('\n');
+  };
+}
+
+const excepting = (...except) => ({ appShell: { url: '/index.html', except } });
+const routing = (match, more) => ({ routes: [{ ...ROUTE, match }], ...more });
+
+test('a pattern that cannot match a URL causes a warning, and no other does', async (t) => {
+  const warningsOf = await warningsIn(t);
+  for (const match of [
+    ...[/^\/api\//, /^api/i, /^\/?api/, /^[/]api/, /^(\/api|\/auth)/, /(?:^\/api)/, /^\/(?!app)/],
+    ...[/\.pdf$|^\/api/, /^cdn\.example/, /^\/\w{2}\//, /^\/$/],
+    ...['/api/.*', '/api/.+', '/api(.*)', '/(api|auth)/*', '/api/[0-9]+', '/api$', '/^/api/'],
+    ...['https://CDN.example/*', 'https://cdn.example:443/*', 'https://häfen.example/*'],
+  ]) {
+    assert.match(await warningsOf(excepting(match)), /in appShell\.except /, String(match));
+    assert.match(await warningsOf(routing(match)), /in routes /, String(match));
+  }
+  for (const match of ['/login?next=*', '/*.{pdf,zip}', '/#/admin', 'https://a.example']) {
+    assert.match(await warningsOf(excepting(match)), /is plain text/, match);
+  }
+  const right = [
+    ...[/\/api\//, /(^|\/)api\//, /^https:\/\/a\.example\//, /^HTTP:/i, /^.*\/api/, /^[^?]*\/api/],
+    ...[/^(https?:\/\/[^/]+)?\/api/, /^(?!.*\/app\/)/, /^\w{4,5}:/, /^\x68ttp/, /(?<=\/)a[|(]\b/],
+    ...[/\p{L}/u, /(?<a>b)\k<a>/, /a{|]/, /^\/?http/],
+    ...['/api/*', '/api/**', '/users/:id', '/logo.*', '/$metadata', '/A_(b)', '/.well-known/*'],
+    ...['/häfen/*', 'https://*.example/*', 'https://a.example/css?family=A|B', 'http://a:8080/*'],
+  ];
+  assert.equal(await warningsOf(excepting(...right)), '');
+});
+
+test('a route that precached files shadow causes a warning, and no other does', async (t) => {
+  const warningsOf = await warningsIn(t);
+  for (const [options, file] of [
+    [routing('/videos/*'), 'videos/a.mp4 and 1 more'],
+    [routing('/videos/*', { exclude: '**/a.mp4' }), 'videos/b.mp4'],
+    [routing('/app/version.json', { base: '/app/' }), 'version.json'],
+    [routing(/\.png$/), 'img/old/a.png'],
+    [routing('/about'), 'about.html'],
+    [routing('/'), 'index.html'],
+  ]) {
+    assert.equal(/does not get (.+?),/.exec(await warningsOf(options))?.[1], file);
+  }
+  for (const options of [
+    ...['/*', /./, '/api/*', 'https://cdn.example/videos/*', /example/].map((one) => routing(one)),
+    routing('/videos/*', { exclude: 'videos/**' }),
+    routing('/videos/*', { base: '/app/' }),
+    routing('/assets/*', { exclude: '**/*.webp' }),
+    { routes: [{ ...ROUTE, match: '/videos/*', method: 'POST' }] },
+  ]) {
+    assert.equal(await warningsOf(options), '');
+  }
+});
+
+test('a pattern that misses the files it names causes a warning, and no other does', async (t) => {
+  const warningsOf = await warningsIn(t);
+  const folders = [
+    'videos',
+    'videos/',
+    '/videos',
+    './dist/videos',
+    'public/videos/**',
+    'videos/.*',
+  ];
+  for (const [options, remedy] of [
+    ...folders.map((exclude) => [{ exclude }, "write 'videos/**'"]),
+    [{ exclude: '/app/videos/**', base: '/app/' }, "write 'videos/**'"],
+    ...['old', '**/old'].map((exclude) => [{ exclude }, "write '**/old/**'"]),
+    [{ exclude: 'img/*' }, "write 'img/**'"],
+    [{ exclude: '*.mp4' }, "write '**/*.mp4'"],
+    ...[/^\/videos\//, /^videos$/].map((exclude) => [{ exclude }, "such as 'videos/a.mp4'"]),
+    [{ include: ['*', 'assets'] }, "write 'assets/**'"],
+    [{ hashed: 'assets' }, "write 'assets/**'"],
+    [{ include: '!videos' }, "write '!videos/**'"],
+    [{ include: ['**', '!videos/**'] }, 'without !'],
+    [{ include: ['!img/**', '!videos/**'] }, 'without !'],
+    [{ exclude: ['videos/**', '!videos/a.mp4'] }, 'without !'],
+  ]) {
+    const said = await warningsOf(options);
+    assert.ok(said.includes(remedy), `${Object.values(options)}: ${said}`);
+  }
+  for (const options of [
+    { exclude: ['videos', 'videos/**', 'version.json', /\.png$/] },
+    { exclude: ['drafts/**', 'admin/*.js', 'static/**', 'dist/**', '**/node_modules/**', /^a$/] },
+    { exclude: ['**/*.map', '**/.*', 'sw.js', '*.pdf'] },
+    { include: ['**/*.{js,html}', '**/*.woff2'], hashed: 'assets/**' },
+    { include: '!videos/**' },
+    { include: ['*', '!(videos)/**'] },
+    { exclude: '!**/*.{js,html}' },
+  ]) {
+    assert.equal(await warningsOf(options), '');
+  }
 });

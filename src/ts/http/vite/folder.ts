@@ -89,9 +89,10 @@ export async function writeServiceWorker(
   if (register) {
     fs.writeFileSync(path.resolve(outDir, script), registeringScript(settings));
   }
+  const patterns = { ...settings.patterns, hashed: [options.hashed ?? []].flat() };
   const { entries, bytes } = remove
     ? { entries: [], bytes: 0 }
-    : await makeManifest(build, { ...settings, isWanted });
+    : await makeManifest(build, { ...settings, isWanted, patterns });
   const code = own ?? servingScript({ ...pages, isStatic: true }, settings) + GENERATED;
   const worker = remove ? removingScript() + GENERATED : withManifest(code, entries, settings);
   fs.writeFileSync(path.resolve(outDir, fileName), worker);

@@ -61,6 +61,9 @@ export function serviceWorker(options: ServiceWorkerOptions = {}): { readonly na
       const app = appBuildOf(this, config);
       if (app !== undefined) {
         build = startBuild(config, path.resolve(config.root, app.outDir));
+        if (Object.keys(options).length === 0) {
+          warnOfConfig(config.root, build);
+        }
       }
     },
     generateBundle(this: PluginContext): void {
@@ -111,6 +114,15 @@ function startBuild({ base, build, logger, publicDir }: ResolvedConfig, outDir: 
       !bundled.has(name) &&
       !(publicDir !== '' && fs.existsSync(path.resolve(publicDir, name))),
   };
+}
+
+/** Warns of a file with options for the command, which the plugin does not read. */
+function warnOfConfig(root: string, { warn }: Build): void {
+  const names = fs.existsSync(root) ? fs.readdirSync(root) : [];
+  const file = names.find((name) => /^sw\.config\.([cm]?[jt]s|json)$/.test(name));
+  if (file !== undefined) {
+    warn(`the plugin does not read ${file}; import it, and give its options to serviceWorker()`);
+  }
 }
 
 /** Returns the options of the running build if it builds a browser app. */

@@ -7,6 +7,7 @@ import type { PrecacheEntry } from '../rules/types.js';
 import { digestOf } from '../storage/precache-list.js';
 import { fs, hashes, path, type FileStatus } from './node.js';
 import type { Settings } from './options.js';
+import { fileWarnings, shadowWarnings, urlWarnings } from './warnings.js';
 
 /**
  * Source maps, and files that hosts do not serve: hidden ones and their own configuration. One
@@ -53,7 +54,7 @@ export interface Manifest {
   readonly pages: Partial<Record<'appShell' | 'offlinePage', string | undefined>>;
 }
 
-/** Returns the manifest, and stamps its pages in `outDir`. Warns about omitted files. */
+/** Returns the manifest, and stamps its pages in `outDir`. Warns about likely mistakes. */
 export async function makeManifest(build: Build, settings: Settings): Promise<Manifest> {
   const { base, outDir, bundled, warn } = build;
   const files = listFiles(outDir);
@@ -94,6 +95,13 @@ export async function makeManifest(build: Build, settings: Settings): Promise<Ma
     entries.push({ url: urlOf(name, base), ...version, ...(isFixed && { revision: null }) });
     bytes += files.get(name)!.size;
   }
+  const precached = entries.map(({ url }) => url).filter((url) => url !== pages.offlinePage);
+  const excluded = names.filter((name) => !settings.isWanted(name)).map((one) => urlOf(one, base));
+  [
+    ...urlWarnings(settings),
+    ...Object.entries(settings.patterns).flatMap((one) => [...fileWarnings(...one, names, build)]),
+    ...shadowWarnings(settings, base, { precached, excluded }),
+  ].forEach(warn);
   return { entries, bytes, pages };
 }
 

@@ -8,7 +8,7 @@ import { isA } from '../../base/platform.js';
 import type { BuiltRoute } from '../flow/built-routes.js';
 import type { ByteSize } from '../rules/types.js';
 import { readBytes, readStrings } from '../storage/options.js';
-import { readRoutes, type WorkerRoute } from './routes.js';
+import { encoded, readRoutes, type WorkerRoute } from './routes.js';
 
 /** A glob or a `RegExp` for the path of a file below `outDir`, such as `'videos/**'`. */
 export type FilePattern = string | RegExp;
@@ -65,6 +65,8 @@ export interface Settings {
   readonly fileName: string;
   /** Whether `include` and `exclude` let a file pass. */
   readonly isWanted: (name: string) => boolean;
+  /** The patterns for files, by their option. */
+  readonly patterns: Readonly<Record<string, readonly FilePattern[]>>;
   readonly maxFileBytes: number;
   readonly register: boolean;
 }
@@ -98,6 +100,7 @@ export function readSettings(options: ServiceWorkerOptions, others: string[] = [
     remove: readFlag(remove, 'remove'),
     fileName,
     isWanted: (name) => isIncluded(name) && !isExcluded(name),
+    patterns: { include: [include].flat(), exclude: [exclude].flat() },
     maxFileBytes: readBytes(maxFileBytes, 'maxFileBytes'),
     register: readFlag(register, 'register') && !remove,
   };
@@ -118,7 +121,7 @@ function readShell(shell: ServiceWorkerOptions['appShell']): Pick<Settings, 'app
         'URLs and RegExps. A function needs a worker of your own',
     );
   }
-  return { appShell: readString(url, 'appShell.url'), except };
+  return { appShell: readString(url, 'appShell.url'), except: except.map(encoded) };
 }
 
 /** Returns a function that tells whether one of the patterns matches a file. */

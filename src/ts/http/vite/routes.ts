@@ -9,7 +9,10 @@ import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage
 
 /** A route of a generated worker, with the options of its strategy. */
 export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
-  /** A path such as `'/api/*'`, a whole URL with `*`, or a `RegExp` for the whole URL. */
+  /**
+   * A path such as `'/api/*'`, a whole URL with `*`, or a `RegExp` for the whole URL. With a
+   * `RegExp`, requests without a route start the worker too.
+   */
   readonly match: string | RegExp;
   /** The name of the strategy. */
   readonly strategy:
@@ -36,7 +39,7 @@ const FETCH_NAMES = [
   'referrerPolicy',
 ];
 /** A path without a query, or a URL with a path; neither has the syntax of RegExps or globs. */
-const PATTERN = /^(?!.*([\\{#]|\s$))(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
+export const PATTERN = /^(?!.*([\\{#]|\s$))(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
 
 /** Returns the checked routes. */
 export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
@@ -88,9 +91,12 @@ function readRoute(route: WorkerRoute): BuiltRoute {
   if (options.fetchOptions !== undefined) {
     options.fetchOptions = readFetchOptions(options.fetchOptions);
   }
-  const encoded = typeof match === 'string' ? match.replace(/[^!-~]/gu, encodeURIComponent) : match;
-  return { match: encoded, method, config: readStrategy(strategy, options) };
+  return { match: encoded(match), method, config: readStrategy(strategy, options) };
 }
+
+/** Returns a match in which spaces and other than ASCII characters are escaped, as in URLs. */
+export const encoded = (match: string | RegExp): string | RegExp =>
+  typeof match === 'string' ? match.replace(/[^!-~]/gu, encodeURIComponent) : match;
 
 /** Returns the options as plain data. The constructor of `Request` checks their values. */
 function readFetchOptions(options: RequestInit): RequestInit {

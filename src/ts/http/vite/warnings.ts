@@ -1,0 +1,149 @@
+/** Warnings for patterns that are valid, but cannot do what they were written for. */
+
+import { matcherOf } from '../flow/matchers.js';
+import type { RouteCall } from '../rules/types.js';
+import { extensionOf } from '../storage/precache-list.js';
+import { readPatterns, type FilePattern, type Settings } from './options.js';
+import { PATTERN } from './routes.js';
+
+/** Stands for the site's origin, which a build does not know. */
+const ORIGIN = 'https://x.invalid';
+/** The syntax of RegExps that is unlikely in a URL. `/logo.*` and `/$metadata` may be meant. */
+const REGEXP_SYNTAX = /[/(]\.\*|\.\+|\][*+]|\(.*\|.*\)|^\/\^|\$\/?$/;
+/** In a RegExp: the start of a group, an operator, or (captured) what matches a character. */
+const TOKEN = /\((?:\?(?:<?[=!]|<\w+>|:))?|\{\d+,?\d*\}|[)|^$*+?]|(\\.|\[(?:\\.|[^\]])*\]|.)/g;
+/** The syntax that `TOKEN` does not know. */
+const RARE_SYNTAX = /\\[\dckpPux]|\(\?[^<=!:]|\/\w*v\w*$/;
+
+/** Yields a warning for each pattern of `routes` and `appShell.except` that matches no URL. */
+export function* urlWarnings({ except, routes }: Settings): Generator<string> {
+  const options = { 'appShell.except': except, routes: routes.map(({ match }) => match) };
+  for (const [option, patterns] of Object.entries(options)) {
+    for (const pattern of patterns) {
+      const subject = `${show(pattern)} in ${option}`;
+      if (typeof pattern !== 'string') {
+        if (!canStartUrl(pattern)) {
+          yield (
+            `${subject} never matches at its ^, because a RegExp sees the whole URL, from ` +
+            "https:// on; write a path as a string, such as '/api/*'"
+          );
+        }
+      } else if (REGEXP_SYNTAX.test(pattern) || !PATTERN.test(pattern)) {
+        yield (
+          `${subject} is plain text but for * and :name; write a path without a query, such ` +
+          "as '/api/*', a URL such as 'https://cdn.example/*', or a RegExp without quotes"
+        );
+      } else if (/^https?:\/\/[^/*]*[A-Z%]|^(http:..[^/]*:80|https:..[^/]*:443)\//.test(pattern)) {
+        yield `${subject} never matches; write the host in lower-case ASCII, and no default port`;
+      }
+    }
+  }
+}
+
+/**
+ * Whether each alternative of a RegExp can match a text that begins as a URL does; true if unsure.
+ * It tries the scheme alone on a copy in which the end of the text may replace any character, and
+ * in which lookarounds always hold.
+ */
+function canStartUrl(pattern: RegExp): boolean {
+  let depth = 0;
+  const copy = pattern.source.replace(TOKEN, (token, character?: string) => {
+    depth += Number(token.startsWith('(')) - Number(token === ')');
+    const operator = token === '|' && depth === 0 ? '\n' : token.replace(/.+[=!]/, '(?:|');
+    return character ? `(?:${character}|$)` : operator;
+  });
+  const canStart = (source: string): boolean =>
+    ['http://', 'https://'].some((start) => new RegExp(source, pattern.flags).test(start));
+  return pattern.sticky || RARE_SYNTAX.test(String(pattern)) || copy.split('\n').every(canStart);
+}
+
+/** Yields a warning for each route that precached files shadow. The URLs are relative to `base`. */
+export function* shadowWarnings(
+  { routes }: Settings,
+  base: string,
+  { precached, excluded }: Record<'precached' | 'excluded', string[]>,
+): Generator<string> {
+  const root = new URL(/^\/(?!\/)/.test(base) ? base : '/', ORIGIN);
+  for (const { match } of routes.filter(({ method = 'GET' }) => method === 'GET')) {
+    const matches = matcherOf(match);
+    const isMatch = (file: string): boolean =>
+      [file, file.replace(/(^|\/)index\.html$|\.html$/, '$1')]
+        .map((one) => new URL(one, root))
+        .some((url) => matches({ url, sameOrigin: url.origin === ORIGIN } as RouteCall));
+    // If files were excluded for the route, those of other types are precached on purpose.
+    const types = new Set(excluded.filter(isMatch).map(extensionOf));
+    const files = precached.filter(
+      (one) => (types.size === 0 || types.has(extensionOf(one))) && isMatch(one),
+    );
+    // A route for any path is meant for what the build lacks.
+    if (files.length > 0 && !isMatch('any') && !isMatch('any/any')) {
+      const more = files.length > 1 ? ` and ${files.length - 1} more` : '';
+      yield (
+        `the route ${show(match)} does not get ${files[0]!}${more}, because precached files ` +
+        'come first; name them in exclude, or narrow the route'
+      );
+    }
+  }
+}
+
+/**
+ * Yields a warning for each of an option's patterns that misses the files it names. A pattern for
+ * files that this build lacks is no mistake.
+ */
+export function* fileWarnings(
+  option: string,
+  patterns: readonly FilePattern[],
+  names: readonly string[],
+  { outDir, base }: Record<'outDir' | 'base', string>,
+): Generator<string> {
+  const matcher = (...given: FilePattern[]) => readPatterns(given, option);
+  for (const given of patterns) {
+    const subject = `${show(given)} in ${option}`;
+    const pattern = typeof given === 'string' ? given.replace(/^!(?!\(|\.?[\\/]?$)/, '') : given;
+    const [isNamed, isOther] = [matcher(pattern), matcher(...patterns.filter((o) => o !== given))];
+    const missed = names.filter((name) => !isOther(name));
+    // The list is a union, so the other patterns of a `!` make sense on one side of it only.
+    const isMisread =
+      option === 'exclude'
+        ? !missed.some(isNamed)
+        : names.some((name) => isOther(name) && !isNamed(name));
+    if (pattern !== given && isMisread) {
+      yield (
+        `${subject} takes nothing from the list, but adds all other files; use include and ` +
+        'exclude without !'
+      );
+    } else if (names.some(isNamed)) {
+      continue;
+    } else if (typeof pattern === 'string') {
+      const meant = corrections(pattern, outDir, base).find((one) => missed.some(matcher(one)));
+      if (meant !== undefined) {
+        yield `${subject} names no file; write '${pattern === given ? '' : '!'}${meant}'`;
+      }
+    } else {
+      const top = outDir.split(/[\\/]/).pop()!;
+      const meant = missed.find((name) =>
+        [`/${name}`, base + name, `${top}/${name}`, name.replace(/\/[^/]*$/, '')].some(isNamed),
+      );
+      if (meant !== undefined) {
+        yield `${subject} names no file; write it for paths such as '${meant}'`;
+      }
+    }
+  }
+}
+
+/** Returns what a glob would mean as a folder, at any depth, or from outside of `outDir`. */
+function corrections(glob: string, outDir: string, base: string): string[] {
+  const partsOf = (text: string): string[] => text.split(/[\\/]/).filter((o) => !/^\.?$/.test(o));
+  const parts = partsOf(glob.replace(/(\w)\/\.?\*$/, '$1/**'));
+  return parts.flatMap((part, at) => {
+    const [head, rest] = [parts.slice(0, at).join('/'), parts.slice(at).join('/')];
+    // Frameworks copy the files of these two folders into the build.
+    const roots = [outDir, base, ...(part.startsWith('*') ? [] : ['public', 'static'])];
+    const isRoot = roots.some((root) => `/${partsOf(root).join('/')}`.endsWith(`/${head}`));
+    const isMeant = at === 0 || (isRoot && rest !== '**');
+    return isMeant ? [rest, `${rest}/**`, `**/${rest}`, `**/${rest}/**`] : [];
+  });
+}
+
+const show = (pattern: string | RegExp): string =>
+  typeof pattern === 'string' ? `'${pattern}'` : String(pattern);
