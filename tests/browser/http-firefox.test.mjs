@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { matrix } from '../package/lib/matrix.mjs';
+import { makeProject } from '../package/lib/project.mjs';
 import { startFirefox } from './lib/browsers.mjs';
+import { checkAnswers } from './lib/generated-worker.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
 const site = await startHttpSite('http-firefox');
@@ -49,4 +51,8 @@ row({ runtime: 'Firefox', version, by: 'a service worker, offline', name }, asyn
   await page.evaluate(() => globalThis.started);
   assert.equal(await page.$eval('#version', (element) => element.textContent), '1');
   assert.equal((await get('/data/a')).body, seen.body);
+});
+
+test('Firefox: a generated worker answers its files and routes while the host is down', async (t) => {
+  await checkAnswers(t, page, await makeProject('generated-firefox'), '/');
 });

@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import * as ws from 'ws';
 
 import { makeClusterSite } from '../browser/lib/cluster.mjs';
+import { checkAnswers } from '../browser/lib/generated-worker.mjs';
 import { startHttpSite } from '../browser/lib/http-site.mjs';
 import { serve } from '../browser/lib/server.mjs';
 import { makeSite, OUTLIVE, PACKAGE, PLAIN } from '../browser/lib/site.mjs';
@@ -119,6 +120,10 @@ httpRow('the service worker that tidecache/vite generates, offline', async (t) =
   await server.close();
   await tab.goto(`${server.url}/deep/link`);
   assert.equal(await tab.evaluate(() => globalThis.word()), 'offline');
+});
+
+test('a generated worker answers its files and routes while the host is down', async (t) => {
+  await checkAnswers(t, tab, project, '/');
 });
 
 /** Resolves with the result of `run`, which a bundled script defines. */

@@ -12,13 +12,14 @@ const TYPES = {
   '.svg': 'image/svg+xml',
 };
 
-/** Serves `folder` for the time of a test, unless `host.isDown`. Pages need no `.html`. */
+/** Serves `folder` during a test, unless `host.isDown` or has a `status`. Pages need no `.html`. */
 export async function startStaticHost(t, folder, headers = {}) {
   const host = { isDown: false };
   const server = createServer(async (request, response) => {
     if (host.isDown) return request.socket.destroy();
     await buffer(request).catch(() => undefined);
-    const { pathname } = new URL(request.url, host.url);
+    if (host.status) return response.writeHead(host.status).end('failed');
+    const pathname = decodeURIComponent(new URL(request.url, host.url).pathname);
     for (const name of [pathname, `${pathname}.html`, `${pathname}/index.html`]) {
       const body = await readFile(path.join(folder, name)).catch(() => undefined);
       const type = TYPES[path.extname(name)] ?? 'text/plain';

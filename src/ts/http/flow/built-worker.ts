@@ -1,10 +1,9 @@
 /** The service workers that `tidecache/vite` generates. It holds their code as text. */
 
 import type { HandlerContext, RouteCall } from '../rules/types.js';
-import { folderOf, isPage, PrecacheList, type ListedFile } from '../storage/precache-list.js';
+import { folderOf, PrecacheList, type ListedFile } from '../storage/precache-list.js';
 import {
   BUILT,
-  DOUBT,
   dropCopies,
   emptyBucket,
   nameIn,
@@ -13,6 +12,7 @@ import {
 } from '../storage/precache-store.js';
 import { storedOr } from '../storage/timeouts.js';
 import { Pages, type PageOptions } from './pages.js';
+import { cacheRules, networkRule, type RoutePrefix } from './static-routes.js';
 import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 
 declare const registration: ServiceWorkerRegistration;
@@ -23,6 +23,8 @@ declare function skipWaiting(): Promise<void>;
 /** The options of a generated worker. */
 export interface BuiltOptions extends Omit<PageOptions, 'list' | 'match'> {
   readonly isStatic?: boolean;
+  /** What the routes can match; `undefined` if the worker may answer any request. */
+  readonly prefixes?: readonly RoutePrefix[] | undefined;
 }
 
 /**
@@ -51,9 +53,15 @@ export function serveFiles(
   const match = (url: string, event?: HandlerContext): Promise<Response | undefined> =>
     serve(list.find(resolve(url))!, event).catch(() => undefined);
   const pages = new Pages({ ...options, list, match });
+  const addRoutes = async (event: WorkerEvent): Promise<void> => {
+    await event.addRoutes?.([
+      ...(await cacheRules(list, store.cacheName)),
+      ...(options.prefixes ? [networkRule(list, options.prefixes)] : []),
+    ]);
+  };
   addEventListener('install', (event) => {
     // Browsers limit the number of routes, and the worker does not need them.
-    event.waitUntil(store.fill().then(() => addRoutes(event, store, list).catch(() => undefined)));
+    event.waitUntil(store.fill().then(() => addRoutes(event).catch(() => undefined)));
   });
   addEventListener('activate', (event) => {
     event.waitUntil(Promise.all([clients.claim(), store.prune(() => true)]));
@@ -73,34 +81,6 @@ export function serveFiles(
       event.respondWith(pages.answer(call, route ?? respond));
     }
   });
-}
-
-/**
- * Lets the browser serve the folders in which every file has a hash in its name, without the
- * worker, unless a file was redirected or is doubtful. Missing files come from the network.
- */
-async function addRoutes(event: WorkerEvent, store: PrecacheStore, list: PrecacheList) {
-  const folders = new Map<string, boolean>();
-  for (const { url, revision } of list.all()) {
-    // A name that can be escaped in two ways needs the worker.
-    const isRoutable = !revision && /^[\w.:/-]+$/.test(url);
-    folders.set(folderOf(url), isRoutable && folders.get(folderOf(url)) !== false);
-  }
-  const routes = [...folders].flatMap(([folder, isRoutable]) =>
-    (isRoutable ? ['script', 'style', 'font', 'image'] : []).map((requestDestination) => ({
-      condition: {
-        urlPattern: { baseURL: folder, pathname: ':name', search: '' },
-        requestDestination,
-      },
-      source: { cacheName: store.cacheName },
-    })),
-  );
-  const all = await (await caches.open(store.cacheName)).matchAll();
-  if (
-    !all.some(({ url, redirected, headers }) => (redirected && !isPage(url)) || headers.has(DOUBT))
-  ) {
-    await event.addRoutes?.(routes);
-  }
 }
 
 /** Removes the worker with the caches of its scope, and reloads its tabs. */

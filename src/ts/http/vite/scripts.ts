@@ -3,6 +3,7 @@
 import { wrongType } from '../../base/errors.js';
 import { isA } from '../../base/platform.js';
 import type { BuiltOptions } from '../flow/built-worker.js';
+import type { RoutePrefix } from '../flow/static-routes.js';
 import type { PrecacheEntry } from '../rules/types.js';
 import type { Settings } from './options.js';
 
@@ -52,7 +53,8 @@ export function servingScript(options: Omit<BuiltOptions, 'except'>, settings: S
   const { except, routes, importScripts } = settings;
   const { matcherOf, serveFiles, serveRoutes } = WORKER_RUNTIME;
   const matchers = except.map((one) => `matcherOf(${literal(one)})`).join();
-  const both = `${VARIABLE},{...${literal(options)},except:[${matchers}]}`;
+  const data = literal({ ...options, prefixes: prefixesOf(settings) });
+  const both = `${VARIABLE},{...${data},except:[${matchers}]}`;
   const statements = [
     importScripts.length > 0 && `importScripts(${importScripts.map(literal).join()})`,
     except.length + routes.length > 0 && `const matcherOf=${matcherOf}`,
@@ -61,6 +63,21 @@ export function servingScript(options: Omit<BuiltOptions, 'except'>, settings: S
       : `${serveFiles}(${both})`,
   ];
   return `{${statements.filter(Boolean).join(';')}}`;
+}
+
+/**
+ * Returns what the routes can match. That is unknown for a RegExp or a `*` in a host, and imported
+ * scripts may have listeners of their own. Chromium keeps a tab's static routes until it reloads,
+ * so it is also unknown if later versions take over tabs without a reload.
+ */
+function prefixesOf(settings: Settings): RoutePrefix[] | undefined {
+  const { routes, importScripts, autoUpdate, register } = settings;
+  const prefixes = routes.flatMap(({ match, method }) => {
+    const start = typeof match === 'string' && /^(https?:\/\/[\w.:-]+)?\/[\w./-]*/.exec(match)?.[0];
+    return (method ? [method] : ['GET', 'HEAD']).map((one): RoutePrefix => [one, start || '']);
+  });
+  const isKnown = importScripts.length === 0 && (register || !autoUpdate);
+  return isKnown && prefixes.every(([, start]) => start) ? prefixes : undefined;
 }
 
 /** Returns the code of the worker that removes itself and its caches. */
