@@ -5,6 +5,9 @@
  *
  * A cold hit is one request of the page after the workers were stopped, until its body is read. A
  * warm hit is the mean of some that follow. The run fails if one reaches the server.
+ *
+ * In a visit, a navigation starts the worker, and the page at once asks for a route's response. A
+ * call without a route is a request of an open page for the server, after the workers were stopped.
  */
 import { cp, readdir, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -22,15 +25,20 @@ const PROJECT = inRoot('target/bench/worker');
 /** The number of files of the app in the table, and those that a full run has too. */
 const SIZE = 100;
 const FULL_SIZES = [SIZE, 1_000];
-/** The files of an app that are not lazy chunks: the page and two scripts. */
-const OTHER_FILES = 3;
+/** The files of an app that are not lazy chunks: two pages and two scripts. */
+const OTHER_FILES = 4;
 const TURNS_A_ROUND = 4;
 const WARM_HITS = 20;
 /** Time for a worker to end, or to finish what it does at its start. */
 const QUIET_MS = 60;
+/** Chromium closes an origin's databases two seconds after their last connection. */
+const CLOSED_MS = 2_500;
+/** The responses that a route holds, and those of the larger visit. */
+const ENTRIES = WARM_HITS + 1;
+const MANY_ENTRIES = 500;
 const BODY = 'x'.repeat(2_000);
 
-const LIMITS = { maxEntries: 60, maxAgeSeconds: 86_400 };
+const LIMITS = { maxEntries: MANY_ENTRIES, maxAgeSeconds: 86_400 };
 const STRATEGY = { cacheName: 'data', ...LIMITS };
 
 const workerOf = (entry) => `import { CacheFirst, createCache, route } from '${entry}';
@@ -88,13 +96,16 @@ export async function runWorker({ folder, rounds, extent, onProgress }) {
     const root = await writeApp(size);
     for (const contestant of contestants(tools)) {
       onProgress(`building ${contestant.name}, ${size} files`);
-      apps.push({ ...contestant, size, ...(await buildApp(tools, root, contestant)) });
+      const built = await buildApp(tools, root, contestant);
+      apps.push({ ...contestant, size, entries: ENTRIES, ...built });
     }
   }
-  versions.Chromium = await measure(apps, rounds * TURNS_A_ROUND, onProgress);
+  const visited = apps.filter(({ name, size }) => size === SIZE && /with limits|\//.test(name));
+  visited.push(...visited.map((app) => ({ ...app, entries: MANY_ENTRIES })));
+  versions.Chromium = await measure(apps, visited, rounds * TURNS_A_ROUND, onProgress);
   onProgress('');
   console.log(Object.entries(versions).flat().join(' '));
-  return { tables: [printFigures(apps)], versions };
+  return { tables: [printFigures(apps), printVisits(visited)], versions };
 }
 
 /** Installs the newest vite-plugin-pwa, and the package in `folder`. */
@@ -130,6 +141,9 @@ async function writeApp(size) {
     'index.html':
       '<!doctype html><html><head><link rel="icon" href="data:," />' +
       '<script type="module" src="/main.js"></script></head></html>',
+    'public/visit.html': `<!doctype html><link rel="icon" href="data:," /><script>
+      const visit = (${timeHits})('route', ['/data/1']).then((ms) => [ms, performance.now()]);
+    </script>`,
     'main.js': "globalThis.parts = import.meta.glob('./parts/*.js');",
     'http.js': workerOf('tidecache/http'),
     'lite.js': workerOf('tidecache/http/lite'),
@@ -148,17 +162,19 @@ async function buildApp({ build }, root, { name, plugin }) {
   }
   const chunks = (await readdir(path.join(outDir, 'assets'))).filter((one) => /^part/.test(one));
   const script = chunks.map((one) => `/assets/${one}`);
-  const route = Array.from({ length: WARM_HITS + 1 }, (_, at) => `/data/${at}`);
-  return { outDir, gzip, urls: { script, page: ['/index.html'], route } };
+  return { outDir, gzip, urls: { script, page: ['/index.html'], route: routedUrls(ENTRIES) } };
 }
 
+const routedUrls = (length) => Array.from({ length }, (_, at) => `/data/${at}`);
+
 /** Gives each app its `times`, by what is asked for; returns the version of the browser. */
-async function measure(apps, turns, onProgress) {
+async function measure(apps, visited, turns, onProgress) {
+  const all = new Set([...apps, ...visited]);
   // Puppeteer leaves workers alone. Playwright attaches to each, which slows its start.
   const { default: puppeteer } = await import('puppeteer-core');
   const browser = await puppeteer.launch({ ...chromiumCommand(), networkEnabled: false });
   try {
-    for (const app of apps) {
+    for (const app of all) {
       onProgress(`installing ${app.name}, ${app.size} files`);
       await open(browser, app);
     }
@@ -172,10 +188,17 @@ async function measure(apps, turns, onProgress) {
         await takeTurn(app, what, turn);
       }
     }
+    const stop = () => session.send('ServiceWorker.stopAllWorkers').then(() => pause(QUIET_MS));
+    await stop();
+    for (const app of visited) Object.assign(app, { visits: [], stoppedAt: performance.now() });
+    for (let turn = 0; turn < turns; turn += 1) {
+      onProgress(`visit ${turn + 1} of ${turns}`);
+      for (const app of visited) await visit(app, stop);
+    }
     return (await browser.version()).split('/')[1];
   } finally {
     await browser.close();
-    for (const { server } of apps) await server?.close();
+    for (const { server } of all) await server?.close();
   }
 }
 
@@ -184,14 +207,16 @@ async function open(browser, app) {
   app.times = Object.fromEntries(app.asked.map((what) => [what, { cold: [], warm: [] }]));
   app.server = await serve(app.outDir, (pathname) => {
     app.reached?.add(pathname);
-    const body = pathname.startsWith('/data/') ? BODY : undefined;
+    const body = /^\/(data|api)\//.test(pathname) ? BODY : undefined;
     return { body, headers: { 'cache-control': 'no-cache' } };
   });
   app.page = await browser.newPage();
   await app.page.goto(`${app.server.url}/index.html`);
   await app.page.evaluate(async () => void (await navigator.serviceWorker.ready));
   await app.page.reload();
-  if (app.asked.includes('route')) await app.page.evaluate(timeHits, 'route', app.urls.route);
+  const urls = app.asked.includes('route') ? routedUrls(app.entries) : [];
+  const fetchAll = (some) => Promise.all(some.map(async (url) => (await fetch(url)).arrayBuffer()));
+  while (urls.length > 0) await app.page.evaluate(fetchAll, urls.splice(0, ENTRIES));
   await pause(10 * QUIET_MS);
   app.reached = new Set();
 }
@@ -208,6 +233,22 @@ async function takeTurn({ name, page, reached, times, urls }, what, turn) {
   if (missed !== undefined) throw new Error(`${name} has asked the server for ${missed}`);
 }
 
+/** Times a visit, and then a call without a route. `stop` ends all workers. */
+async function visit(app, stop) {
+  const { name, page, reached, server, entries } = app;
+  await page.bringToFront();
+  await pause(Math.max(QUIET_MS, app.stoppedAt + CLOSED_MS - performance.now()));
+  await page.goto(`${server.url}/visit.html`);
+  const [hit, whole] = await page.evaluate('visit');
+  if (reached.has('/data/1')) throw new Error(`${name} has asked the server in a visit`);
+  await pause(QUIET_MS);
+  await stop();
+  const unrouted = entries === ENTRIES && (await page.evaluate(timeHits, 'call', ['/api/a']));
+  await (unrouted && stop());
+  app.visits.push({ hit, whole, unrouted });
+  app.stoppedAt = performance.now();
+}
+
 /** Runs in the page. Returns the milliseconds of a hit, as the mean of one after the other. */
 async function timeHits(what, urls) {
   const began = performance.now();
@@ -222,7 +263,12 @@ async function timeHits(what, urls) {
 const pairsOf = (apps) =>
   apps
     .filter(({ peer }) => peer !== undefined)
-    .map((ours) => [ours, apps.find(({ name, size }) => name === ours.peer && size === ours.size)]);
+    .map((ours) => {
+      const alike = apps.filter(
+        ({ size, entries }) => size === ours.size && entries === ours.entries,
+      );
+      return [ours, alike.find(({ name }) => name === ours.peer)];
+    });
 
 function printFigures(apps) {
   const rows = pairsOf(apps).flatMap((pair) => {
@@ -235,4 +281,18 @@ function printFigures(apps) {
     ]);
   });
   return printTable(['Worker, hit', 'kB after gzip', 'cold, ms', 'warm, ms'], rows);
+}
+
+function printVisits(apps) {
+  const rows = pairsOf(apps).map((pair) => {
+    const [{ name, entries }] = pair;
+    const both = (what) => {
+      const [ours, peer] = pair.map(({ visits }) => figure(median(visits.map((one) => one[what]))));
+      return `${ours} (${peer})`;
+    };
+    const unrouted = entries === ENTRIES ? both('unrouted') : '';
+    return [`${name}, ${entries}`, both('hit'), both('whole'), unrouted];
+  });
+  const heads = ["a visit's first hit, ms", 'with its navigation, ms', 'call without a route, ms'];
+  return printTable(['Worker, stored responses', ...heads], rows);
 }
