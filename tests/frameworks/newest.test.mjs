@@ -18,6 +18,15 @@ const astro = (version) => ({
   'src/pages/about.astro': `<h1>about ${version}</h1>`,
 });
 
+const next = (version) => ({
+  'next.config.js': "export default { output: 'export' };",
+  'app/layout.jsx': 'export default ({ children }) => <html><body>{children}</body></html>;',
+  'app/page.jsx': `'use client';
+    import Link from 'next/link';
+    export default () => <Link href="/about" ref={${START}}>more</Link>;`,
+  'app/about/page.jsx': `export default () => <h1>about ${version}</h1>;`,
+});
+
 const nuxt = (version) => ({
   'nuxt.config.js': 'export default {};',
   'app/pages/index.vue': `<script setup>onMounted(${START});</script>
@@ -57,6 +66,7 @@ const svelteKit = (version) => ({
 
 for (const [name, filesOf, needs] of [
   ['Astro', astro, 'astro'],
+  ['Next.js', next, 'next react react-dom'],
   ['Nuxt', nuxt, 'nuxt'],
   [
     'React Router',

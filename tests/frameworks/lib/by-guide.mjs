@@ -10,7 +10,12 @@ import { inRoot, run, write } from '../../package/lib/project.mjs';
 
 /** The newest frameworks do not run in Node 20. */
 const PATH = [inRoot('node_modules/node-24/bin'), process.env.PATH].join(path.delimiter);
-const env = { PATH, ASTRO_TELEMETRY_DISABLED: '1', NUXT_TELEMETRY_DISABLED: '1' };
+const env = {
+  PATH,
+  ASTRO_TELEMETRY_DISABLED: '1',
+  NEXT_TELEMETRY_DISABLED: '1',
+  NUXT_TELEMETRY_DISABLED: '1',
+};
 
 /** Runs npm in a project. */
 export const npm = (cwd, ...words) => run('npm', words, { cwd, env });
