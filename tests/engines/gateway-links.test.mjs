@@ -1,6 +1,7 @@
 /** The link from a gateway to its engine, when servers and connections go silent. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { inspect } from 'node:util';
 
 import { Line } from '../../benches/js/links-line.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
@@ -65,6 +66,15 @@ describe('a gateway', { concurrency: true }, () => {
     assert.equal(await one(client, 'SET', '{c}', 'followed'), 'OK');
     assert.equal(await replica.ask('EXISTS', 'tidecache:{c}'), '1');
     await reached(native);
+  });
+
+  test('asks its engine once for concurrent handshakes', async (t) => {
+    const [server] = (await own(t, RedisServers.start(PROGRAMS.redis))).servers;
+    const { client } = await connected(t, url(server.port));
+    await server.ask('CONFIG', 'RESETSTAT');
+    client.socket.send(Buffer.from('*2\r\n$9\r\nTC.ENGINE\r\n$1\r\n1\r\n'.repeat(50)));
+    for (const reply of await client.take(50)) assert.match(inspect(reply), /'redis'/);
+    assert.match(await server.ask('INFO', 'commandstats'), /cmdstat_info:calls=1,/);
   });
 
   test('keeps a write waiting while Redis pauses writes', async (t) => {

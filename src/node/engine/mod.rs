@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{Either, join, join_all, select};
-use tokio::sync::Notify;
+use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, sleep_until};
 
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
@@ -25,9 +25,9 @@ use crate::cluster::engine::gateway::decide;
 use crate::cluster::engine::header::{
     HEADER_BYTES, LONG, PLAIN_BYTES_MAX, VersionGenerator, decode, has_header,
 };
-use crate::cluster::engine::window::within;
+use crate::cluster::engine::window::for_client;
 use crate::cluster::engine::{
-    EngineError, EngineResult, EntryStore, StoredEntry, WriteCondition, wall_ms,
+    EngineError, EngineInfo, EngineResult, EntryStore, StoredEntry, WriteCondition, wall_ms,
 };
 use crate::cluster::wire::limits::{FRAME_BYTES_MAX, VALUES_BYTES_MAX};
 use crate::cluster::wire::{
@@ -56,6 +56,8 @@ pub(crate) struct Engine {
     changes: ChangeFeed<Box<dyn OnChange>>,
     /// Notified when a client asks for changes.
     subscribed: Notify,
+    /// The last description of the engine, and when it arrived. Locked while the engine is asked.
+    described: Mutex<Option<(Instant, EngineResult<Rc<EngineInfo>>)>>,
 }
 
 impl Engine {
@@ -74,18 +76,26 @@ impl Engine {
             versions: RefCell::default(),
             changes: ChangeFeed::new(Box::new(publish)),
             subscribed: Notify::new(),
+            described: Mutex::default(),
         })
     }
 
     /// Runs the command in `frame` and returns its reply, within the longest timeout of operations.
-    pub(crate) async fn run(&self, frame: &[u8], mut lock: KeyLock, protocol: Protocol) -> Vec<u8> {
+    /// `client` is the id of the session.
+    pub(crate) async fn run(
+        &self,
+        client: u64,
+        frame: &[u8],
+        mut lock: KeyLock,
+        protocol: Protocol,
+    ) -> Vec<u8> {
         self.calls.set(self.calls.get() + 1);
         let mut answer = Vec::new();
         let work = async {
             lock.acquired().await;
             self.run_command(frame, protocol, &mut answer).await
         };
-        let error = match within(self.limit, work).await {
+        let error = match for_client(client, self.limit, work).await {
             Ok(Ok(())) => return answer,
             Ok(Err(error)) => error,
             Err(_) => {
@@ -392,7 +402,7 @@ impl Engine {
             out.error(error.as_bytes());
             return Ok(());
         }
-        let info = self.store.info().await?;
+        let info = self.describe().await?;
         out.map(11);
         let texts: [(&str, &[u8]); 3] = [
             ("engine", info.name.as_bytes()),
@@ -428,6 +438,17 @@ impl Engine {
         out.bulk(b"guards");
         out.integer(1);
         Ok(())
+    }
+
+    /// Asks the engine once for all concurrent handshakes. Clients open another connection when
+    /// replies are slow, so a request for each would add to an overload.
+    async fn describe(&self) -> EngineResult<Rc<EngineInfo>> {
+        let (began, mut last) = (Instant::now(), self.described.lock().await);
+        if let Some((_, info)) = last.as_ref().filter(|(at, _)| *at > began) {
+            return info.clone();
+        }
+        let info = self.store.info().await.map(Rc::new);
+        last.insert((Instant::now(), info)).1.clone()
     }
 
     /// Returns the text of `INFO`.

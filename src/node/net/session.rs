@@ -151,9 +151,10 @@ impl ClientSession {
             }
             (Some(engine), _) => {
                 let notifier = &self.notifier;
+                let client = session.id();
                 let (replies, locks) = (&self.replies, &self.locks);
                 let mut dispatcher =
-                    EngineDispatcher { engine, notifier, replies, locks, watches: None };
+                    EngineDispatcher { engine, client, notifier, replies, locks, watches: None };
                 let mut own = Vec::new();
                 let status = worker.with(|host| {
                     let now = wall_ms();
@@ -282,6 +283,7 @@ impl ClientSession {
 /// Passes commands on entries to the engine.
 struct EngineDispatcher<'a> {
     engine: &'a Rc<Engine>,
+    client: u64,
     notifier: &'a Rc<Notifier>,
     replies: &'a ReplyQueue,
     locks: &'a KeyLocks,
@@ -312,9 +314,9 @@ impl CommandInterceptor for EngineDispatcher<'_> {
         context.frame.append_to(&mut frame);
         let (slot, notifier) =
             (self.replies.reserve(frame.len() + bytes), Rc::clone(self.notifier));
-        let (engine, lock) = (Rc::clone(self.engine), self.locks.lock(&keys));
+        let (engine, client, lock) = (Rc::clone(self.engine), self.client, self.locks.lock(&keys));
         spawn_local(async move {
-            let reply = engine.run(&frame, lock, protocol).await;
+            let reply = engine.run(client, &frame, lock, protocol).await;
             if slot.fill(reply) {
                 notifier.notify_pushes();
             }

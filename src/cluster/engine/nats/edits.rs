@@ -7,7 +7,6 @@
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{Either, join_all, select};
@@ -17,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::Nats;
 use super::bucket::OpenBucket;
 use super::message::{DEADLINE, removal_headers, ttl_headers};
-use crate::cluster::engine::window::{for_call, running_call};
+use crate::cluster::engine::window::{Call, for_call, running_call};
 use crate::cluster::engine::{EngineError, EngineResult, Shared};
 
 /// The entry of a key, with the changes of the edits so far.
@@ -51,7 +50,7 @@ pub(crate) type EditQueues = Arc<Shared<HashMap<String, mpsc::UnboundedSender<Ed
 /// An edit that waits in the queue of its subject.
 pub(crate) struct Edit {
     bucket: Arc<OpenBucket>,
-    call: Option<(Instant, Duration)>,
+    call: Option<Call>,
     apply: Box<dyn Fn(&mut Draft) + Send>,
     done: oneshot::Sender<EngineResult<()>>,
 }
@@ -114,11 +113,10 @@ async fn attempt(
     bucket: &OpenBucket,
     subject: &str,
     batch: &mut Vec<Edit>,
-    call: Option<(Instant, Duration)>,
+    call: Option<Call>,
 ) -> EngineResult<bool> {
     // Each request gets half the timeout, so that queueing leaves time for the second.
-    let first = call.map(|(began, limit)| (began, limit / 2));
-    let second = first.and_then(|(began, half)| Some((began.checked_add(half)?, half)));
+    let [first, second] = [0, 1].map(|step| call.map(|call| call.half(step)));
     let message = while_awaited(batch, for_call(first, bucket.last_message(subject))).await?;
     let (now_ms, after) = (bucket.now_ms(), message.as_ref().map_or(0, |it| it.sequence));
     let is_guard = message.as_ref().is_some_and(|it| it.is_guard);
