@@ -50,7 +50,7 @@ pub use crate::index::HashKey;
 #[cfg(feature = "client")]
 pub use client::{
     Client, ClientBuilder, ClientError, ClientStats, Codec, JsBytes, JsDate, JsMap, JsSet,
-    LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, ValueError,
+    LoadError, NodeAddress, NodeFailure, NodeStatus, QuorumFailure, TokenTarget, ValueError,
 };
 #[doc(hidden)]
 pub use clock::Now;

@@ -29,11 +29,23 @@ use crate::cluster::NodeConfig;
 /// ```
 #[derive(Debug, Clone)]
 pub struct NodeAddress {
-    /// The endpoint, or why the URL is invalid. The URL is not kept, since it may hold a secret.
+    /// The endpoint, or why the URL is invalid. Such a URL is not kept: it may hold a secret.
     endpoint: Result<Endpoint, &'static str>,
+    /// See [`TokenTarget::address`].
+    pub(super) url: String,
     id: String,
     weight: u32,
     zone: String,
+}
+
+/// The node for which the function of [`token_for`](super::ClientBuilder::token_for) is called.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TokenTarget {
+    /// Its id, as in [`Client::nodes`](super::Client::nodes).
+    pub id: String,
+    /// Its URL as it was given; `ws://HOST:PORT` for a host and port.
+    pub address: String,
 }
 
 /// The address of a node, by its transport.
@@ -63,9 +75,13 @@ impl NodeAddress {
     /// Returns the node at a URL such as `wss://cache.example:5000`. It is checked when the client
     /// is built.
     pub fn new(url: impl Into<String>) -> Self {
-        let parsed = read_url(url.into().trim_ascii());
-        let id = parsed.as_ref().map(|(_, id)| id.clone()).unwrap_or_default();
-        Self { endpoint: parsed.map(|(endpoint, _)| endpoint), id, weight: 1, zone: String::new() }
+        let url = url.into();
+        let (endpoint, url, id) = match read_url(url.trim_ascii()) {
+            Ok((endpoint, id)) if url.contains("://") => (Ok(endpoint), url, id),
+            Ok((endpoint, id)) => (Ok(endpoint), format!("ws://{}", url.trim_ascii()), id),
+            Err(why) => (Err(why), String::new(), String::new()),
+        };
+        Self { endpoint, url, id, weight: 1, zone: String::new() }
     }
 
     /// Returns the address of the node `id` behind a `MessagePort` or a `Worker`, whose other end
@@ -77,7 +93,7 @@ impl NodeAddress {
     #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
     pub fn port(id: &str, port: &EventTarget) -> Self {
         let endpoint = Ok(Endpoint::Port(Port::new(port)));
-        Self { endpoint, id: id.into(), weight: 1, zone: String::new() }
+        Self { endpoint, url: String::new(), id: id.into(), weight: 1, zone: String::new() }
     }
 
     /// Sets the id, which decides which keys the node holds: 1 to 255 bytes, the same in every

@@ -4,7 +4,7 @@ use core::fmt;
 use core::time::Duration;
 use std::sync::Arc;
 
-use super::address::NodeAddress;
+use super::address::{NodeAddress, TokenTarget};
 use super::error::ClientError;
 use super::markers::RESERVED_PREFIX_BYTES_MAX;
 use super::nodes::Nodes;
@@ -109,12 +109,31 @@ impl ClientBuilder {
 
     /// Asks `ask` for the token before each connection, for tokens that change. If it fails, the
     /// connection is tried again later; its error is not shown, since it may quote a secret.
-    pub fn token_with<F, E>(mut self, ask: impl Fn() -> F + Send + Sync + 'static) -> Self
+    pub fn token_with<F, E>(self, ask: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<String, E>> + MaybeSend + 'static,
     {
-        self.0.token = Token::Asked(Arc::new(move || {
-            let token = ask();
+        self.token_for(move |_| ask())
+    }
+
+    /// Like [`token_with`](Self::token_with), but `ask` is told the node. Use it for tickets, which
+    /// only their issuer accepts. Of `token`, `token_with` and `token_for`, the last call counts.
+    ///
+    /// ```
+    /// use tidecache::cluster::{Client, NodeAddress};
+    /// # async fn post(_: String) -> std::io::Result<String> { Ok(String::new()) }
+    ///
+    /// let nodes = ["a", "b", "c"].map(|id| NodeAddress::new(format!("wss://{id}.test")).id(id));
+    /// let options = Client::builder().nodes(nodes);
+    /// let client = options.token_for(|node| post(format!("/tickets/{}", node.id))).build()?;
+    /// # Ok::<(), tidecache::cluster::ClientError>(())
+    /// ```
+    pub fn token_for<F, E>(mut self, ask: impl Fn(TokenTarget) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<String, E>> + MaybeSend + 'static,
+    {
+        self.0.token = Token::Asked(Arc::new(move |target| {
+            let token = ask(target);
             Box::pin(async move { token.await.ok() })
         }));
         self

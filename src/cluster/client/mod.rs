@@ -48,7 +48,7 @@ use wasm_bindgen::JsValue;
 use super::wire::limits::KEY_BYTES_MAX;
 use super::{Consistency, NodeState};
 
-pub use address::NodeAddress;
+pub use address::{NodeAddress, TokenTarget};
 use backend::Backend;
 use breaker::Breaker;
 pub use builder::ClientBuilder;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use super::address::NodeAddress;
+use super::address::{NodeAddress, TokenTarget};
 use super::error::ClientError;
 use super::platform::{LinkFailure, lost};
 use super::value::Codec;
@@ -101,7 +101,7 @@ pub(super) enum Token {
     #[default]
     None,
     Fixed(String),
-    Asked(Arc<dyn Fn() -> BoxFuture<Option<String>> + Send + Sync>),
+    Asked(Arc<dyn Fn(TokenTarget) -> BoxFuture<Option<String>> + Send + Sync>),
 }
 
 impl Token {
@@ -117,11 +117,11 @@ impl Token {
     }
 
     /// Returns the token for a new connection.
-    pub(super) async fn ask(&self) -> Result<Option<String>, LinkFailure> {
+    pub(super) async fn ask(&self, target: &TokenTarget) -> Result<Option<String>, LinkFailure> {
         let token = match self {
             Self::None => return Ok(None),
             Self::Fixed(token) => Some(token.clone()),
-            Self::Asked(ask) => ask().await,
+            Self::Asked(ask) => ask(target.clone()).await,
         };
         token
             .as_deref()
@@ -132,7 +132,8 @@ impl Token {
 }
 
 /// The function's own error is not shown: it may quote a secret.
-const NO_TOKEN: &str = "the token_with function failed, or returned no printable ASCII";
+const NO_TOKEN: &str =
+    "the token_for or token_with function failed, or returned no printable ASCII";
 
 /// Returns a token without the white space around it, such as the line end of a file; `None` if it
 /// is not valid in a header.

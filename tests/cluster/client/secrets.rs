@@ -1,11 +1,14 @@
 //! Tokens and TLS.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
-use tidecache::cluster::{Cause, Client, ClientBuilder};
+use tidecache::cluster::{Cause, Client, ClientBuilder, NodeAddress, TokenTarget};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use crate::faults::quorum_failure;
 use crate::support::{Node, TIMEOUT, connected, options, until};
@@ -53,6 +56,33 @@ async fn a_function_is_asked_for_the_token_again_until_the_node_takes_it() {
     let cache = options(&nodes).token_with(ask).build().unwrap();
     until("a write succeeds", async || cache.set("k", &1).await.is_ok()).await;
     assert_eq!(ASKED.load(SeqCst), 4);
+}
+
+/// Asks the node at `HOST:PORT` for a ticket, as the server of an application does.
+async fn ticket_of(host: String) -> std::io::Result<String> {
+    let (mut stream, mut reply) = (TcpStream::connect(&host).await?, String::new());
+    let head = format!("POST /v1/tickets HTTP/1.0\r\nhost: {host}\r\n");
+    stream.write_all(format!("{head}authorization: Bearer {TOKEN}\r\n\r\n").as_bytes()).await?;
+    stream.read_to_string(&mut reply).await?;
+    let body: serde_json::Value = serde_json::from_str(reply.lines().last().unwrap())?;
+    Ok(body["ticket"].as_str().unwrap().into())
+}
+
+#[tokio::test]
+async fn token_for_is_told_each_node_so_that_tickets_open_all_three() {
+    let nodes = ["a", "b", "c"].map(guarded_node);
+    let [a, b, c] = nodes.each_ref().map(|[node]| node.address.clone());
+    let given = [NodeAddress::new(format!("ws://{a}/")).id("a"), format!("http://{b}").into()];
+    let options = Client::builder().nodes(given).nodes([&c]).write_quorum(3).timeout(TIMEOUT);
+    let hosts = HashMap::from([
+        (("a".into(), format!("ws://{a}/")), a),
+        ((b.clone(), format!("http://{b}")), b),
+        ((c.clone(), format!("ws://{c}")), c),
+    ]);
+    let ask = move |TokenTarget { id, address, .. }| ticket_of(hosts[&(id, address)].clone());
+    let cache = connected(options.token_for(ask)).await;
+    cache.set("k", &1).await.unwrap();
+    assert_eq!(cache.get("k").await, Ok(Some(1)));
 }
 
 /// Starts a node with a self-signed certificate for 127.0.0.1, and returns that.

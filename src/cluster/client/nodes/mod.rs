@@ -331,13 +331,14 @@ impl Membership {
         }
         let (mut peers, mut placed) = (Vec::<Peer>::new(), Vec::new());
         for node in nodes {
+            let url = node.url.clone();
             let (node, endpoint) = node.check(peers.len() + 1)?;
             let id = String::from_utf8_lossy(&node.id).into_owned();
             if peers.iter().any(|peer| peer.id == id) {
                 let text = format!("two nodes have the id {id}; give each its own");
                 return Err(ClientError::invalid(text));
             }
-            peers.push(Peer::new(id, endpoint));
+            peers.push(Peer::new(id, url, endpoint));
             placed.push(node);
         }
         let defaults = Config::new(placed, writer);

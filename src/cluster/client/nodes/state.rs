@@ -12,7 +12,7 @@ use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::backend::Stored;
 use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
 use crate::cluster::client::platform::{LinkFailure, Received};
-use crate::cluster::client::{ClientStats, NodeStatus, platform};
+use crate::cluster::client::{ClientStats, NodeStatus, TokenTarget, platform};
 use crate::cluster::coordinator::link::{
     ALONE, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
 };
@@ -75,7 +75,7 @@ pub(super) enum CallKind {
 /// The next steps of the main task.
 pub(super) struct Plan {
     /// The tasks to start, and whether each only checks a silent connection.
-    pub(super) starts: Vec<(LinkTask, Endpoint, bool)>,
+    pub(super) starts: Vec<(LinkTask, TokenTarget, Endpoint, bool)>,
     /// The numbers of all tasks that should be running.
     pub(super) running: Vec<u64>,
     pub(super) wake_at: Instant,
@@ -269,13 +269,17 @@ impl State {
         self.handle_outputs();
         let (mut starts, silent) = (Vec::new(), self.coordinator.take_checks());
         for (node, peer) in (0..).zip(&mut self.peers) {
+            let start = |peer: &Peer, is_check| {
+                let target = TokenTarget { id: peer.id.clone(), address: peer.url.clone() };
+                (LinkTask { node, number: peer.task }, target, peer.endpoint.clone(), is_check)
+            };
             if peer.task == 0 {
                 self.newest_task += 1;
                 peer.task = self.newest_task;
-                starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone(), false));
+                starts.push(start(peer, false));
             }
             if silent & 1 << node != 0 && peer.reconnects() {
-                starts.push((LinkTask { node, number: peer.task }, peer.endpoint.clone(), true));
+                starts.push(start(peer, true));
             }
         }
         store_waker(&mut self.main_task, waker);
@@ -604,6 +608,7 @@ fn error_of(error: Error, peers: &[Peer], ttl: Duration) -> ClientError {
 /// A node, and the connection to it.
 pub(super) struct Peer {
     pub(super) id: String,
+    url: String,
     endpoint: Endpoint,
     /// The number of the task that maintains the connection; 0 until it is started. Events from
     /// other tasks are ignored: those were stopped and have not noticed yet.
@@ -642,9 +647,10 @@ pub(super) struct LinkTask {
 }
 
 impl Peer {
-    pub(super) fn new(id: String, endpoint: Endpoint) -> Self {
+    pub(super) fn new(id: String, url: String, endpoint: Endpoint) -> Self {
         Self {
             id,
+            url,
             endpoint,
             task: 0,
             link: NodeLink::new(),

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::{AbortHandle, abortable};
 
-use crate::cluster::client::address::Endpoint;
+use crate::cluster::client::address::{Endpoint, TokenTarget};
 use crate::cluster::client::{ClientError, lock};
 
 use super::Nodes;
@@ -68,8 +68,8 @@ impl MainTask {
             }
             runs
         });
-        for (task, endpoint, is_check) in plan.starts {
-            let link = Link { nodes: Arc::clone(&self.nodes), task };
+        for (task, target, endpoint, is_check) in plan.starts {
+            let link = Link { nodes: Arc::clone(&self.nodes), task, target };
             let (future, handle) = abortable(async move {
                 if is_check { link.check(endpoint).await } else { link.keep(endpoint).await }
             });
@@ -92,6 +92,7 @@ impl Drop for MainTask {
 struct Link {
     nodes: Arc<Nodes>,
     task: LinkTask,
+    target: TokenTarget,
 }
 
 impl Link {
@@ -150,7 +151,8 @@ impl Link {
         let (mut alarm, end) = (Alarm::default(), platform::now().instant + HANDSHAKE);
         let mut opening = pin!(async {
             let is_port = matches!(endpoint, Endpoint::Port(_));
-            let token = if is_port { None } else { self.nodes.options.token.ask().await? };
+            let token =
+                if is_port { None } else { self.nodes.options.token.ask(&self.target).await? };
             let (connector, token) = (&self.nodes.connector, token.as_deref());
             let first = match connector.open(endpoint, token).await {
                 Ok(connection) => return Ok(connection),
@@ -289,7 +291,7 @@ const CHECK_FETCH: Duration = Duration::from_millis(1_900);
 
 /// The timeout for connecting, including the call of the token function.
 const HANDSHAKE: Duration = Duration::from_secs(5);
-const PANICKED: &str = "connecting has panicked; check the token_with function, and that the \
-    runtime was built with enable_all()";
-const NO_HANDSHAKE: &str =
-    "no connection within 5 s; check the address, firewalls, and the token_with function";
+const PANICKED: &str = "connecting has panicked; check the token_for or token_with function, \
+    and that the runtime was built with enable_all()";
+const NO_HANDSHAKE: &str = "no connection within 5 s; check the address, firewalls, and the \
+    token_for or token_with function";
