@@ -13,7 +13,8 @@ import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-import { NodeProcesses } from '../three-nodes/processes.mjs';
+import { isLoggedIn, logIn } from './login.mjs';
+import { nodes, token } from './nodes.mjs';
 
 const here = (file) => fileURLToPath(new URL(file, import.meta.url));
 
@@ -33,19 +34,16 @@ await once(site, 'listening').catch((error) => {
 });
 const origin = `http://127.0.0.1:${site.address().port}`;
 
-// A node refuses pages of other origins than those it is told.
-const processes = new NodeProcesses({ origins: [origin] });
-await Promise.all(['a', 'b', 'c'].map((id) => processes.start(id)));
-const { addresses, token } = processes;
-const nodes = Object.values(addresses);
+for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => process.exit());
+await Promise.all(nodes.map((node) => node.start(origin)));
 
+const list = nodes.map(({ id, address }) => `${id}=${address}`);
 const server = spawn(here('../../target/debug/tidecache-board'), {
-  env: { ...process.env, CACHE_NODES: nodes.join(), CACHE_TOKEN: token },
+  env: { ...process.env, CACHE_NODES: list.join(), CACHE_TOKEN: token },
   stdio: ['ignore', 'pipe', 'inherit'],
 });
 await once(server, 'spawn');
 process.on('exit', () => server.kill());
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit());
 const [serverUrl] = await once(createInterface(server.stdout), 'line');
 
 site.on('request', (request, response) => {
@@ -56,29 +54,52 @@ console.log(`the axum server answers curl ${serverUrl}/note`);
 
 async function answer(request, response) {
   const { pathname } = new URL(request.url, origin);
-  const [, id] = /^\/nodes\/([abc])$/.exec(pathname) ?? [];
   if (`http://${request.headers.host}` !== origin) {
     // The nodes know the page by one name only.
     response.writeHead(307, { location: origin + pathname }).end();
+  } else if (pathname === '/login' && request.method === 'POST') {
+    response.writeHead(303, { location: '/', 'set-cookie': logIn() }).end();
+  } else if (isLoggedIn(request)) {
+    await answerUser(pathname, request, response);
+  } else if (pathname === '/style.css') {
+    await sendFile(pathname, response);
+  } else if (pathname === '/' || pathname.endsWith('.html')) {
+    await sendFile('/login.html', response);
+  } else {
+    response.writeHead(403).end('log in first\n');
+  }
+}
+
+async function answerUser(pathname, request, response) {
+  // Only a known id selects a node. An address from the page would get the token sent to it.
+  const [, kind, id] = pathname.split('/');
+  const node = nodes.find((known) => known.id === id);
+  if (kind === 'tickets' && node !== undefined && request.method === 'POST') {
+    await node.ticket().then(
+      (ticket) => response.end(JSON.stringify(ticket)),
+      () => response.writeHead(503).end('the node gives no ticket\n'),
+    );
+  } else if (kind === 'nodes' && node !== undefined) {
+    if (request.method === 'DELETE') await node.kill();
+    if (request.method === 'PUT') await node.start(origin);
+    response.end(JSON.stringify(node.isRunning));
+  } else if (pathname === '/nodes') {
+    response.end(JSON.stringify(nodes, ['id', 'address']));
   } else if (pathname === '/note') {
     const forwarded = forward(`${serverUrl}/note`, { method: request.method }, (reply) =>
       reply.pipe(response.writeHead(reply.statusCode, reply.headers)),
     );
     request.pipe(forwarded.on('error', () => response.destroy()));
-  } else if (pathname === '/cluster') {
-    // A real site gives the token only to users who have logged in.
-    response.end(JSON.stringify({ nodes, token, running: processes.running }));
-  } else if (id !== undefined) {
-    const isRunning = processes.running.includes(id);
-    if (request.method === 'DELETE' && isRunning) await processes.kill(id);
-    if (request.method === 'PUT' && !isRunning) await processes.start(id);
-    response.end();
   } else {
-    const file = fileOf(pathname);
-    const content = await readFile(file);
-    const headers = { 'content-type': TYPES[path.extname(file)], 'cache-control': 'no-store' };
-    response.writeHead(200, headers).end(content);
+    await sendFile(pathname, response);
   }
+}
+
+async function sendFile(pathname, response) {
+  const file = fileOf(pathname);
+  const content = await readFile(file);
+  const headers = { 'content-type': TYPES[path.extname(file)], 'cache-control': 'no-store' };
+  response.writeHead(200, headers).end(content);
 }
 
 /** Returns the file at a path, which has no `..` once it is part of a URL. */

@@ -15,12 +15,6 @@ export class NodeProcesses {
   /** What opens the nodes. */
   token = randomBytes(18).toString('base64url');
   #running = new Map();
-  #origins;
-
-  /** `origins` are those of the pages that may connect. */
-  constructor({ origins = [] } = {}) {
-    this.#origins = origins;
-  }
 
   /** The ids of those that run. */
   get running() {
@@ -32,7 +26,7 @@ export class NodeProcesses {
     const [port] =
       id in this.addresses ? [new URL(this.addresses[id]).port] : await reservePorts(1);
     const env = { ...process.env, CACHE_TOKEN: this.token };
-    const child = fork(SCRIPT, [id, port, ...this.#origins], { env });
+    const child = fork(SCRIPT, [id, port], { env });
     const failed = once(child, 'exit').then(([code]) => {
       throw new Error(`node ${id} has ended with ${code}`);
     });

@@ -50,6 +50,20 @@ async function press(name, opposite) {
   await page.getByRole('button', { name: opposite }).waitFor();
 }
 
+test('the site gives tickets only after the login, and only for the ids of its nodes', async () => {
+  const ask = (id) => page.request.post(new URL(`/tickets/${id}`, page.url()).href);
+  assert.equal((await ask('a')).status(), 403);
+  await page.getByRole('button', { name: 'Log in' }).click();
+  await page.getByRole('button', { name: 'Kill c' }).waitFor();
+  await page.waitForLoadState();
+  assert.match(await (await ask('a')).json(), /^ticket-/);
+  const [node] = await page.evaluate(async () => (await fetch('/nodes')).json());
+  assert.deepEqual(Object.keys(node), ['id', 'address']);
+  for (const id of ['d', '', 'constructor', encodeURIComponent(node.address)]) {
+    assert.equal((await ask(id)).status(), 404, id);
+  }
+});
+
 test('a Rust page, a JavaScript page and an axum server see what the others write', async () => {
   await allShow('No note yet');
   await writeInTurn('at dawn');

@@ -41,10 +41,11 @@ fn page(project: &Project, once: bool) -> Result<(), Failure> {
     if once { Ok(()) } else { server.inherited() }
 }
 
-/// Compiles the server and the page of examples/board, and serves them unless `once`.
+/// Compiles the servers and the page of examples/board, and serves them unless `once`.
 fn board(project: &Project, once: bool) -> Result<(), Failure> {
     part(project, "build: server", || {
         let cargo = Tool::new(project, "cargo").args(["build", "--package=tidecache-board"]);
+        let cargo = cargo.args(["--package=tidecache", "--features=tidecache/node"]);
         cargo.logged(project, "board-server").map(|_| "compiled".into())
     })?;
     compile_page(project, "board", "examples/board/public/rust/pkg")?;

@@ -4,8 +4,14 @@ import { DistributedCache } from 'tidecache/cluster';
 
 import { showNote } from './note.mjs';
 
-const { nodes, token } = await (await fetch('/cluster')).json();
-const cache = new DistributedCache({ nodes, token });
+const cache = new DistributedCache({
+  nodes: await (await fetch('/nodes')).json(),
+  async tokenFor({ id }) {
+    const response = await fetch(`/tickets/${id}`, { method: 'POST' });
+    if (!response.ok) throw new Error(await response.text());
+    return response.json();
+  },
+});
 
 showNote({
   read: () => cache.get('note'),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use gloo_net::http::Request;
 use gloo_timers::future::sleep;
 use serde::Deserialize;
-use tidecache::cluster::Client;
+use tidecache::cluster::{Client, NodeAddress, TokenTarget};
 use wasm_bindgen_futures::spawn_local;
 use web_sys::{HtmlInputElement, SubmitEvent};
 use yew::{Html, Renderer, component, html, use_effect_with, use_node_ref, use_state_eq};
@@ -18,9 +18,9 @@ use crate::{NOTE, Note};
 static CLIENT: OnceLock<Client> = OnceLock::new();
 
 #[derive(Deserialize)]
-struct Cluster {
-    nodes: Vec<String>,
-    token: String,
+struct Node {
+    id: String,
+    address: String,
 }
 
 pub(crate) fn main() {
@@ -32,8 +32,15 @@ pub(crate) fn main() {
 }
 
 async fn build_client() -> Result<Client, Box<dyn Error>> {
-    let Cluster { nodes, token } = Request::get("/cluster").send().await?.json().await?;
-    Ok(Client::builder().nodes(nodes).token(token).build()?)
+    let nodes: Vec<Node> = Request::get("/nodes").send().await?.json().await?;
+    let nodes = nodes.into_iter().map(|node| NodeAddress::new(node.address).id(node.id));
+    Ok(Client::builder().nodes(nodes).token_for(ticket).build()?)
+}
+
+/// Asks the site for a ticket to one node. The browser adds the cookie of the login.
+async fn ticket(node: TokenTarget) -> Result<String, Box<dyn Error>> {
+    let response = Request::post(&format!("/tickets/{}", node.id)).send().await?;
+    if response.ok() { Ok(response.json().await?) } else { Err(response.text().await?.into()) }
 }
 
 /// Shows the note, and a form that writes another.

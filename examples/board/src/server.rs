@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
-use tidecache::cluster::{Client, ClientError};
+use tidecache::cluster::{Client, ClientError, NodeAddress};
 use tokio::net::TcpListener;
 
 use crate::{NOTE, Note};
@@ -17,7 +17,10 @@ type Failure = (StatusCode, String);
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     let (nodes, token) = (env::var("CACHE_NODES")?, env::var("CACHE_TOKEN")?);
-    let client = Client::builder().nodes(nodes.split(',')).token(token).build()?;
+    // Each is `ID=URL`: all clients of a cluster need the same ids.
+    let nodes = nodes.split(',').filter_map(|node| node.split_once('='));
+    let nodes = nodes.map(|(id, url)| NodeAddress::new(url).id(id));
+    let client = Client::builder().nodes(nodes).token(token).build()?;
     let app = Router::new().route("/note", get(read).put(write)).with_state(client);
 
     let listener = TcpListener::bind("127.0.0.1:0").await?;
