@@ -1,13 +1,13 @@
 /**
  * A program that calls a cache at a given rate, for links.mjs; benches/client.rs is its twin.
  *
- * Arguments: the kind of client, and URLs with commas between them. It reads lines of two numbers:
- * calls to begin a second, and how many may be under way. Ten times a second it prints how many
- * calls have succeeded and failed so far.
+ * Arguments: the kind of client, URLs with commas between them, and how many clients take turns. It
+ * reads lines of two numbers: calls to begin a second, and how many may be under way. Ten times a
+ * second it prints how many calls have succeeded and failed so far.
  */
 import { createInterface } from 'node:readline';
 
-const [kind, list] = process.argv.slice(2);
+const [kind, list, clients] = process.argv.slice(2);
 const urls = list.split(',');
 const [KEYS, VALUE] = [100, 'x'.repeat(1000)];
 
@@ -27,9 +27,12 @@ const OPTIONS = {
 };
 
 const { DistributedCache } = await entry('cluster');
-const cache = new DistributedCache(await OPTIONS[kind]());
-await cache.connect();
-for (let key = 0; key < KEYS; key += 1) await cache.set(`key:${key}`, VALUE);
+const caches = [];
+while (caches.length < Number(clients)) {
+  caches.push(new DistributedCache(await OPTIONS[kind]()));
+  await caches.at(-1).connect();
+}
+for (let key = 0; key < KEYS; key += 1) await caches[0].set(`key:${key}`, VALUE);
 
 let [rate, most, due, begun, succeeded, failed] = [0, 0, 0, 0, 0, 0];
 let last = performance.now();
@@ -42,6 +45,7 @@ setInterval(() => {
   for (; due >= 1; due -= 1) {
     if (begun - succeeded - failed >= most) continue;
     const key = `key:${(begun * 7) % (KEYS - 1)}`;
+    const cache = caches[begun % caches.length];
     (begun++ % 5 === 0 ? cache.set(key, VALUE) : cache.get(key)).then(
       () => (succeeded += 1),
       () => (failed += 1),

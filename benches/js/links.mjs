@@ -4,6 +4,9 @@
  * A caller with default options reaches its peer over a line (links-line.mjs). For a fault the
  * table has the seconds from its end until calls succeed and no new one fails. For a load it has
  * the calls that succeed a second. It ends with an error if a goal is missed.
+ *
+ * A gateway is loaded as it is deployed: by many clients, and close to its engine. A single client
+ * would limit its calls itself, and so hide how the gateway queues them.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,6 +19,9 @@ import { Line } from './links-line.mjs';
 const [RECOVERY_GOAL_S, LOAD_GOAL, GROWTH_GOAL_MB] = [5, 0.9, 50];
 const [FAULT_MS, WATCH_MS, TIMEOUT_MS] = [12_000, 10_000, 1_000];
 const [SETTLE_MS, LOAD_MS, ENDLESS] = [3_000, 5_000, 1e9];
+/** The callers and lines of loads. The narrower line keeps 500 sockets from using up the CPU. */
+const FAR = { clients: 1, delayMs: 50, bytesPerMs: 500, underWay: 150 };
+const CROWDED = { clients: 500, delayMs: 1, bytesPerMs: 100, underWay: 30 };
 
 const programs = build();
 process.env.TIDECACHE_NODE = programs['tidecache-node'];
@@ -92,12 +98,12 @@ function build() {
 }
 
 /** Starts a caller, and resolves when it has filled the cache. `ticks` gets its counts. */
-async function startCaller(language, kind, urls, stops) {
+async function startCaller(language, kind, urls, clients, stops) {
   const script = fileURLToPath(new URL('links-caller.mjs', import.meta.url));
   const [program, ...words] =
     language === 'rust'
       ? [programs.client, kind, urls, 'offer']
-      : [process.execPath, script, kind, urls];
+      : [process.execPath, script, kind, urls, String(clients)];
   const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
   stops.push(() => child.kill('SIGKILL'));
   const ticks = [];
@@ -112,7 +118,7 @@ async function startCaller(language, kind, urls, stops) {
 }
 
 /** Runs `work` with a caller, its lines and its peers, all its own. */
-async function withLink([language, kind, scheme, behind], work) {
+async function withLink([language, kind, scheme, behind], clients, work) {
   const stops = [];
   try {
     const lines = await Promise.all(behind.map(async (peer) => Line.before(await peer(stops))));
@@ -125,7 +131,7 @@ async function withLink([language, kind, scheme, behind], work) {
       while (!(await gateway.fetch('/healthz')).ok) await sleep(50);
       urls = gateway.ws;
     }
-    const caller = await startCaller(language, kind, urls, stops);
+    const caller = await startCaller(language, kind, urls, clients, stops);
     const pid = String(gateway?.child.pid ?? caller.pid);
     const megabytes = () => Number(execFileSync('ps', ['-o', 'rss=', '-p', pid])) / 1024;
     const replace = (line, index) => behind[index](stops).then((port) => line.leadTo(port));
@@ -152,8 +158,8 @@ async function recovery(fault, { ticks, offer, lines, replace }) {
 }
 
 /** Resolves with the rate that fits a narrow line, those at 1, 3 and 10 times it, and growth. */
-async function loads({ ticks, offer, lines, megabytes }) {
-  for (const line of lines) Object.assign(line, { delayMs: 50, bytesPerMs: 500 });
+async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, megabytes }) {
+  for (const line of lines) Object.assign(line, { delayMs, bytesPerMs });
   const rateAt = async (...offered) => {
     offer(...offered);
     await sleep(SETTLE_MS);
@@ -163,7 +169,7 @@ async function loads({ ticks, offer, lines, megabytes }) {
     return (1000 * (last.succeeded - first.succeeded)) / (last.time - first.time);
   };
   // Callers who wait for their answers offer what fits.
-  const fits = await rateAt(5_000, 150);
+  const fits = await rateAt(5_000, underWay);
   const rates = [await rateAt(fits), await rateAt(3 * fits), await rateAt(10 * fits)];
   const before = megabytes();
   await rateAt(10 * fits);
@@ -173,9 +179,10 @@ async function loads({ ticks, offer, lines, megabytes }) {
 /** Resolves with the cells of a link's row, and whether it meets the goals. */
 async function rowOf(link) {
   const seconds = await Promise.all(
-    Object.keys(FAULTS).map((fault) => withLink(link, (all) => recovery(fault, all))),
+    Object.keys(FAULTS).map((fault) => withLink(link, 1, (all) => recovery(fault, all))),
   );
-  const { fits, rates, growth } = await withLink(link, loads);
+  const load = link[0] === 'gateway' ? CROWDED : FAR;
+  const { fits, rates, growth } = await withLink(link, load.clients, (all) => loads(load, all));
   const share = rates[2] / Math.max(fits, ...rates);
   const cells = [
     ...seconds.map((one) => (one === Infinity ? 'never' : one.toFixed(1))),
