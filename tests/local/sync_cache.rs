@@ -11,7 +11,7 @@ mod update;
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Barrier, Mutex};
+use std::sync::{Arc, Barrier, LazyLock, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -308,6 +308,45 @@ fn a_load_does_not_undo_a_change_that_came_while_it_ran() {
     change(3, &|| cache.clear());
     change(4, &|| cache.retain(|_, _| true));
     assert_eq!([cache.get(&2), cache.get(&3), cache.get(&4)], [None; 3]);
+}
+
+#[test]
+fn a_load_that_ends_leaves_the_other_load_of_its_set_running() {
+    for order in [[0, 1], [1, 0]] {
+        // A cache of this size has one set.
+        let cache = &Cache::<usize, usize>::new(4);
+        let gates = &[Barrier::new(2), Barrier::new(2)];
+        thread::scope(|scope| {
+            let mut loads = [0, 1].map(|key| {
+                let load = move || {
+                    gates[key].wait();
+                    gates[key].wait();
+                    key + 10
+                };
+                let caller = scope.spawn(move || cache.get_or_load(&key, load));
+                gates[key].wait();
+                Some(caller)
+            });
+            for key in order {
+                gates[key].wait();
+                loads[key].take().unwrap().join().unwrap();
+            }
+        });
+        assert_eq!([cache.get(&0), cache.get(&1)], [Some(10), Some(11)], "{order:?}");
+    }
+}
+
+#[test]
+fn a_write_by_the_expiry_rule_of_a_load_is_not_undone() {
+    static CACHE: LazyLock<Cache<u64, u64>> = LazyLock::new(|| {
+        let rule = |key: &u64, _: &u64| {
+            CACHE.insert_with_ttl(*key, 2, Duration::MAX);
+            Duration::MAX
+        };
+        Cache::builder().max_entries(4).expire_after(rule).build().unwrap()
+    });
+    assert_eq!(CACHE.get_or_load(&7, || 1), 1);
+    assert_eq!(CACHE.get(&7), Some(2));
 }
 
 #[test]

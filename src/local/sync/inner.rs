@@ -401,7 +401,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Weighs an entry and finds its deadline.
-    #[inline]
+    #[inline(always)]
     fn prepare(
         &self,
         (hash, key): (u64, K),
@@ -424,6 +424,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Stores an entry in its locked set, and ends the load of `ticket`. Returns whether the entry
     /// was stored, or `None` if the load is void.
+    #[inline(always)]
     fn put<'a>(
         &'a self,
         mut set: SetGuard<'a, K, V>,
@@ -486,7 +487,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 
     /// Reserves room for an entry, evicting from its set or one other. `None` if that is not
     /// enough.
-    #[inline]
+    #[inline(always)]
     fn find_room(
         &self,
         set: &mut SetGuard<'_, K, V>,
@@ -683,18 +684,41 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
     #[inline]
     pub(crate) fn store(&self, ticket: &mut Ticket<V>, loaded: Loaded<V>) -> bool {
         let Loaded { value, ttl, tags } = loaded;
+        if tags.is_empty() {
+            // The empty array gets its own copy of the function, without the code for tags.
+            self.store_value(ticket, value, ttl, [])
+        } else {
+            self.store_value(ticket, value, ttl, tags)
+        }
+    }
+
+    /// Not inlined, so that its locals are not on the stack of recursive loads.
+    #[inline(never)]
+    fn store_value(
+        &self,
+        ticket: &mut Ticket<V>,
+        value: V,
+        ttl: Option<Duration>,
+        tags: impl AsRef<[Box<str>]>,
+    ) -> bool {
+        let tags = tags.as_ref();
         let (recent, mut removals) = (self.recent_for(ttl), Removals::new());
         let (hash, epoch, is_tagged) = (ticket.hash, ticket.epoch, !tags.is_empty());
         let put = || {
             let mut set = self.lock(hash);
             let key = set.loads.get(ticket).filter(|load| !load.is_void)?.key.take()?;
             // The weigher and the expiry rule run without the lock.
-            let set = (self.weigher.is_none() && self.expire_after.is_none()).then_some(set);
-            let pending = self.prepare((hash, key), value, ttl, is_tagged, recent);
-            let set = set.unwrap_or_else(|| self.lock(hash));
+            let pending;
+            if self.weigher.is_none() && self.expire_after.is_none() {
+                pending = self.prepare((hash, key), value, ttl, is_tagged, recent);
+            } else {
+                drop(set);
+                pending = self.prepare((hash, key), value, ttl, is_tagged, recent);
+                set = self.lock(hash);
+            }
             self.put(set, pending, Some(ticket), &mut removals)
         };
-        let stored = if is_tagged { self.with_tags(hash, &tags, Some(epoch), put) } else { put() };
+        let stored = if is_tagged { self.with_tags(hash, tags, Some(epoch), put) } else { put() };
         self.after_write(removals, recent);
         stored.is_some()
     }

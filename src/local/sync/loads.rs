@@ -173,12 +173,15 @@ impl<K, V> Loads<K, V> {
     pub(super) fn begin(&mut self, hash: u64, key: K, kind: LoadKind, epoch: u64) -> Ticket<V> {
         let (overdue_at, thread, key) = (Instant::NEVER, current_thread(), Some(key));
         let load =
-            Load { hash, id: 0, kind, is_void: false, overdue_at, thread, key, waiting: None };
+            || Load { hash, id: 0, kind, is_void: false, overdue_at, thread, key, waiting: None };
         let id = if self.0.is_none() {
-            self.0 = Some(Box::new(List { first: Some(load), others: HashTable::new() }));
+            // Allocated first, so that the list is written in place.
+            let empty = Box::new_uninit();
+            self.0 =
+                Some(Box::write(empty, List { first: Some(load()), others: HashTable::new() }));
             0
         } else {
-            self.add_with_free_id(load)
+            self.add_with_free_id(load())
         };
         Ticket { hash, id, kind, epoch, is_registered: true, waiting: None }
     }
@@ -228,8 +231,19 @@ impl<K, V> Loads<K, V> {
     }
 
     /// Unregisters a load and moves its waiters to the ticket. Returns the key if it still has it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn end(&mut self, ticket: &mut Ticket<V>) -> Option<K> {
+        let is_only = |list: &mut Box<List<K, V>>| {
+            list.others.is_empty() && list.first.as_ref().is_some_and(|load| ticket.is_for(load))
+        };
+        let Some(list) = self.0.take_if(is_only) else { return self.end_among_others(ticket) };
+        let load = list.first?;
+        (ticket.is_registered, ticket.waiting) = (false, load.waiting);
+        load.key
+    }
+
+    #[cold]
+    fn end_among_others(&mut self, ticket: &mut Ticket<V>) -> Option<K> {
         let list = self.0.as_mut()?;
         let load = list.first.take_if(|load| ticket.is_for(load)).or_else(|| {
             let found = list.others.find_entry(mix(ticket.hash), |load| ticket.is_for(load));
@@ -258,8 +272,10 @@ impl<K, V> Loads<K, V> {
     /// overwrite the value of its successor.
     #[inline]
     pub(super) fn void_async_loads(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
-        for load in self.with_hash(hash).filter(|load| load.kind == LoadKind::AsyncLoad) {
-            load.is_void |= load.key.as_ref().is_none_or(&is_key);
+        if self.0.is_some() {
+            for load in self.with_hash(hash).filter(|load| load.kind == LoadKind::AsyncLoad) {
+                load.is_void |= load.key.as_ref().is_none_or(&is_key);
+            }
         }
     }
 

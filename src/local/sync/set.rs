@@ -155,7 +155,7 @@ impl<K, V> Set<K, V> {
     }
 
     /// Returns the weight and TTL of the entry at `way`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn extra(&self, way: usize) -> Extra {
         match &self.extras {
             Some(extras) if way < WAYS => extras.by_way[way],
