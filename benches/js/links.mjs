@@ -199,15 +199,18 @@ const heads = ['Link', ...Object.keys(FAULTS), 'fits', '1×', '3×', '10×', 'of
 print(heads);
 print(heads.map(() => '---'));
 const pattern = new RegExp(process.env.ONLY ?? '', 'i');
-const waiting = Object.keys(LINKS).filter((name) => pattern.test(name));
+const names = Object.keys(LINKS).filter((name) => pattern.test(name));
 const missed = [];
-const takeTurns = async () => {
+const takeTurns = async (waiting) => {
   for (let name; (name = waiting.shift()) !== undefined;) {
     const { cells, isMet } = await rowOf(LINKS[name]).catch((error) => ({ cells: [error] }));
     print([name, ...cells]);
     if (!isMet) missed.push(name);
   }
 };
-await Promise.all([takeTurns(), takeTurns()]);
+const light = names.filter((name) => LINKS[name][0] !== 'gateway');
+await Promise.all([takeTurns(light), takeTurns(light)]);
+// A gateway and its clients need most of a core, so these rows run alone.
+await takeTurns(names.filter((name) => LINKS[name][0] === 'gateway'));
 if (missed.length > 0) console.log(`A goal is missed by: ${missed.join('; ')}`);
 process.exit(missed.length > 0 ? 1 : 0);
