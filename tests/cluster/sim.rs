@@ -171,7 +171,7 @@ fn every_mistake_in_the_version_of_a_replacement_is_noticed_within_20_seeds() {
     }
 }
 
-/// What nodes evict by unless told otherwise, on five loads, and what they did before on one.
+/// What nodes evict by unless told otherwise, on five loads, and LRU on one.
 #[test]
 fn the_memory_of_forgotten_keys_costs_little() {
     let policy = ReplicaConfig::default().policy;
@@ -194,6 +194,26 @@ fn the_memory_of_forgotten_keys_costs_little() {
             let least = free.hit_rate - points / 100.0;
             assert!(hit_rate >= least, "{case:?}: {hit_rate} of {}", free.hit_rate);
         }
+    }
+}
+
+/// The reason for the default policy. It prints the table of docs/details/cluster.md.
+#[test]
+fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
+    use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};
+    let reads = longer(4_000, 60_000);
+    let disagreements = |policy| {
+        let run = |down| at_capacity((policy, Load::Zipf(0.9)), Rules::ALL, reads, down);
+        let Cost { hit_rate, requests, stats } = run(None);
+        let third = stats.widened as f64 / stats.reads as f64;
+        let waiting = stats.blocking_repairs as f64 / requests as f64;
+        let row = [hit_rate, run(Some(2)).hit_rate, third, waiting].map(|share| 100.0 * share);
+        println!("{policy:?}: {row:.2?}");
+        third + waiting
+    };
+    let default = disagreements(ReplicaConfig::default().policy);
+    for policy in [WTinyLfu, Adaptive, Sieve, Lru].into_iter().take(longer(1, usize::MAX)) {
+        assert_eq!(disagreements(policy) > default, policy != Lru, "{policy:?}");
     }
 }
 

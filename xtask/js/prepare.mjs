@@ -10,6 +10,6 @@ if (!run('rustup', ['--version'], 'ignore')) {
   );
   process.exitCode = 1;
 } else {
-  console.log('tidecache is compiled from source: about three minutes on two cores');
+  console.log('tidecache is compiled from source: that takes a few minutes');
   if (!run('cargo', ['xtask', 'package'], 'inherit')) process.exitCode = 1;
 }

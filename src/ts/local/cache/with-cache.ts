@@ -73,7 +73,10 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
       return resultOf(fitted(key), this, args);
     }
     if (host.isShared) {
-      warnOnce(`the results of ${fn.name || 'a method'} are lost at a restart; give it a key`);
+      warnOnce(
+        `the results of ${fn.name || 'a method'} are lost at a restart; ` +
+          'use @cached, and give it a key that names the instance',
+      );
     }
     const ownKey = `${prefix}@${instanceId(this)}${key.slice(prefix.length)}`;
     // `invalidate` removes the results of all instances by this tag.
