@@ -249,6 +249,7 @@ for (const scheme of ['ws', 'http']) {
     // A new client gets no ticket of the first gateway.
     const later = newCache({ engine: redisEngine({ url, tokenFor }) });
     t.after(() => later.close());
+    await later.connect();
     assert.equal(await later.get('failover'), scheme);
     assert.equal((await natives[1].metrics(tokens[1])).wrong_logins_total, 0);
   });

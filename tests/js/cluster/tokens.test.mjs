@@ -13,7 +13,7 @@ const { redisEngine } = await loadFresh('redis.js');
 
 const FAILING = [
   () => assert.fail('signed out'),
-  () => Promise.reject(new Error('signed out')),
+  () => Promise.reject(new Error('s3cr3t is no JSON')),
   () => new Promise(() => {}),
   async () => undefined,
   async () => 'a s3cr3t with spaces',
@@ -75,6 +75,9 @@ test(
       code: 'ERR_CACHE_QUORUM',
       message: /Node c cannot be reached: tokenFor gave no token/,
     });
+    await assert.rejects(open({ nodes, tokenFor: FAILING[0] }).get('k'), (error) =>
+      error.cause.errors.some(({ cause }) => cause?.message === 'signed out'),
+    );
   }),
 );
 

@@ -90,8 +90,8 @@ const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}
   busy: ['ERR_CACHE_BUSY', 'is overloaded; send less at once, or try again later'],
   auth: [
     'ERR_CACHE_AUTH',
-    "rejects the token or the page's origin; check the client's option token and the node's " +
-      'options tokens and origins, or the password of a Redis client',
+    "rejects the token or the page's origin; check the client's option token or tokenFor and " +
+      "the node's options tokens and origins, or the password of a Redis client",
   ],
   clock: ['ERR_CACHE_CLOCK', 'has a clock that is too far off; set the clocks by NTP'],
   epoch: ['ERR_CACHE_EPOCH', 'is in another epoch; call reconfigure(nodes, epoch) with its epoch'],
@@ -115,7 +115,10 @@ function nodeError(cause: NodeCause): CacheConnectionError {
   const { node, state, ms } = cause;
   const message = `${node} ${meaningOf(cause)} (${Math.round(ms)} ms)`;
   const code = hasOtherNodes(cause) ? 'ERR_CACHE_NODES' : STATES[state][0];
-  return new CacheConnectionError(code, message, { node });
+  return new CacheConnectionError(code, message, {
+    node,
+    ...('cause' in cause && { cause: cause.cause }),
+  });
 }
 
 /** Returns the meaning and remedy of a state. Browsers hide why a connection failed. */
@@ -139,7 +142,7 @@ function meaningOf({ state, reason }: NodeCause): string {
 export const NODES_DIFFER = 'NODES ';
 
 /** The reason if there is no connection because of the option `tokenFor`. */
-export const NO_TOKEN = 'tokenFor gave no token; check that it returns one within 5 s';
+export const NO_TOKEN = 'tokenFor gave no token; it has to return one within 5 s, and not throw';
 
 /** The beginning of the reason if there is no connection because of TLS. */
 const TLS = 'TLS ';

@@ -15,7 +15,12 @@
  */
 
 import { plainBytes } from '../../base/bytes-io.js';
-import { nodeBuiltin, outsideRequest, type WebSocketConstructor } from '../../base/platform.js';
+import {
+  isError,
+  nodeBuiltin,
+  outsideRequest,
+  type WebSocketConstructor,
+} from '../../base/platform.js';
 import { within } from '../../base/waiting.js';
 import {
   ALONE,
@@ -88,7 +93,7 @@ export class Session {
   /** Whether the node has accepted the greeting. */
   isProven = false;
   /** Why the node refused the last greeting, or why TLS or HTTP failed. */
-  refusal: { readonly reason: string } | null | undefined;
+  refusal: { readonly reason: string; readonly cause?: unknown } | null | undefined;
   /** Set while the session is up. */
   writer: FrameWriter | undefined;
   /** Closes the transport's connection. */
@@ -167,8 +172,8 @@ export async function openSession(session: Session, member: ClusterMember): Prom
         openTransport(session, (endpoint satisfies { kind: 'transport' }).transport);
     }
   } catch (error) {
-    if (String((error as Error | undefined)?.message).startsWith(NO_TOKEN)) {
-      session.refusal = { reason: NO_TOKEN };
+    if (isError(error) && error.message === NO_TOKEN) {
+      session.refusal = { reason: NO_TOKEN, cause: error.cause };
     }
     session.end();
   }

@@ -4,7 +4,7 @@ import { kindOf, wrongType } from '../../base/errors.js';
 import { plainToken } from '../../base/inputs.js';
 import { within } from '../../base/waiting.js';
 import { HANDSHAKE_MS } from '../../wasm/numbers/timing.js';
-import { connectionError, NO_TOKEN } from './errors.js';
+import { CacheConnectionError, NO_TOKEN } from './errors.js';
 import type { DistributedOptions, TokenTarget } from './types.js';
 
 /** A token, or a function that gives the token for a node or gateway. */
@@ -34,7 +34,8 @@ export function tokenOption(
       cause = error;
     }
     if (text === undefined) {
-      throw connectionError(NO_TOKEN, cause);
+      // The message of the cause may quote the ticket.
+      throw new CacheConnectionError('ERR_CACHE_CONNECTION', NO_TOKEN, { cause });
     }
     return text;
   };

@@ -71,10 +71,8 @@ export class FetchLink implements GatewayTransport {
 
   async open(): Promise<void> {
     this.#hasHandshake = false;
-    await this.ask(
-      ['PING'],
-      outsideRequest(() => AbortSignal.timeout(OPEN_MS)),
-    );
+    const signal = outsideRequest(() => AbortSignal.timeout(OPEN_MS));
+    await this.ask(['PING'], signal, this.#addresses.length - 1);
   }
 
   async ask(

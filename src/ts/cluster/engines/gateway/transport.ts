@@ -10,7 +10,8 @@ import type { CallSignal, RefusalListener } from '../store.js';
 /** Asks a gateway which engine it has, in version 1 of the commands. */
 export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 
-const WRONG_TOKEN = 'the gateway rejects the token; give another as the option token';
+const WRONG_TOKEN =
+  'the gateway rejects the token; give another as the option token or by tokenFor';
 const NOT_ALLOWED = 'the token does not allow this key or command';
 
 /** A gateway, and the URL by which its transport reaches it. */
