@@ -15,8 +15,8 @@ pub struct OutOfMemory;
 
 /// Keys and values as bytes.
 ///
-/// The *weight* of a pair is the length of its key and value plus [`PIECE_HEADER`]. docs/bytes.md
-/// gives a bound on the memory for a given weight.
+/// The *weight* of a pair is the length of its key and value plus [`PIECE_HEADER`].
+/// docs/details/local.md gives a bound on the memory for a given weight.
 #[derive(Debug)]
 pub struct BytePairs {
     chunks: Chunks,
@@ -165,7 +165,7 @@ impl BytePairs {
         index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| OutOfMemory)
     }
 
-    /// Checks the invariants, including the bound on the memory overhead (docs/bytes.md).
+    /// Checks the invariants, including the bound on the memory overhead (docs/details/local.md).
     ///
     /// # Panics
     ///

@@ -528,7 +528,7 @@ const NO_NODE: &[u8] = b"UNSUPPORTED this is a gateway to an engine, not a node 
     use redisEngine({ url })";
 const NO_COUNT: &[u8] = b"UNSUPPORTED engines cannot count the keys below a prefix";
 const NO_HEADER: &[u8] =
-    b"ERR a stored value must begin with a header of 20 bytes, see docs/redis.md";
+    b"ERR a stored value must begin with a header of 20 bytes, see docs/compatibility.md";
 const LONG_ENTRIES: &str = "ERR the values are longer than 1 MiB together, get fewer of them";
 const LONG_VALUES: &str = "ERR the values are longer than a reply may be, get fewer of them";
 /// The interval of health checks.

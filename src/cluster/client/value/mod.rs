@@ -1,5 +1,5 @@
 //! Encodes values with serde in the codec of JavaScript clients, so both can share entries.
-//! `docs/rust-cluster.md` maps Rust types to JavaScript values.
+//! `docs/details/rust.md` maps Rust types to JavaScript values.
 //!
 //! Every conversion goes through a graph of JavaScript's values (`graph`): `ser` builds one from a
 //! value of Rust, `de` reads one, and this file turns it into bytes and back, as plain
