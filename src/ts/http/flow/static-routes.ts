@@ -8,6 +8,8 @@ export type RoutePrefix = readonly [method: string, start: string];
 
 /** Most names beside the worker that get a pattern each. Every page compiles the patterns. */
 const NAMES_MAX = 50;
+/** Chromium takes 255 rules: four for each folder, and the network rule. */
+const FOLDERS_MAX = 63;
 
 /**
  * Resolves with rules that serve the folders in which every file has a hash in its name; with none
@@ -23,8 +25,9 @@ export async function cacheRules(list: PrecacheList, cacheName: string): Promise
   const needsWorker = (await (await caches.open(cacheName)).matchAll()).some(
     ({ url, redirected, headers }) => (redirected && !isPage(url)) || headers.has(DOUBT),
   );
-  return [...(needsWorker ? [] : folders)].flatMap(([folder, isRoutable]) =>
-    (isRoutable ? ['script', 'style', 'font', 'image'] : []).map((requestDestination) => ({
+  const routable = [...folders].filter(([, isRoutable]) => isRoutable && !needsWorker);
+  return routable.slice(0, FOLDERS_MAX).flatMap(([folder]) =>
+    ['script', 'style', 'font', 'image'].map((requestDestination) => ({
       condition: {
         urlPattern: { baseURL: folder, pathname: ':name', search: '' },
         requestDestination,
