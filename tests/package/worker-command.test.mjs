@@ -253,6 +253,7 @@ test('a pattern that cannot match a URL causes a warning, and no other does', as
   for (const match of [
     ...[/^\/api\//, /^api/i, /^\/?api/, /^[/]api/, /^(\/api|\/auth)/, /(?:^\/api)/, /^\/(?!app)/],
     ...[/\.pdf$|^\/api/, /^cdn\.example/, /^\/\w{2}\//, /^\/$/],
+    ...[/^(?!\/app)/, /\/häfen\//, /^https:\/\/cdn\.example$/, /^\/api/y, '/api/[id]'],
     ...['/api/.*', '/api/.+', '/api(.*)', '/(api|auth)/*', '/api/[0-9]+', '/api$', '/^/api/'],
     ...['https://CDN.example/*', 'https://cdn.example:443/*', 'https://häfen.example/*'],
   ]) {
@@ -266,10 +267,35 @@ test('a pattern that cannot match a URL causes a warning, and no other does', as
     ...[/\/api\//, /(^|\/)api\//, /^https:\/\/a\.example\//, /^HTTP:/i, /^.*\/api/, /^[^?]*\/api/],
     ...[/^(https?:\/\/[^/]+)?\/api/, /^(?!.*\/app\/)/, /^\w{4,5}:/, /^\x68ttp/, /(?<=\/)a[|(]\b/],
     ...[/\p{L}/u, /(?<a>b)\k<a>/, /a{|]/, /^\/?http/],
+    ...[/\/api/y, /h(ä|%C3%A4)fen/, /\/[^ä]/, /^https:\/\/a\.example\/$/, /^https:\/\/a.*$/],
     ...['/api/*', '/api/**', '/users/:id', '/logo.*', '/$metadata', '/A_(b)', '/.well-known/*'],
     ...['/häfen/*', 'https://*.example/*', 'https://a.example/css?family=A|B', 'http://a:8080/*'],
   ];
   assert.equal(await warningsOf(excepting(...right)), '');
+});
+
+test('a route that lacks the scheme or the base causes a warning, and no other does', async (t) => {
+  const warningsOf = await warningsIn(t);
+  for (const match of [/fonts\.googleapis\.com/, /\/\/cdn\.example\//]) {
+    assert.match(await warningsOf(routing(match)), /matches no other origin/);
+  }
+  const app = { base: '/app/', exclude: 'videos/**' };
+  assert.match(await warningsOf(routing('/videos/*', app)), /begin its path with \/app\//);
+  for (const match of ['/app/videos/*', '/api/*', /\.mp4$/, /socket\.io/, /example\.com\/api/]) {
+    assert.equal(await warningsOf(routing(match, app)), '');
+  }
+});
+
+test('a warning shows neither the user part nor the query of a URL', async (t) => {
+  const warningsOf = await warningsIn(t);
+  for (const options of [
+    routing('https://u:secret@a.example/.*?key=secret'),
+    excepting(/^\/\/u:secret@a\.example\/\?key=secret/),
+    routing(/\.png(\?key=secret)?/),
+    { importScripts: ['b.js?key=secret'] },
+  ]) {
+    assert.match(await warningsOf(options), /^(?!.*secret)./s);
+  }
 });
 
 test('a route that precached files shadow causes a warning, and no other does', async (t) => {
@@ -309,6 +335,8 @@ test('a pattern that misses the files it names causes a warning, and no other do
     ...folders.map((exclude) => [{ exclude }, "write 'videos/**'"]),
     [{ exclude: '/app/videos/**', base: '/app/' }, "write 'videos/**'"],
     ...['old', '**/old'].map((exclude) => [{ exclude }, "write '**/old/**'"]),
+    ...['^videos/', 'Videos/**'].map((exclude) => [{ exclude }, "write 'videos/**'"]),
+    ...['\\.mp4$', '.mp4'].map((exclude) => [{ exclude }, "write '**/*.mp4'"]),
     [{ exclude: 'img/*' }, "write 'img/**'"],
     [{ exclude: '*.mp4' }, "write '**/*.mp4'"],
     ...[/^\/videos\//, /^videos$/].map((exclude) => [{ exclude }, "such as 'videos/a.mp4'"]),
@@ -327,6 +355,7 @@ test('a pattern that misses the files it names causes a warning, and no other do
     { exclude: ['drafts/**', 'admin/*.js', 'static/**', 'dist/**', '**/node_modules/**', /^a$/] },
     { exclude: ['**/*.map', '**/.*', 'sw.js', '*.pdf'] },
     { include: ['**/*.{js,html}', '**/*.woff2'], hashed: 'assets/**' },
+    { exclude: ['.git', '.pdf', 'Drafts/**', '^drafts/', '^', '$'] },
     { include: '!videos/**' },
     { include: ['*', '!(videos)/**'] },
     { exclude: '!**/*.{js,html}' },

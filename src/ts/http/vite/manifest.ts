@@ -80,8 +80,9 @@ export async function makeManifest(build: Build, settings: Settings): Promise<Ma
     }
   }
   for (const url of settings.importScripts.filter((one) => !/^(https?:)?\/\//.test(one))) {
-    if (!files.has(nameOf(url.split('?')[0]!, base))) {
-      warn(`importScripts has ${url}, which the build lacks; without it the worker cannot start`);
+    const file = url.split('?')[0]!;
+    if (!files.has(nameOf(file, base))) {
+      warn(`importScripts has ${file}, which the build lacks; without it the worker cannot start`);
     }
   }
   // Requests to a folder without revisions bypass the worker, and so its routes.

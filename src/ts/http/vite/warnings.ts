@@ -9,24 +9,37 @@ import { PATTERN } from './routes.js';
 /** Stands for the site's origin, which a build does not know. */
 const ORIGIN = 'https://x.invalid';
 /** The syntax of RegExps that is unlikely in a URL. `/logo.*` and `/$metadata` may be meant. */
-const REGEXP_SYNTAX = /[/(]\.\*|\.\+|\][*+]|\(.*\|.*\)|^\/\^|\$\/?$/;
+const REGEXP_SYNTAX = /[/(]\.\*|\.\+|\][*+]|\(.*\|.*\)|^\/\^|\$\/?$|\/\[[.\w]+\](\/|$)/;
 /** In a RegExp: the start of a group, an operator, or (captured) what matches a character. */
 const TOKEN = /\((?:\?(?:<?[=!]|<\w+>|:))?|\{\d+,?\d*\}|[)|^$*+?]|(\\.|\[(?:\\.|[^\]])*\]|.)/g;
 /** The syntax that `TOKEN` does not know. */
 const RARE_SYNTAX = /\\[\dckpPux]|\(\?[^<=!:]|\/\w*v\w*$/;
+/** A RegExp for a host alone. With a path, the host may be the site's own. */
+const HOST = /^(:?\\\/\\\/([\w-]+\\\.)+\w+|(\\\.)?([\w-]+\\\.)+(com|net|org))(\\\/)?(\.\*)?$/;
+/** Mistakes that show in the source of a RegExp, and what to say of them. */
+const MISTAKES = [
+  [/^\^\(\?!\\\/(?![?*{])/, 'rules out no path, because it sees the whole URL; write (?!.*\\/'],
+  [/^\^?https?\??:\\\/\\\/([\w:-]|\\\.)+\$$/, 'never matches, as URLs have a path; end it in \\/'],
+  [/^(?!.*(%|xn--))[^[]*[^ -~]/, 'has a character that URLs escape; write it as in URL.href'],
+] as const;
 
-/** Yields a warning for each pattern of `routes` and `appShell.except` that matches no URL. */
+/** Yields a warning for each pattern of `routes` and `appShell.except` that misses its URLs. */
 export function* urlWarnings({ except, routes }: Settings): Generator<string> {
   const options = { 'appShell.except': except, routes: routes.map(({ match }) => match) };
   for (const [option, patterns] of Object.entries(options)) {
     for (const pattern of patterns) {
-      const subject = `${show(pattern)} in ${option}`;
+      const subject = `${showUrl(pattern)} in ${option}`;
       if (typeof pattern !== 'string') {
+        const mistake = MISTAKES.find(([syntax]) => syntax.test(pattern.source));
         if (!canStartUrl(pattern)) {
           yield (
             `${subject} never matches at its ^, because a RegExp sees the whole URL, from ` +
             "https:// on; write a path as a string, such as '/api/*'"
           );
+        } else if (mistake) {
+          yield `${subject} ${mistake[1]}`;
+        } else if (option === 'routes' && HOST.test(pattern.source)) {
+          yield `${subject} matches no other origin; begin with ^https:\\/\\/ and the whole host`;
         }
       } else if (REGEXP_SYNTAX.test(pattern) || !PATTERN.test(pattern)) {
         yield (
@@ -52,12 +65,13 @@ function canStartUrl(pattern: RegExp): boolean {
     const operator = token === '|' && depth === 0 ? '\n' : token.replace(/.+[=!]/, '(?:|');
     return character ? `(?:${character}|$)` : operator;
   });
+  const flags = pattern.flags.replace('y', '');
   const canStart = (source: string): boolean =>
-    ['http://', 'https://'].some((start) => new RegExp(source, pattern.flags).test(start));
-  return pattern.sticky || RARE_SYNTAX.test(String(pattern)) || copy.split('\n').every(canStart);
+    ['http://', 'https://'].some((start) => new RegExp(source, flags).test(start));
+  return RARE_SYNTAX.test(String(pattern)) || copy.split('\n').every(canStart);
 }
 
-/** Yields a warning for each route that precached files shadow. The URLs are relative to `base`. */
+/** Yields a warning for each route that is shadowed or lacks `base`, to which URLs are relative. */
 export function* shadowWarnings(
   { routes }: Settings,
   base: string,
@@ -79,9 +93,15 @@ export function* shadowWarnings(
     if (files.length > 0 && !isMatch('any') && !isMatch('any/any')) {
       const more = files.length > 1 ? ` and ${files.length - 1} more` : '';
       yield (
-        `the route ${show(match)} does not get ${files[0]!}${more}, because precached files ` +
+        `the route ${showUrl(match)} does not get ${files[0]!}${more}, because precached files ` +
         'come first; name them in exclude, or narrow the route'
       );
+    } else if (files.length === 0 && types.size === 0) {
+      // A route outside of `base` is no mistake, unless files were excluded for it.
+      const meant = excluded.find((one) => !one.includes('//') && isMatch(`/${one}`));
+      if (meant !== undefined) {
+        yield `the route ${showUrl(match)} misses ${meant}; begin its path with ${root.pathname}`;
+      }
     }
   }
 }
@@ -115,7 +135,10 @@ export function* fileWarnings(
     } else if (names.some(isNamed)) {
       continue;
     } else if (typeof pattern === 'string') {
-      const meant = corrections(pattern, outDir, base).find((one) => missed.some(matcher(one)));
+      const globs = [pattern, respelled(pattern, names)].flatMap((o) =>
+        corrections(o, outDir, base),
+      );
+      const meant = globs.find((one) => missed.some(matcher(one)));
       if (meant !== undefined) {
         yield `${subject} names no file; write '${pattern === given ? '' : '!'}${meant}'`;
       }
@@ -131,6 +154,14 @@ export function* fileWarnings(
   }
 }
 
+/** Returns the glob for a RegExp in quotes, a bare extension, or names in the wrong case. */
+function respelled(glob: string, names: readonly string[]): string {
+  const parts = new Map(names.flatMap((one) => one.split('/')).map((o) => [o.toLowerCase(), o]));
+  return (/^\^|\$$/.test(glob) ? glob.replace(/^\^|\\|\$$/g, '') : glob)
+    .replace(/^\.\w+$/, '**/*$&')
+    .replace(/[^/]+/g, (part) => parts.get(part.toLowerCase()) ?? part);
+}
+
 /** Returns what a glob would mean as a folder, at any depth, or from outside of `outDir`. */
 function corrections(glob: string, outDir: string, base: string): string[] {
   const partsOf = (text: string): string[] => text.split(/[\\/]/).filter((o) => !/^\.?$/.test(o));
@@ -144,6 +175,12 @@ function corrections(glob: string, outDir: string, base: string): string[] {
     return isMeant ? [rest, `${rest}/**`, `**/${rest}`, `**/${rest}/**`] : [];
   });
 }
+
+/** Shows a pattern for URLs without the user part and the query, which may hold secrets. */
+const showUrl = (pattern: string | RegExp): string =>
+  show(pattern)
+    .replace(/(\/\\?\/)[^/]*@/g, '$1…@')
+    .replace(typeof pattern === 'string' ? /(\?).+(')/ : /(\\\?|\[&?\?&?\]).+(\/)/, '$1…$2');
 
 const show = (pattern: string | RegExp): string =>
   typeof pattern === 'string' ? `'${pattern}'` : String(pattern);
