@@ -193,7 +193,11 @@ async function measure(apps, visited, turns, onProgress) {
     for (const app of visited) Object.assign(app, { visits: [], stoppedAt: performance.now() });
     for (let turn = 0; turn < turns; turn += 1) {
       onProgress(`visit ${turn + 1} of ${turns}`);
-      for (const app of visited) await visit(app, stop);
+      // Reversing the whole list would make its last app wait for its databases to close.
+      for (const count of [ENTRIES, MANY_ENTRIES]) {
+        const alike = visited.filter(({ entries }) => entries === count);
+        for (const app of turn % 2 === 0 ? alike : alike.toReversed()) await visit(app, stop);
+      }
     }
     return (await browser.version()).split('/')[1];
   } finally {
