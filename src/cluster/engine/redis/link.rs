@@ -225,7 +225,10 @@ impl Connector {
     /// Runs a no-op script on a new connection. Like a write, it blocks while writes are paused.
     async fn try_write(&self, server: &Server) -> RedisResult<Value> {
         let mut socket = self.open_one(server).await?;
-        Ok(socket.req_packed_command(cmd("EVAL").arg("return 1").arg(0)).await?)
+        let write = cmd("EVAL").arg("return 1").arg(0).clone();
+        // When a pause ends, this answer may overtake those on the old connection. The next cannot.
+        socket.req_packed_command(&write).await?;
+        Ok(socket.req_packed_command(&write).await?)
     }
 }
 
