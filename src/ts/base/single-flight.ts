@@ -58,8 +58,12 @@ export class Flight<T> {
         stopListening?.();
         stopWaiting?.();
       };
-      const take = (): undefined => void this.result.then(resolve, reject).finally(end);
-      const stopWaiting = this.waiting === 1 ? take() : onSettled(this.result, take);
+      const take = (): void => void this.result.then(resolve, reject).finally(end);
+      // Only the first caller may leave a callback on a run that hangs.
+      const stopWaiting = this.waiting === 1 ? undefined : onSettled(this.result, take);
+      if (stopWaiting === undefined) {
+        take();
+      }
       if (signal?.aborted) {
         abort();
       }
