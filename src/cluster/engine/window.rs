@@ -6,13 +6,12 @@
 //! in order, and are refused when too little of their timeout is left. The window is unlimited
 //! until latency shows that commands queue on the connection.
 //!
-//! A gateway does not know the timeouts of its clients. Its calls have a *budget*, the clients'
-//! default timeout, and the window is sized by that. A call that will exceed its budget is *late*.
-//! Its client may wait longer, so it is refused only in an overload: while calls of several clients
-//! are late, and new ones arrive.
+//! A gateway does not know the timeouts of its clients, so it plans for `max_timeout`. Only when
+//! many clients overload it does it plan for their default timeout, the *budget*. Rising latency
+//! looks like a growing queue, so it first measures which of them it is: see [`Load`].
 
 use std::cell::Cell;
-use std::collections::VecDeque;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -22,8 +21,7 @@ use tokio::time::{Instant, timeout};
 use super::Shared;
 
 tokio::task_local! {
-    /// The running call, and whether it has sent a command.
-    static CALL: (Call, Cell<bool>);
+    static CALL: Cell<Call>;
 }
 
 /// Runs a call for at most `limit`. Commands outside a call, such as checks, bypass the window.
@@ -31,8 +29,7 @@ pub(crate) fn within<F: Future>(
     limit: Duration,
     work: F,
 ) -> impl Future<Output = Result<F::Output, Elapsed>> {
-    let call = Call { began: Instant::now(), limit, budget: limit, client: 0, step: 0 };
-    CALL.scope((call, Cell::new(false)), timeout(limit, work))
+    CALL.scope(Cell::new(Call::new(limit)), timeout(limit, work))
 }
 
 /// Like [`within`], for a call that a gateway makes for the connection numbered `client`.
@@ -41,25 +38,25 @@ pub(crate) fn for_client<F: Future>(
     limit: Duration,
     work: F,
 ) -> impl Future<Output = Result<F::Output, Elapsed>> {
-    let call = Call { began: Instant::now(), limit, budget: limit.min(BUDGET), client, step: 0 };
-    CALL.scope((call, Cell::new(false)), timeout(limit, work))
+    let call = Call { budget: limit.min(BUDGET), client, ..Call::new(limit) };
+    CALL.scope(Cell::new(call), timeout(limit, work))
 }
 
 /// Returns the running call, so that another task can work [`for_call`].
 pub(crate) fn running_call() -> Option<Call> {
-    CALL.try_with(|(call, _)| *call).ok()
+    CALL.try_with(Cell::get).ok()
 }
 
 /// Runs `work` as a part of `call`, so that its commands wait in windows.
 pub(crate) async fn for_call<F: Future>(call: Option<Call>, work: F) -> F::Output {
     match call {
-        Some(call) => CALL.scope((call, Cell::new(false)), work).await,
+        Some(call) => CALL.scope(Cell::new(call), work).await,
         None => work.await,
     }
 }
 
 /// The time that a call has, or one step of it.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 pub(crate) struct Call {
     began: Instant,
     limit: Duration,
@@ -67,13 +64,38 @@ pub(crate) struct Call {
     client: u64,
     /// How many steps of the same length come before it.
     step: u32,
+    has_sent: bool,
 }
 
 impl Call {
+    fn new(limit: Duration) -> Self {
+        Self { began: Instant::now(), limit, budget: limit, client: 0, step: 0, has_sent: false }
+    }
+
+    fn id(self) -> (Instant, u64, u32) {
+        (self.began, self.client, self.step)
+    }
+
     /// Returns step 0 or 1 of a call whose two steps get half of its time each.
     pub(crate) fn half(self, step: u32) -> Self {
-        Self { limit: self.limit / 2, budget: self.budget / 2, step, ..self }
+        let has_sent = self.has_sent || step > 0;
+        Self { limit: self.limit / 2, budget: self.budget / 2, step, has_sent, ..self }
     }
+}
+
+/// The stages in which a gateway recognizes an overload. Other callers stay at the first.
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Load {
+    #[default]
+    Normal,
+    /// Answers to a [`CROWD`] were slow. Commands wait until the connection is empty.
+    Draining,
+    /// One command is sent alone. Unless it is answered by this time, the engine itself is slow.
+    Probing(Instant),
+    /// The delay was a queue. Sizing the window by the budget moves that here, and delays nobody.
+    Queueing,
+    /// The queue outgrew the budget. Late calls are refused until this time.
+    Refusing(Instant),
 }
 
 /// The window of one connection.
@@ -86,24 +108,24 @@ pub(crate) struct Window {
 struct WindowState {
     under_way: u32,
     size: Option<u32>,
-    /// For each waiting command: its call, whether that has sent one before, and where its number
-    /// goes. Dropping the sender refuses it.
-    queue: VecDeque<(Call, bool, oneshot::Sender<u32>)>,
+    load: Load,
+    /// Each waiting command's call, and where its number goes. Dropping the sender refuses it.
+    queue: VecDeque<(Call, oneshot::Sender<u32>)>,
     /// The round trip without a queue, and the last one.
     least: Option<Duration>,
     last: Duration,
-    /// The longest time without any answer, until a command is faster.
+    /// The part of the latency that arose while nothing was answered, and so is no queue.
     silence: Duration,
-    /// When a command last joined the queue, found no room, and ended.
-    queued_at: Option<Instant>,
+    /// When `least` and `silence` were last discarded.
+    doubted_at: Option<Instant>,
+    /// When the queue was last counted, a command found no room, and one ended.
+    counted_at: Option<Instant>,
     full_at: Option<Instant>,
     ended_at: Option<Instant>,
     /// The call that sent the latest command.
-    last_call: Option<Call>,
-    /// The client of the last late call, when that was, and when another client's last was.
-    late_client: u64,
-    late_at: Option<Instant>,
-    other_late_at: Option<Instant>,
+    last_call: Option<(Instant, u64, u32)>,
+    /// The clients of consecutive slow answers, or of refused calls.
+    delayed: HashSet<u64>,
 }
 
 /// A command in the queue.
@@ -133,7 +155,7 @@ impl Window {
         };
         let start = Instant::now();
         let mut permit = Permit { window: self, start, call, number, is_answered: false };
-        CALL.with(|(_, has_sent)| has_sent.set(true));
+        CALL.with(|running| running.set(Call { has_sent: true, ..call }));
         let answer = send().await;
         permit.is_answered = true;
         Some(answer)
@@ -143,62 +165,143 @@ impl Window {
 impl WindowState {
     /// Returns the number of a command of the running call, or queues it if the window is limited.
     fn enter(&mut self, call: Call) -> Result<u32, oneshot::Receiver<u32>> {
-        if self.size.is_none() {
-            (self.under_way, self.last_call) = (self.under_way + 1, Some(call));
+        if self.size.is_none() && self.load == Load::Normal {
+            (self.under_way, self.last_call) = (self.under_way + 1, Some(call.id()));
             return Ok(self.under_way);
         }
-        let (now, (sender, number)) = (Instant::now(), oneshot::channel());
-        self.queue.push_back((call, CALL.with(|(_, has_sent)| has_sent.get()), sender));
-        self.queued_at = Some(now);
-        self.admit(now);
+        let (sender, number) = oneshot::channel();
+        self.queue.push_back((call, sender));
+        self.admit(Instant::now());
         Err(number)
     }
 
     /// Admits or refuses waiting commands until the window is full. If each woke the next, a busy
     /// runtime would pass only one for each round of its tasks.
     fn admit(&mut self, now: Instant) {
-        while let Some((call, has_sent, sender)) = self.queue.pop_front() {
+        self.advance(now);
+        let size = if self.is_measuring() { Some(1) } else { self.size };
+        while let Some((call, sender)) = self.queue.pop_front() {
             // A call's later commands are not refused, since that would waste its earlier work.
-            if self.last_call != Some(call) && self.refuses(call, has_sent, now) {
+            if self.last_call != Some(call.id()) && self.refuses(call, now) {
                 continue;
             }
-            if self.size.is_some_and(|size| self.under_way >= size) {
+            if size.is_some_and(|size| self.under_way >= size) {
                 self.full_at = Some(now);
-                return self.queue.push_front((call, has_sent, sender));
+                return self.queue.push_front((call, sender));
             }
             if sender.send(self.under_way + 1).is_ok() {
-                (self.under_way, self.last_call) = (self.under_way + 1, Some(call));
+                (self.under_way, self.last_call) = (self.under_way + 1, Some(call.id()));
             }
         }
     }
 
-    /// Whether a call would time out, or is late in an overload. Records a late call.
-    fn refuses(&mut self, call: Call, has_sent: bool, now: Instant) -> bool {
+    /// Ends a stage whose time is over.
+    fn advance(&mut self, now: Instant) {
+        match self.load {
+            Load::Draining if self.under_way == 0 => {
+                // Calls wait for the probe too, and have less time to spare if the engine is far.
+                let least = self.least.unwrap_or_default();
+                let longest = if least < SLOW { BUDGET * 3 / 4 } else { BUDGET / 2 };
+                self.begin(Load::Probing(now + (self.last * 3 / 4).min(longest).max(least + SLOW)));
+            }
+            Load::Draining if is_past(self.ended_at, BUDGET, now) => self.begin(Load::Normal),
+            Load::Probing(end) if now > end => self.begin(Load::Normal),
+            Load::Queueing if is_past(self.full_at, BUDGET, now) => self.begin(Load::Normal),
+            Load::Refusing(end) if now > end => self.begin(Load::Queueing),
+            _ => {}
+        }
+    }
+
+    fn is_measuring(&self) -> bool {
+        matches!(self.load, Load::Draining | Load::Probing(_))
+    }
+
+    fn begin(&mut self, load: Load) {
+        (self.load, self.size) = (load, self.size.filter(|_| load != Load::Normal));
+        self.delayed.clear();
+    }
+
+    /// Records a delayed client, and begins `load` if that makes a crowd.
+    fn count_towards(&mut self, load: Load, client: u64) {
+        if self.delayed.insert(client) && self.delayed.len() >= CROWD {
+            self.begin(load);
+        }
+    }
+
+    /// Whether a call would time out, or is late in an overload.
+    fn refuses(&mut self, call: Call, now: Instant) -> bool {
+        let needed = if self.is_measuring() { call.budget } else { self.last * 5 / 4 };
         let exceeds = |span: Duration| {
             let used = (now - call.began).saturating_sub(span * call.step);
-            span.saturating_sub(used) < (self.last * 5 / 4).min(span / 10 * 9)
+            span.saturating_sub(used) < needed.min(span / 10 * 9)
         };
-        if has_sent || !exceeds(self.budget_of(call, now)) {
-            return exceeds(call.limit);
+        if self.load == Load::Queueing && exceeds(call.budget) && self.is_crowded(now) {
+            self.begin(Load::Refusing(now + BUDGET));
         }
-        if self.late_client != call.client {
-            self.other_late_at = self.late_at;
+        if matches!(self.load, Load::Refusing(_)) && !call.has_sent && exceeds(self.span(call)) {
+            self.count_towards(Load::Refusing(now + BUDGET), call.client);
+            return true;
         }
-        (self.late_client, self.late_at) = (call.client, Some(now));
-        let delays_newer = self.queued_at.is_some_and(|at| at - call.began > call.budget / 10);
-        (delays_newer && self.are_several_late(now)) || exceeds(call.limit)
+        // A pause can make an engine seem far. Once calls fail anyway, that is worth a new probe.
+        let may_doubt = call.budget < call.limit && is_past(self.doubted_at, 30 * BUDGET, now);
+        if may_doubt && exceeds(call.limit) {
+            (self.doubted_at, self.silence) = (Some(now), Duration::ZERO);
+            self.least = self.least.min(Some(2 * SLOW));
+        }
+        exceeds(call.limit)
     }
 
-    /// Returns the budget, or half of it in an overload of a gateway with a near engine. Clients
-    /// open another connection after half their timeout, and their own network needs time too.
-    fn budget_of(&self, Call { budget, limit, .. }: Call, now: Instant) -> Duration {
-        let is_near = self.least.is_some_and(|least| least < budget / 8);
-        if budget < limit && is_near && self.are_several_late(now) { budget / 2 } else { budget }
+    /// Whether a crowd, not counting long pipelines, has most of the queue and over 1.5 windows.
+    /// Counting takes time, so the answer is `false` shortly after a count.
+    fn is_crowded(&mut self, now: Instant) -> bool {
+        if !is_past(self.counted_at, SLOW, now) {
+            return false;
+        }
+        self.counted_at = Some(now);
+        let mut counts = HashMap::<u64, usize>::new();
+        for (call, _) in &self.queue {
+            *counts.entry(call.client).or_default() += 1;
+        }
+        let short: usize = counts.values().filter(|it| *it * CROWD / 2 <= self.queue.len()).sum();
+        let size = self.size.unwrap_or(0) as usize;
+        counts.len() >= CROWD && 2 * short > self.queue.len().max(3 * size)
     }
 
-    fn are_several_late(&self, now: Instant) -> bool {
-        self.other_late_at.is_some_and(|at| now - at < BUDGET)
+    /// Returns the time to plan for. Half the budget is better if the engine is near enough, since
+    /// clients open another connection after half their timeout.
+    fn span(&self, call: Call) -> Duration {
+        match self.load {
+            Load::Normal => call.limit,
+            _ if self.least < Some(call.budget / 8) => call.budget / 2,
+            _ => call.budget,
+        }
     }
+
+    /// Learns about the load of a gateway from a command that has ended.
+    fn observe(&mut self, command: &Permit<'_>, now: Instant) {
+        let (took, least) = (now - command.start, self.least.unwrap_or(BUDGET));
+        let gap = self.ended_at.replace(now).map_or(took, |at| now - at);
+        self.silence = took.min(self.silence + if gap > 2 * SLOW { gap } else { Duration::ZERO });
+        // Draining delays calls by a round trip, so a far engine needs a stronger reason.
+        let slow = least.max(self.silence * 5 / 4) + if least < SLOW { SLOW } else { BUDGET };
+        match self.load {
+            Load::Normal if took > slow && least < BUDGET / 2 => {
+                self.count_towards(Load::Draining, command.call.client);
+            }
+            Load::Normal => self.delayed.clear(),
+            Load::Draining => {}
+            Load::Probing(end) if command.is_answered && now <= end => self.begin(Load::Queueing),
+            // The smallest window no longer lowers the latency.
+            _ if command.number.max(self.under_way) <= SIZE_MIN && took > BUDGET / 2 => {
+                self.begin(Load::Normal);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn is_past(since: Option<Instant>, span: Duration, now: Instant) -> bool {
+    since.is_none_or(|at| now - at > span)
 }
 
 impl Drop for Waiter<'_> {
@@ -217,24 +320,25 @@ impl Drop for Permit<'_> {
     fn drop(&mut self) {
         let (now, mut state) = (Instant::now(), self.window.state.lock());
         let (took, Call { limit, budget, .. }) = (now - self.start, self.call);
+        if budget < limit {
+            state.observe(self, now);
+        }
         // Up to `SIZE_MIN` commands do not queue, so their latency is the bare round trip.
         let is_alone = self.number <= SIZE_MIN;
         if self.is_answered && (is_alone || state.least.is_none_or(|least| took < least)) {
             state.least = Some(took);
         }
-        // A queue is answered steadily. After a silence it is the engine that has become slower.
-        let gap = state.ended_at.replace(now).map_or(took, |at| now - at);
-        let may_be_slow = self.is_answered && budget < limit && !state.are_several_late(now);
-        state.silence = if may_be_slow { state.silence.max(gap).min(took) } else { Duration::ZERO };
-        let least = state.least.unwrap_or_default().max(state.silence);
-        let span = state.budget_of(self.call, now);
+        let span = state.span(self.call);
         let fits = (f64::from(self.number) * TARGET * span.div_duration_f64(took)) as u32;
-        state.size = if took > least + (least / 2).clamp(budget / 16, limit / 16) {
-            // Commands beyond their budget are still on the connection, and have to drain.
+        state.size = if took > state.least.unwrap_or_default() + span.max(budget) / 16 {
+            // Commands that have timed out are still on the connection, and have to drain.
             let drained = state.size.unwrap_or(fits).min(fits / 2);
-            Some(if self.is_answered && took <= budget { fits } else { drained }.max(SIZE_MIN))
+            Some(if self.is_answered { fits } else { drained }.max(SIZE_MIN))
+        } else if self.is_answered && state.load != Load::Normal {
+            // One fast command must not let the whole queue onto the connection.
+            state.size.max(Some(2 * self.number))
         } else if self.is_answered {
-            let is_wanted = state.full_at.is_some_and(|at| (now - at) / 2 < budget);
+            let is_wanted = state.full_at.is_some_and(|at| (now - at) / 2 < limit);
             is_wanted.then_some(fits.max(2 * self.number))
         } else {
             state.size
@@ -246,7 +350,11 @@ impl Drop for Permit<'_> {
 
 /// The default timeout of clients, in every release.
 const BUDGET: Duration = Duration::from_secs(1);
-/// The part of its budget that a command should take in a full window.
+/// The delay beyond the round trip from which a gateway suspects a queue.
+const SLOW: Duration = Duration::from_millis(125);
+/// The fewest clients that count as an overload of a gateway.
+const CROWD: usize = 16;
+/// The part of its time that a command should take in a full window.
 const TARGET: f64 = 0.6;
 const SIZE_MIN: u32 = 2;
 
@@ -351,20 +459,21 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_overloaded_gateway_answers_what_fits_within_a_second_and_recovers() {
         // A call every 10 ms fits.
-        let cases: [(usize, Latency); 6] = [
-            (8, |_| 1),
-            (3, |_| 1),
-            (1, |_| 1),
-            (3, |_| 100),
+        let cases: [(usize, Latency, usize); 6] = [
+            (8, |_| 1, 6000),
+            (3, |_| 1, 2000),
+            (1, |_| 1, 4000),
+            (3, |_| 100, 3000),
             // The engine pauses at the start of the overload, or during it.
-            (3, |now| 1200_u64.saturating_sub(now)),
-            (3, |now| if now < 2000 { 1 } else { 3500_u64.saturating_sub(now) }),
+            (3, |now| 1200_u64.saturating_sub(now), 13_000),
+            (3, |now| if now < 2000 { 1 } else { 3500_u64.saturating_sub(now) }, 5000),
         ];
-        for (case, (gap, latency)) in cases.into_iter().enumerate() {
-            let times = (0..12_000).step_by(gap).chain((12_000..15_000).step_by(20));
-            let calls = Gateway::new(10, latency).calls(500, times).await;
+        for (case, (gap, latency, settled)) in cases.into_iter().enumerate() {
+            let end = settled + 3000;
+            let times = (0..end).step_by(gap).chain((end..end + 3000).step_by(20));
+            let calls = Gateway::new(10, latency).calls(500, times.map(|at| at as u64)).await;
             let in_time =
-                count_within(if case < 4 { 500 } else { 1000 }, &calls[9000 / gap..12_000 / gap]);
+                count_within(if case < 4 { 500 } else { 1000 }, &calls[settled / gap..end / gap]);
             assert!(in_time >= 270, "{in_time} of 300 in case {case}");
             assert_eq!(count_within(1000, &calls[calls.len() - 100..]), 100, "1 s after {case}");
         }
@@ -372,7 +481,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_gateway_refuses_no_call_because_its_engine_is_slow() {
-        let latencies: [Latency; 5] = [
+        let latencies: [Latency; 11] = [
+            |now| (5 + now / 5).min(800),
+            |now| (5 + now / 20).min(800),
+            |now| (5 + now / 3).min(1500),
+            |now| (5 + now / 5).min(2500),
+            |now| 5 + (now % 4000).min(4000 - now % 4000) / 2,
+            |now| [5, 600, 600, 1200][(now as usize / 1000).min(3)],
             |_| 2000,
             |now| 1200 + now % 250,
             |now| if now < 2000 { 100 } else { 800 },
@@ -380,9 +495,45 @@ mod tests {
             |now| if now < 2000 { 50 } else { 5000_u64.saturating_sub(now) + 50 },
         ];
         for (link, latency) in latencies.into_iter().enumerate() {
-            let calls = Gateway::new(0, latency).calls(50, (0..10_000).step_by(10)).await;
-            assert_eq!(count_within(5000, &calls), 1000, "link {link}");
+            for (clients, gap) in [(9, 20), (50, 20), (500, 10)] {
+                let times = (0..16_000).step_by(gap);
+                let calls = Gateway::new(0, latency).calls(clients, times).await;
+                let in_time = count_within(if link < 2 { 1000 } else { 5000 }, &calls);
+                assert_eq!(in_time, calls.len(), "link {link}, {clients} clients");
+            }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pipelines_beside_light_clients_are_no_overload() {
+        for (pipelines, depth, rounds) in [(1, 256, 6), (2, 256, 3), (1, 400, 1)] {
+            for clients in [9, 500] {
+                let gateway = &Gateway::new(5, |_| 1);
+                let bulk = (0..pipelines * depth).map(async |number| {
+                    for _ in 0..rounds {
+                        gateway.call(1000 + number % pipelines, 500, 1).await?;
+                    }
+                    Some(())
+                });
+                let light = gateway.calls(clients, (0..9000).step_by(50));
+                let (bulk, light) = tokio::join!(join_all(bulk), light);
+                assert!(bulk.iter().all(Option::is_some), "{pipelines} beside {clients}");
+                assert_eq!(count_within(5000, &light), 180, "{clients} beside {pipelines}");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_overload_refuses_no_call_that_another_task_continues() {
+        let window = Window::default();
+        window.state.lock().last = SLOW;
+        window.state.lock().load = Load::Refusing(Instant::now() + 5 * BUDGET);
+        let send = |step| for_call(running_call().map(|it| it.half(step)), window.run(async || 7));
+        let late = async {
+            tokio::time::sleep(2 * BUDGET).await;
+            [send(0).await, send(1).await]
+        };
+        assert_eq!(for_client(1, 5 * BUDGET, late).await, Ok([None, Some(7)]));
     }
 
     #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ use crate::cluster::engine::gateway::decide;
 use crate::cluster::engine::header::{
     HEADER_BYTES, LONG, PLAIN_BYTES_MAX, VersionGenerator, decode, has_header,
 };
-use crate::cluster::engine::window::for_client;
+use crate::cluster::engine::window::{OVERLOADED, for_client};
 use crate::cluster::engine::{
     EngineError, EngineInfo, EngineResult, EntryStore, StoredEntry, WriteCondition, wall_ms,
 };
@@ -448,7 +448,11 @@ impl Engine {
             return info.clone();
         }
         let info = self.store.info().await.map(Rc::new);
-        last.insert((Instant::now(), info)).1.clone()
+        // A refusal is about this call's age, so younger handshakes ask for themselves.
+        if !info.as_ref().is_err_and(|error| error.text.contains(OVERLOADED)) {
+            *last = Some((Instant::now(), info.clone()));
+        }
+        info
     }
 
     /// Returns the text of `INFO`.
