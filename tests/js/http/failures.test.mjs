@@ -146,6 +146,13 @@ async function search(device, random, log) {
   }
 }
 
+// After a kill the journal may have both, and only the body of the second.
+test('of two responses of one millisecond, the second is the newer', async () => {
+  const { isNewer, newId } = await loadSource('http/storage/record.ts');
+  const records = Array.from({ length: 50 }, () => ({ receivedAt: 1, id: newId('key', 1) }));
+  assert.ok(records.slice(1).every((record, at) => isNewer(record, records[at])));
+});
+
 const deviceTest = (kind, name, work) =>
   virtualTest(`${kind}: ${name}`, (t) => onDevice(kind, (device) => work(device, t)));
 

@@ -86,13 +86,16 @@ export function urlOf(key: string): string {
   return key.slice(key.indexOf('\n') + 1);
 }
 
+/** The end of the last name. It starts at random, and always has ten digits in base 36. */
+let serial: number | undefined;
+
 /**
  * Returns a unique name for a body, safe in URLs and file names. It contains the time of the
- * request: see {@link requestTimeOf}.
+ * request: see {@link requestTimeOf}. Within a millisecond, later names sort last for `isNewer`.
  */
 export function newId(key: string, askedAt: number): string {
-  const random = Math.floor(Math.random() * 2 ** 48).toString(36);
-  return `${hashOfKey(key)}-${askedAt.toString(36)}-${random}`;
+  serial = (serial ?? Math.floor((1 + Math.random()) * 2 ** 48)) + 1;
+  return `${hashOfKey(key)}-${askedAt.toString(36)}-${serial.toString(36)}`;
 }
 
 /** Returns the start of the names of a key's bodies. It is stored, so it has to stay FNV-1a. */
