@@ -3,6 +3,15 @@ import { readFileSync } from 'node:fs';
 
 import { defineConfig } from 'vitepress';
 
+/** Marks the head of each table of rare cases. On a phone, own.css stacks its cells. */
+function markCases({ tokens }) {
+  tokens.forEach((token, at) => {
+    // A row is followed by three tokens for each cell.
+    const heads = [3, 9].map((offset) => tokens[at + offset]?.content).join();
+    if (token.type === 'thead_open' && heads === 'When,What to do') token.attrSet('class', 'cases');
+  });
+}
+
 /** Makes the anchors that the repository's own view of Markdown makes. */
 function slugify(text) {
   return text
@@ -39,6 +48,7 @@ export default defineConfig({
     anchor: { slugify },
     toc: { slugify },
     headers: { slugify },
+    config: (parser) => parser.core.ruler.push('cases', markCases),
   },
   themeConfig: {
     outline: [2, 3],
