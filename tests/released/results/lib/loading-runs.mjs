@@ -39,6 +39,12 @@ export const SUBJECTS = {
     const cache = new DistributedCache({ ...options, nodes: [{ id: 'n', address: port1 }] });
     await cache.connect();
     await warm(cache);
+    // 0.3.0 always lost a client's first value whose loader adds a tag, and the stale one with it.
+    // The changelog names that fault, so programs begin after such a load. 0.2.0 has no tags.
+    if ('invalidateTags' in cache) {
+      await cache.getOrSet('first', ({ setOptions }) => (setOptions({ tags: ['first'] }), 1));
+      cache.resetStats();
+    }
     return [cache, node, { [Symbol.asyncDispose]: () => port1.close() }];
   },
   async 'cluster namespace'(load, options) {
@@ -139,7 +145,11 @@ class Run {
 
   #loadMany({ id, loader }, keys, { signal, of }) {
     this.#note(`loader ${id}`, [...keys]);
-    signal.addEventListener('abort', () => this.#note(`signal ${id}`, nameOf(signal.reason)));
+    signal.addEventListener('abort', () => {
+      // In a cluster it has the reason of the key whose replies came first, which is a race.
+      const isOfAKey = () => keys.some((key) => of(key).signal.reason === signal.reason);
+      this.#note(`signal ${id}`, 'connect' in this.#cache ? isOfAKey() : nameOf(signal.reason));
+    });
     for (const key of keys) {
       this.#use(id, loader.values.find((one) => one.key === key) ?? {}, of(key));
     }
