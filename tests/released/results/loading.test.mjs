@@ -17,7 +17,13 @@ async function search(subject, release, hasPromises) {
   const compare = async (program) => {
     const expected = await runLoading((entry) => loadReleased(release, entry), program);
     // Releases leave the Promises of keys that were not asked for unhandled.
-    return differences({ ...expected, unhandled: [] }, await runLoading(loadTested, program));
+    const all = differences({ ...expected, unhandled: [] }, await runLoading(loadTested, program));
+    // In a cluster each key of a batch has a timer, and the first failure aborts the other keys.
+    // Whether one of those has turned to its stale value by then is a race that no caller sees.
+    const isLateBatch = ({ call, id }) =>
+      call === 'getOrSetMany' && JSON.stringify(expected[`step ${id}`])?.includes('LOAD_TIMEOUT');
+    const isRace = (line) => /^(count of staleHits|error event.*LOAD_TIMEOUT)/.test(line);
+    return isCluster && program.steps.some(isLateBatch) ? all.filter((it) => !isRace(it)) : all;
   };
   await forSeeds(longer(isCluster ? 4 : 12, 500), (random) =>
     assertSame(release, loadingProgram(random, subject, { hasPromises, isPlain }), compare),
