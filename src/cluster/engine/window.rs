@@ -530,7 +530,7 @@ mod tests {
         window.state.lock().load = Load::Refusing(Instant::now() + 5 * BUDGET);
         let send = |step| for_call(running_call().map(|it| it.half(step)), window.run(async || 7));
         let late = async {
-            tokio::time::sleep(2 * BUDGET).await;
+            sleep_until(Instant::now() + 2 * BUDGET).await;
             [send(0).await, send(1).await]
         };
         assert_eq!(for_client(1, 5 * BUDGET, late).await, Ok([None, Some(7)]));
