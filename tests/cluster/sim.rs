@@ -201,7 +201,7 @@ fn the_memory_of_forgotten_keys_costs_little() {
 #[test]
 fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
     use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};
-    let reads = longer(4_000, 60_000);
+    let reads = longer(12_000, 60_000);
     let disagreements = |policy| {
         let run = |down| at_capacity((policy, Load::Zipf(0.9)), Rules::ALL, reads, down);
         let Cost { hit_rate, requests, stats } = run(None);
