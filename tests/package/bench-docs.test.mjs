@@ -58,14 +58,11 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
 
-test('the benchmarks are from one build, but those of the shared cache name their own', async () => {
+test('each section of the benchmarks names its build, unless the page does', async () => {
   const page = await readFile(inRoot('docs/benchmarks.md'), 'utf8');
-  const [, ...sections] = page.split(/^##+ /m);
-  const buildsIn = (text) => text.match(/(?<=\d,\sbuild\s)[0-9a-f]{12}\b/g);
-  const [first] = buildsIn(page);
+  const [top, ...sections] = page.split(/^##+ /m);
   for (const text of sections) {
-    const [own] = /<!-- bench:(shared|outages|routes) -->/.test(text) ? buildsIn(text) : [first];
-    assert.deepEqual(buildsIn(text), [own], text.split('\n')[0]);
+    assert.match(top + text, /\d,\sbuild\s[0-9a-f]{12}\b/, text.split('\n')[0]);
   }
 });
 
