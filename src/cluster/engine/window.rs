@@ -88,13 +88,13 @@ impl Call {
 enum Load {
     #[default]
     Normal,
-    /// Answers to a [`CROWD`] were slow. Commands wait until the connection is empty.
+    /// Answers to a [`CROWD`] were slow. Commands wait until none queues on the connection.
     Draining,
-    /// One command is sent alone. Unless it is answered by this time, the engine itself is slow.
-    Probing(Instant),
+    /// The window is the smallest. Without a `fast` answer by `end`, the engine itself is slow.
+    Probing { fast: Duration, end: Instant },
     /// The delay was a queue. Sizing the window by the budget moves that here, and delays nobody.
     Queueing,
-    /// The queue outgrew the budget. Late calls are refused until this time.
+    /// The queue outgrew the budget, and another probe was fast. Until then late calls are refused.
     Refusing(Instant),
 }
 
@@ -109,6 +109,10 @@ struct WindowState {
     under_way: u32,
     size: Option<u32>,
     load: Load,
+    /// Whether the queue has outgrown the budget, so that a fast probe begins [`Load::Refusing`].
+    is_late: bool,
+    /// The most commands in flight since the last probe.
+    peak: u32,
     /// Each waiting command's call, and where its number goes. Dropping the sender refuses it.
     queue: VecDeque<(Call, oneshot::Sender<u32>)>,
     /// The round trip without a queue, and the last one.
@@ -124,7 +128,7 @@ struct WindowState {
     ended_at: Option<Instant>,
     /// The call that sent the latest command.
     last_call: Option<(Instant, u64, u32)>,
-    /// The clients of consecutive slow answers, or of refused calls.
+    /// The clients of consecutive slow answers, of calls that came late, or of refused ones.
     delayed: HashSet<u64>,
 }
 
@@ -151,7 +155,7 @@ impl Window {
         let entered = self.state.lock().enter(call);
         let number = match entered {
             Ok(number) => number,
-            Err(number) => (&mut Waiter { window: self, number }.number).await.ok()?,
+            Err(number) => Waiter { window: self, number }.admitted(call).await?,
         };
         let start = Instant::now();
         let mut permit = Permit { window: self, start, call, number, is_answered: false };
@@ -169,9 +173,13 @@ impl WindowState {
             (self.under_way, self.last_call) = (self.under_way + 1, Some(call.id()));
             return Ok(self.under_way);
         }
-        let (sender, number) = oneshot::channel();
+        let ((sender, number), now) = (oneshot::channel(), Instant::now());
+        // A client's calls for one key run in turn, so their queue can stand before the window.
+        if self.load == Load::Queueing && !call.has_sent && now - call.began + self.last > BUDGET {
+            self.delayed.insert(call.client);
+        }
         self.queue.push_back((call, sender));
-        self.admit(Instant::now());
+        self.admit(now);
         Err(number)
     }
 
@@ -179,7 +187,7 @@ impl WindowState {
     /// runtime would pass only one for each round of its tasks.
     fn admit(&mut self, now: Instant) {
         self.advance(now);
-        let size = if self.is_measuring() { Some(1) } else { self.size };
+        let size = if self.is_measuring() { Some(SIZE_MIN) } else { self.size };
         while let Some((call, sender)) = self.queue.pop_front() {
             // A call's later commands are not refused, since that would waste its earlier work.
             if self.last_call != Some(call.id()) && self.refuses(call, now) {
@@ -198,26 +206,34 @@ impl WindowState {
     /// Ends a stage whose time is over.
     fn advance(&mut self, now: Instant) {
         match self.load {
-            Load::Draining if self.under_way == 0 => {
-                // Calls wait for the probe too, and have less time to spare if the engine is far.
-                let least = self.least.unwrap_or_default();
-                let longest = if least < SLOW { BUDGET * 3 / 4 } else { BUDGET / 2 };
-                self.begin(Load::Probing(now + (self.last * 3 / 4).min(longest).max(least + SLOW)));
-            }
+            Load::Draining if self.under_way < SIZE_MIN => self.begin(self.probe(now)),
             Load::Draining if is_past(self.ended_at, BUDGET, now) => self.begin(Load::Normal),
-            Load::Probing(end) if now > end => self.begin(Load::Normal),
+            Load::Probing { end, .. } if now > end => self.begin(Load::Normal),
             Load::Queueing if is_past(self.full_at, BUDGET, now) => self.begin(Load::Normal),
             Load::Refusing(end) if now > end => self.begin(Load::Queueing),
             _ => {}
         }
     }
 
+    fn probe(&self, now: Instant) -> Load {
+        let least = self.least.unwrap_or_default();
+        if self.is_late {
+            // The waiting calls have missed the budget anyway, so there is time to outlast a stall.
+            return Load::Probing { fast: least + SLOW, end: now + BUDGET };
+        }
+        // Calls wait for the probe too, and have less time to spare if the engine is far.
+        let longest = if least < SLOW { BUDGET * 3 / 4 } else { BUDGET / 2 };
+        let fast = (self.last * 3 / 4).min(longest).max(least + SLOW);
+        Load::Probing { fast, end: now + fast }
+    }
+
     fn is_measuring(&self) -> bool {
-        matches!(self.load, Load::Draining | Load::Probing(_))
+        matches!(self.load, Load::Draining | Load::Probing { .. })
     }
 
     fn begin(&mut self, load: Load) {
         (self.load, self.size) = (load, self.size.filter(|_| load != Load::Normal));
+        self.is_late &= !matches!(load, Load::Normal | Load::Queueing);
         self.delayed.clear();
     }
 
@@ -230,20 +246,24 @@ impl WindowState {
 
     /// Whether a call would time out, or is late in an overload.
     fn refuses(&mut self, call: Call, now: Instant) -> bool {
-        let needed = if self.is_measuring() { call.budget } else { self.last * 5 / 4 };
+        let needed =
+            (self.last * 5 / 4).min(if self.is_measuring() { call.budget } else { call.limit });
         let exceeds = |span: Duration| {
             let used = (now - call.began).saturating_sub(span * call.step);
             span.saturating_sub(used) < needed.min(span / 10 * 9)
         };
         if self.load == Load::Queueing && exceeds(call.budget) && self.is_crowded(now) {
-            self.begin(Load::Refusing(now + BUDGET));
+            // The engine may have become slow since the last probe.
+            self.is_late = true;
+            self.begin(Load::Draining);
         }
         if matches!(self.load, Load::Refusing(_)) && !call.has_sent && exceeds(self.span(call)) {
             self.count_towards(Load::Refusing(now + BUDGET), call.client);
             return true;
         }
         // A pause can make an engine seem far. Once calls fail anyway, that is worth a new probe.
-        let may_doubt = call.budget < call.limit && is_past(self.doubted_at, 30 * BUDGET, now);
+        let rest = (15 * self.least.unwrap_or_default()).max(BUDGET);
+        let may_doubt = call.budget < call.limit && is_past(self.doubted_at, rest, now);
         if may_doubt && exceeds(call.limit) {
             (self.doubted_at, self.silence) = (Some(now), Duration::ZERO);
             self.least = self.least.min(Some(2 * SLOW));
@@ -251,10 +271,12 @@ impl WindowState {
         exceeds(call.limit)
     }
 
-    /// Whether a crowd, not counting long pipelines, has most of the queue and over 1.5 windows.
-    /// Counting takes time, so the answer is `false` shortly after a count.
+    /// Whether a crowd came late, or has most of the queue and over 1.5 windows without long
+    /// pipelines. Counting takes time, so the answer is `false` shortly after a count.
     fn is_crowded(&mut self, now: Instant) -> bool {
-        if !is_past(self.counted_at, SLOW, now) {
+        let has_room = self.last <= self.least.unwrap_or_default() + SLOW / 2;
+        let is_paused = is_past(self.ended_at, 2 * SLOW, now);
+        if has_room || is_paused || !is_past(self.counted_at, SLOW, now) {
             return false;
         }
         self.counted_at = Some(now);
@@ -264,7 +286,8 @@ impl WindowState {
         }
         let short: usize = counts.values().filter(|it| *it * CROWD / 2 <= self.queue.len()).sum();
         let size = self.size.unwrap_or(0) as usize;
-        counts.len() >= CROWD && 2 * short > self.queue.len().max(3 * size)
+        self.delayed.len() >= CROWD.max(self.queue.len() / 2)
+            || counts.len() >= CROWD && 2 * short > self.queue.len().max(3 * size)
     }
 
     /// Returns the time to plan for. Half the budget is better if the engine is near enough, since
@@ -281,7 +304,11 @@ impl WindowState {
     fn observe(&mut self, command: &Permit<'_>, now: Instant) {
         let (took, least) = (now - command.start, self.least.unwrap_or(BUDGET));
         let gap = self.ended_at.replace(now).map_or(took, |at| now - at);
-        self.silence = took.min(self.silence + if gap > 2 * SLOW { gap } else { Duration::ZERO });
+        if gap > 2 * SLOW {
+            // What has piled up in a pause gets a moment to leave before it is counted.
+            (self.silence, self.counted_at) = (self.silence + gap, Some(now));
+        }
+        (self.silence, self.peak) = (self.silence.min(took), self.peak.max(command.number));
         // Draining delays calls by a round trip, so a far engine needs a stronger reason.
         let slow = least.max(self.silence * 5 / 4) + if least < SLOW { SLOW } else { BUDGET };
         match self.load {
@@ -290,7 +317,22 @@ impl WindowState {
             }
             Load::Normal => self.delayed.clear(),
             Load::Draining => {}
-            Load::Probing(end) if command.is_answered && now <= end => self.begin(Load::Queueing),
+            Load::Probing { fast, .. } if command.is_answered && took <= fast => {
+                self.peak = 0;
+                self.begin(if self.is_late {
+                    Load::Refusing(now + BUDGET)
+                } else {
+                    Load::Queueing
+                });
+            }
+            Load::Probing { .. } => {}
+            // The window has halved without reaching its target, so the delay may be no queue.
+            Load::Refusing(_)
+                if 2 * command.number < self.peak
+                    && took > self.span(command.call).mul_f64(TARGET) =>
+            {
+                self.begin(Load::Draining);
+            }
             // The smallest window no longer lowers the latency.
             _ if command.number.max(self.under_way) <= SIZE_MIN && took > BUDGET / 2 => {
                 self.begin(Load::Normal);
@@ -302,6 +344,20 @@ impl WindowState {
 
 fn is_past(since: Option<Instant>, span: Duration, now: Instant) -> bool {
     since.is_none_or(|at| now - at > span)
+}
+
+impl Waiter<'_> {
+    /// Waits for the number of the command; `None` if it is refused.
+    async fn admitted(mut self, call: Call) -> Option<u32> {
+        // The stages of a gateway end by time, also while no command begins or ends.
+        let period = if call.budget < call.limit { SLOW } else { Duration::MAX };
+        loop {
+            match timeout(period, &mut self.number).await {
+                Ok(number) => return number.ok(),
+                Err(_) => self.window.state.lock().admit(Instant::now()),
+            }
+        }
+    }
 }
 
 impl Drop for Waiter<'_> {
@@ -365,7 +421,7 @@ pub(crate) const OVERLOADED: &str =
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use futures::future::join_all;
+    use futures::future::{OptionFuture, join_all};
     use tokio::time::sleep_until;
 
     use super::*;
@@ -419,12 +475,15 @@ mod tests {
         /// The work of one command.
         work: u64,
         latency: Latency,
+        /// The lock of each client that has only one key.
+        keys: Vec<tokio::sync::Mutex<()>>,
     }
 
     impl Gateway {
         fn new(work: u64, latency: Latency) -> Self {
             let start = Instant::now();
-            Self { window: Window::default(), start, free_at: Cell::new(start), work, latency }
+            let (window, free_at) = (Window::default(), Cell::new(start));
+            Self { window, start, free_at, work, latency, keys: Vec::new() }
         }
 
         /// Makes a call of `steps` commands in turn. Returns how long it took, unless it failed.
@@ -437,6 +496,8 @@ mod tests {
             };
             sleep_until(self.start + ms(at)).await;
             let work = async {
+                let key = self.keys.get(client as usize).map(tokio::sync::Mutex::lock);
+                let _lock = OptionFuture::from(key).await;
                 for _ in 0..steps {
                     self.window.run(send).await?;
                 }
@@ -480,6 +541,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn calls_that_queue_for_their_keys_count_towards_an_overload() {
+        for clients in [20, 40, 80, 500] {
+            let mut gateway = Gateway::new(10, |_| 1);
+            gateway.keys.resize_with(clients, Default::default);
+            let times = (0..6000).step_by(3).chain((6000..9000).step_by(20));
+            let calls = gateway.calls(clients as u64, times).await;
+            let in_time = count_within(1000, &calls[1000..2000]);
+            assert!(in_time >= 270, "{in_time} of 300 with {clients} clients");
+            assert_eq!(count_within(1000, &calls[2050..]), 100, "1 s after {clients} clients");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_gateway_refuses_no_call_because_its_engine_is_slow() {
         let latencies: [Latency; 11] = [
             |now| (5 + now / 5).min(800),
@@ -501,6 +575,45 @@ mod tests {
                 let in_time = count_within(if link < 2 { 1000 } else { 5000 }, &calls);
                 assert_eq!(in_time, calls.len(), "link {link}, {clients} clients");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_fast_probe_does_not_vouch_for_an_engine_that_becomes_slow() {
+        // A short pause looks like a queue.
+        let latencies: [Latency; 4] = [
+            |now| if now < 1500 { paused(now, 1000..1230) } else { 290 },
+            |now| if now < 1500 { paused(now, 1000..1230) } else { 400 },
+            |now| paused(now, 1000..1230).max(paused(now, 1500..3500)),
+            |now| match now {
+                ..1240 => 40 + paused(now, 1000..1230),
+                1240..2000 => 900,
+                _ => 400,
+            },
+        ];
+        for (link, latency) in latencies.into_iter().enumerate() {
+            let calls = Gateway::new(0, latency).calls(500, (0..8000).step_by(4)).await;
+            assert_eq!(count_within(5000, &calls), 2000, "link {link}");
+        }
+
+        let gateway = Gateway::new(3, |now| if now < 3000 { 1 } else { 400 });
+        let calls = gateway.calls(500, (0..3000).chain((3000..10_000).step_by(5))).await;
+        assert_eq!(count_within(5000, &calls[3400..]), 1000, "from 2 s after an overload");
+    }
+
+    /// Returns the latency of a near engine that pauses.
+    fn paused(now: u64, pause: std::ops::Range<u64>) -> u64 {
+        20 + if pause.contains(&now) { pause.end - now } else { 0 }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn commands_without_an_answer_do_not_hold_up_a_measurement() {
+        for (lost, longest) in [(1, 50), (3, 1200)] {
+            let gateway =
+                Gateway::new(0, |now| if now < 20 { 9000 } else { paused(now, 100..300) });
+            let times = [vec![0; lost], vec![90], vec![100; CROWD], vec![400]].concat();
+            let calls = gateway.calls(500, times.into_iter()).await;
+            assert_eq!(count_within(longest, &calls[calls.len() - 1..]), 1, "{lost} lost");
         }
     }
 
