@@ -28,6 +28,8 @@ const FULL_SIZES = [SIZE, 1_000];
 /** The files of an app that are not lazy chunks: two pages and two scripts. */
 const OTHER_FILES = 4;
 const TURNS_A_ROUND = 4;
+/** A first hit shares the cores with its loading page, so its time varies more than the others. */
+const VISITS_A_TURN = 3;
 const WARM_HITS = 20;
 /** Time for a worker to end, or to finish what it does at its start. */
 const QUIET_MS = 60;
@@ -191,8 +193,8 @@ async function measure(apps, visited, turns, onProgress) {
     const stop = () => session.send('ServiceWorker.stopAllWorkers').then(() => pause(QUIET_MS));
     await stop();
     for (const app of visited) Object.assign(app, { visits: [], stoppedAt: performance.now() });
-    for (let turn = 0; turn < turns; turn += 1) {
-      onProgress(`visit ${turn + 1} of ${turns}`);
+    for (let turn = 0; turn < turns * VISITS_A_TURN; turn += 1) {
+      onProgress(`visit ${turn + 1} of ${turns * VISITS_A_TURN}`);
       // Reversing the whole list would make its last app wait for its databases to close.
       for (const count of [ENTRIES, MANY_ENTRIES]) {
         const alike = visited.filter(({ entries }) => entries === count);

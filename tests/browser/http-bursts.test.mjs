@@ -65,3 +65,31 @@ test('the request after a reload gets the new response, from a worker and in a p
   assert.equal(new Set(pairs.map(([first]) => first)).size, 8, 'each refresh is another response');
   for (const [refreshed, next] of pairs) assert.equal(next, refreshed);
 });
+
+test('a pause empties the journal of a burst, and the next start finds all responses', async () => {
+  const page = await browser.newPage();
+  await page.goto(site.url);
+  await page.evaluate(() => globalThis.started);
+  const urls = Array.from({ length: 40 }, (_, at) => `${site.url}/burst/${at}`);
+  const bodies = await page.evaluate(async (urls) => {
+    const { CacheFirst, CacheOnly, createCache } = globalThis.http;
+    const resultOf = (request) =>
+      new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const readAll = async (strategy) => {
+      const cache = createCache({ name: 'burst' });
+      const fetched = cache.fetch(async ({ url }) => new Response(url), strategy);
+      const texts = await Promise.all(urls.map(async (url) => (await fetched(url)).text()));
+      await cache.settled();
+      return texts;
+    };
+    await readAll(new CacheFirst());
+    const database = await resultOf(indexedDB.open('tidecache/burst/default'));
+    const end = Date.now() + 20_000;
+    while (await resultOf(database.transaction('journal').objectStore('journal').count())) {
+      if (Date.now() > end) throw new Error('the journal keeps its entries');
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+    return readAll(new CacheOnly());
+  }, urls);
+  assert.deepEqual(bodies, urls);
+});

@@ -87,7 +87,7 @@ export class BrowserStore implements ResponseStore {
 
   async maintain(records: readonly StoredRecord[], hints: string | undefined): Promise<void> {
     const before = this.#sweepBefore;
-    // Both steps would create again what a program has deleted.
+    // These steps would create again what a program has deleted.
     if ((hints !== undefined || before > 0) && !(await this.isDeleted())) {
       this.#sweepBefore = 0;
       await (hints !== undefined && this.#journal?.writeHints(hints));
@@ -95,6 +95,8 @@ export class BrowserStore implements ResponseStore {
       const sweep = (cache: Cache, request: Request) =>
         requestTimeOf({ id: idOf(request) }) > before || cache.delete(request);
       await (before > 0 && this.#forOthers(records, sweep));
+      // The next start reads a record of the snapshot several times faster than an entry.
+      await this.#journal?.compactBeyond(Math.max(IDLE_JOURNAL_MAX, records.length / 8));
     }
   }
 
@@ -211,8 +213,9 @@ function wrapped(body: BodyInit, record: StoredRecord): Response {
   return new Response(body, { headers });
 }
 
-/** A snapshot is made when the journal has more entries. */
+/** A snapshot is made when the journal has more entries: at once, or in a pause. */
 const JOURNAL_MAX = 256;
+const IDLE_JOURNAL_MAX = 32;
 
 interface Snapshot {
   /** Number of the last journal entry in the snapshot. */
@@ -306,7 +309,8 @@ class Journal {
       addAll(transaction, entriesFor(kept));
       return kept;
     });
-    await this.#grow(written.length);
+    this.#length += written.length;
+    await this.compactBeyond(JOURNAL_MAX);
     return written;
   }
 
@@ -315,7 +319,16 @@ class Journal {
     await this.#transact('readwrite', (transaction) => {
       addAll(transaction, entries);
     });
-    await this.#grow(entries.length);
+    this.#length += entries.length;
+    await this.compactBeyond(JOURNAL_MAX);
+  }
+
+  /** Compacts a journal of more than `length` entries. */
+  async compactBeyond(length: number): Promise<void> {
+    if (this.#length > length) {
+      // The entries are stored already; a later call tries again.
+      await this.compact().catch(() => undefined);
+    }
   }
 
   /** Replaces snapshot and journal by a new snapshot, without removed records. */
@@ -348,15 +361,6 @@ class Journal {
       isLate = true;
       this.#database.close();
     });
-  }
-
-  /** Counts new entries, and compacts a long journal. */
-  async #grow(count: number): Promise<void> {
-    this.#length += count;
-    if (this.#length > JOURNAL_MAX) {
-      // The entries are stored already; a later call tries again.
-      await this.compact().catch(() => undefined);
-    }
   }
 }
 

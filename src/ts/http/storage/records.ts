@@ -59,7 +59,8 @@ export class Records<R extends Variant> {
 
   /** Returns the record that is now in the slot of `record`. */
   current(record: R): R | undefined {
-    return this.#bySlot.get(slotOf(record));
+    // Opening a store asks this for each record, and most are the first of their key.
+    return this.has(record.key) ? this.#bySlot.get(slotOf(record)) : undefined;
   }
 
   /** Whether a key has a record. */
@@ -101,8 +102,10 @@ export class Records<R extends Variant> {
   add(record: R, weight: number): { stored: boolean; evicted: R[] } {
     const slot = slotOf(record);
     const { stored, victims } = this.#index.put(slot, weight);
-    const evicted = this.#unlink(victims);
-    this.#unlink([slot]);
+    const evicted = victims.length > 0 ? this.#unlink(victims) : [];
+    if (this.#bySlot.has(slot)) {
+      this.#unlink([slot]);
+    }
     if (stored) {
       this.#link(slot, record);
     }
@@ -164,7 +167,7 @@ export class Records<R extends Variant> {
     this.#byKey.set(record.key, variants);
     (record.part ? parts : whole).add(record);
     // Old values are dropped, because each lookup tries all of them.
-    if (varies.add(this.#varyOf(record)).size > 2 * this.count(record.key) + 8) {
+    if (varies.add(this.#varyOf(record)).size > 2 * (whole.size + parts.size) + 8) {
       varies.clear();
       [...whole, ...parts].forEach((one) => varies.add(this.#varyOf(one)));
     }

@@ -70,6 +70,9 @@ export function isRemoved(
   record: StoredRecord,
   isNew = false,
 ): boolean {
+  if (removals.length === 0) {
+    return false;
+  }
   const hasOverflowed = isNew && removals.length === REMEMBERED_MAX;
   const requestedAt = requestTimeOf(record);
   return removals.some(
