@@ -181,7 +181,7 @@ export function statusText(status: number): string {
 /** Returns the message for a TTL above the limit of nodes. */
 export const ttlTooLong = (maxTtlMs: number): string =>
   `the ttl is longer than the nodes allow: ${maxTtlMs} ms; start them with a longer --max-ttl ` +
-  '(CacheNode: maxTtl)';
+  '(CacheNode: maxTtl; redisNode: maxTtl and a higher epoch)';
 
 function hasOtherNodes({ reason }: NodeCause): boolean {
   return reason?.startsWith(NODES_DIFFER) === true;
