@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { until } from '../lib/wait.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { startHttpSite } from './lib/http-site.mjs';
 
@@ -71,25 +72,21 @@ test('a pause empties the journal of a burst, and the next start finds all respo
   await page.goto(site.url);
   await page.evaluate(() => globalThis.started);
   const urls = Array.from({ length: 40 }, (_, at) => `${site.url}/burst/${at}`);
-  const bodies = await page.evaluate(async (urls) => {
-    const { CacheFirst, CacheOnly, createCache } = globalThis.http;
+  const readAll = async ([strategy, urls]) => {
+    const { http } = globalThis;
+    const cache = http.createCache({ name: 'burst' });
+    const fetched = cache.fetch(async ({ url }) => new Response(url), new http[strategy]());
+    const texts = await Promise.all(urls.map(async (url) => (await fetched(url)).text()));
+    await cache.settled();
+    return texts;
+  };
+  const countJournal = async () => {
     const resultOf = (request) =>
       new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
-    const readAll = async (strategy) => {
-      const cache = createCache({ name: 'burst' });
-      const fetched = cache.fetch(async ({ url }) => new Response(url), strategy);
-      const texts = await Promise.all(urls.map(async (url) => (await fetched(url)).text()));
-      await cache.settled();
-      return texts;
-    };
-    await readAll(new CacheFirst());
     const database = await resultOf(indexedDB.open('tidecache/burst/default'));
-    const end = Date.now() + 20_000;
-    while (await resultOf(database.transaction('journal').objectStore('journal').count())) {
-      if (Date.now() > end) throw new Error('the journal keeps its entries');
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-    return readAll(new CacheOnly());
-  }, urls);
-  assert.deepEqual(bodies, urls);
+    return resultOf(database.transaction('journal').objectStore('journal').count());
+  };
+  await page.evaluate(readAll, ['CacheFirst', urls]);
+  await until(async () => (await page.evaluate(countJournal)) === 0, 'an empty journal');
+  assert.deepEqual(await page.evaluate(readAll, ['CacheOnly', urls]), urls);
 });

@@ -316,7 +316,6 @@ impl WindowState {
                 self.count_towards(Load::Draining, command.call.client);
             }
             Load::Normal => self.delayed.clear(),
-            Load::Draining => {}
             Load::Probing { fast, .. } if command.is_answered && took <= fast => {
                 self.peak = 0;
                 self.begin(if self.is_late {
@@ -325,7 +324,7 @@ impl WindowState {
                     Load::Queueing
                 });
             }
-            Load::Probing { .. } => {}
+            Load::Draining | Load::Probing { .. } => {}
             // The window has halved without reaching its target, so the delay may be no queue.
             Load::Refusing(_)
                 if 2 * command.number < self.peak
