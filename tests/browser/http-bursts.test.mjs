@@ -87,6 +87,6 @@ test('a pause empties the journal of a burst, and the next start finds all respo
     return resultOf(database.transaction('journal').objectStore('journal').count());
   };
   await page.evaluate(readAll, ['CacheFirst', urls]);
-  await until(async () => (await page.evaluate(countJournal)) === 0, 'an empty journal');
+  await until('the journal is empty', async () => (await page.evaluate(countJournal)) === 0);
   assert.deepEqual(await page.evaluate(readAll, ['CacheOnly', urls]), urls);
 });
