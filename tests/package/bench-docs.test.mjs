@@ -58,12 +58,12 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
 
-test('each section of the benchmarks names its build, unless the page does', async () => {
+test('the benchmarks are from one build, which the page names once', async () => {
   const page = await readFile(inRoot('docs/benchmarks.md'), 'utf8');
   const [top, ...sections] = page.split(/^##+ /m);
-  for (const text of sections) {
-    assert.match(top + text, /\d,\sbuild\s[0-9a-f]{12}\b/, text.split('\n')[0]);
-  }
+  const build = /\bbuild\s[0-9a-f]{12}\b/;
+  assert.match(top, build);
+  for (const text of sections) assert.doesNotMatch(text, build, text.split('\n')[0]);
 });
 
 test('the benchmarks of the response cache find the internals that they measure', async () => {
