@@ -11,7 +11,7 @@
 //! looks like a growing queue, so it first measures which of them it is: see [`Load`].
 
 use std::cell::Cell;
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -128,8 +128,9 @@ struct WindowState {
     ended_at: Option<Instant>,
     /// The call that sent the latest command.
     last_call: Option<(Instant, u64, u32)>,
-    /// The clients of consecutive slow answers, of calls that came late, or of refused ones.
-    delayed: HashSet<u64>,
+    /// The clients of consecutive slow answers, of calls that came late, or of refused ones,
+    /// and when each was last delayed.
+    delayed: HashMap<u64, Instant>,
 }
 
 /// A command in the queue.
@@ -176,7 +177,7 @@ impl WindowState {
         let ((sender, number), now) = (oneshot::channel(), Instant::now());
         // A client's calls for one key run in turn, so their queue can stand before the window.
         if self.load == Load::Queueing && !call.has_sent && now - call.began + self.last > BUDGET {
-            self.delayed.insert(call.client);
+            self.delayed.insert(call.client, now);
         }
         self.queue.push_back((call, sender));
         self.admit(now);
@@ -218,8 +219,10 @@ impl WindowState {
     fn probe(&self, now: Instant) -> Load {
         let least = self.least.unwrap_or_default();
         if self.is_late {
+            // A latency that `is_crowded` took for a queue must not also pass as fast.
+            let fast = (self.last * 3 / 4).clamp(least + SLOW / 2, least + SLOW);
             // The waiting calls have missed the budget anyway, so there is time to outlast a stall.
-            return Load::Probing { fast: least + SLOW, end: now + BUDGET };
+            return Load::Probing { fast, end: now + BUDGET };
         }
         // Calls wait for the probe too, and have less time to spare if the engine is far.
         let longest = if least < SLOW { BUDGET * 3 / 4 } else { BUDGET / 2 };
@@ -238,8 +241,8 @@ impl WindowState {
     }
 
     /// Records a delayed client, and begins `load` if that makes a crowd.
-    fn count_towards(&mut self, load: Load, client: u64) {
-        if self.delayed.insert(client) && self.delayed.len() >= CROWD {
+    fn count_towards(&mut self, load: Load, client: u64, now: Instant) {
+        if self.delayed.insert(client, now).is_none() && self.delayed.len() >= CROWD {
             self.begin(load);
         }
     }
@@ -258,7 +261,7 @@ impl WindowState {
             self.begin(Load::Draining);
         }
         if matches!(self.load, Load::Refusing(_)) && !call.has_sent && exceeds(self.span(call)) {
-            self.count_towards(Load::Refusing(now + BUDGET), call.client);
+            self.count_towards(Load::Refusing(now + BUDGET), call.client, now);
             return true;
         }
         // A pause can make an engine seem far. Once calls fail anyway, that is worth a new probe.
@@ -271,7 +274,7 @@ impl WindowState {
         exceeds(call.limit)
     }
 
-    /// Whether a crowd came late, or has most of the queue and over 1.5 windows without long
+    /// Whether a crowd just came late, or has most of the queue and over 1.5 windows without long
     /// pipelines. Counting takes time, so the answer is `false` shortly after a count.
     fn is_crowded(&mut self, now: Instant) -> bool {
         let has_room = self.last <= self.least.unwrap_or_default() + SLOW / 2;
@@ -280,6 +283,7 @@ impl WindowState {
             return false;
         }
         self.counted_at = Some(now);
+        self.delayed.retain(|_, at| now - *at <= BUDGET);
         let mut counts = HashMap::<u64, usize>::new();
         for (call, _) in &self.queue {
             *counts.entry(call.client).or_default() += 1;
@@ -313,7 +317,7 @@ impl WindowState {
         let slow = least.max(self.silence * 5 / 4) + if least < SLOW { SLOW } else { BUDGET };
         match self.load {
             Load::Normal if took > slow && least < BUDGET / 2 => {
-                self.count_towards(Load::Draining, command.call.client);
+                self.count_towards(Load::Draining, command.call.client, now);
             }
             Load::Normal => self.delayed.clear(),
             Load::Probing { fast, .. } if command.is_answered && took <= fast => {
@@ -632,6 +636,37 @@ mod tests {
                 assert!(bulk.iter().all(Option::is_some), "{pipelines} beside {clients}");
                 assert_eq!(count_within(5000, &light), 180, "{clients} beside {pipelines}");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn clients_that_were_late_one_after_another_are_no_crowd() {
+        let mut gateway = Gateway::new(5, |_| 1);
+        gateway.keys.resize_with(500, Default::default);
+        let bulk = (0..256).map(async |_| {
+            for _ in 0..12 {
+                gateway.call(1000, 500, 1).await?;
+            }
+            Some(())
+        });
+        // Each client makes two calls for one key, so the second waits twice behind the pipeline.
+        let pairs = (0..200).map(|number| gateway.call(number / 2, number / 2 * 200, 1));
+        let (bulk, pairs) = tokio::join!(join_all(bulk), join_all(pairs));
+        assert_eq!((bulk.iter().flatten().count(), count_within(5000, &pairs)), (256, 200));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_that_wait_for_their_keys_on_a_slow_engine_are_no_overload() {
+        let latencies: [Latency; 3] = [
+            |now| if now < 400 { paused(now, 100..300) } else { 90 },
+            |now| if now < 400 { paused(now, 100..300) } else { 120 },
+            |now| if now < 400 { paused(now, 100..300) } else { 140 },
+        ];
+        for (link, latency) in latencies.into_iter().enumerate() {
+            let mut gateway = Gateway::new(1, latency);
+            gateway.keys.resize_with(20, Default::default);
+            let calls = gateway.calls(20, std::iter::repeat_n(0, 500)).await;
+            assert_eq!(count_within(5000, &calls), 500, "link {link}");
         }
     }
 
