@@ -71,10 +71,10 @@ async function read(cache, key, { consistency = 'quorum' } = {}) {
 /** Writes and prints what came back and who holds it. */
 async function write(cache, key, value) {
   const done = await cache.set(key, value);
-  // Two nodes have it now; the third may get it a moment later.
-  const reached = cache.nodes.filter(({ state }) => state === 'up').length;
+  // Two nodes have it now; the third may get it a moment later, or turn out to be down.
+  const reached = () => cache.nodes.filter(({ state }) => state === 'up').length;
   let ids = await holders(key);
-  while (ids.length < reached) ids = await holders(key);
+  while (ids.length < reached()) ids = await holders(key);
   say(`set ${key} to ${shown(value)}`, shown(done), heldBy(ids));
 }
 
