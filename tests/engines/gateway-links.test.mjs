@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
 
 import { Line } from '../../benches/js/links-line.mjs';
-import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { freeze } from './lib/freeze.mjs';
 import { of } from './lib/gateway.mjs';
 import { all, gateway, one, open, reached, url } from './lib/gateway-client.mjs';
@@ -49,6 +49,20 @@ describe('a gateway', { concurrency: true }, () => {
       assert.equal(await one(client, 'SET', 'b', 'after'), 'OK');
     });
   }
+
+  test('repeats reads that have spent half of max_timeout on a silent connection', async (t) => {
+    const line = await Line.before((await own(t, RedisServers.start(PROGRAMS.redis))).port);
+    const native = await gateway(t, of('redis', [line.port]), { flags: ['--max-timeout', '24s'] });
+    t.after(() => line.close());
+    await reached(native);
+    const client = await open(t, native);
+    assert.equal(await one(client, 'SET', 'a', 'before'), 'OK');
+    line.silence('up', 'down');
+    const reads = all(client, ['GET', 'a'], ['GET', 'b'], ['GET', 'c']);
+    await letTimePass(12_000);
+    line.mend();
+    assert.deepEqual(await reads, ['before', null, null]);
+  });
 
   test('is unhealthy while any master is silent, serves the others, and follows', async (t) => {
     const cluster = await own(t, RedisServers.cluster(PROGRAMS.redis));

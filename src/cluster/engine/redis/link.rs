@@ -27,13 +27,14 @@ use crate::cluster::engine::{PING_TIMEOUT, Shared, tls};
 pub(super) struct Link {
     pub(super) server: Server,
     connector: Arc<Connector>,
-    window: Window,
     connection: Reconnecting<Arc<Connection>, RedisFailure>,
 }
 
 /// An open connection.
 pub(super) struct Connection {
     socket: MultiplexedConnection,
+    /// Ends with the connection, so that its silence does not count as an overload of the next.
+    window: Window,
     answered_at: Shared<Instant>,
     is_lost: AtomicBool,
     /// Fails the pending commands when it is set.
@@ -53,13 +54,13 @@ pub(super) struct Connector {
 
 impl Link {
     pub(super) fn new(connector: Arc<Connector>, server: Server) -> Self {
-        Self { server, connector, window: Window::default(), connection: Reconnecting::default() }
+        Self { server, connector, connection: Reconnecting::default() }
     }
 
     /// Sends a command once; `is_asking` if it is about a slot that the server is receiving.
     pub(super) async fn send(&self, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
         let connection = self.connection().await?;
-        let answer = pin!(self.window.run(|| connection.send(request, is_asking)));
+        let answer = pin!(connection.window.run(|| connection.send(request, is_asking)));
         match select(pin!(connection.abandoned.wait()), answer).await {
             Either::Left(_) => Err(RedisFailure::lost("the connection has gone silent")),
             Either::Right((answer, _)) => answer.ok_or_else(|| RedisFailure::of(OVERLOADED))?,
@@ -217,9 +218,9 @@ impl Connector {
         let loading = join(all.exec_async(&mut same), read_only.exec_async(&mut socket));
         let (_, answer) = timeout(PING_TIMEOUT, loading).await?;
         self.takes_flags.store(!answer.is_err_and(|error| error.code() == Some("ERR")), Relaxed);
-        let (is_lost, abandoned) = Default::default();
+        let (window, is_lost, abandoned) = Default::default();
         let answered_at = Shared::new(Instant::now());
-        Ok(Arc::new(Connection { socket, answered_at, is_lost, abandoned }))
+        Ok(Arc::new(Connection { socket, window, answered_at, is_lost, abandoned }))
     }
 
     /// Runs a no-op script on a new connection. Like a write, it blocks while writes are paused.
