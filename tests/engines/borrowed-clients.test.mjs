@@ -202,6 +202,23 @@ describe("a program's work ends the same with and without a cache", { concurrenc
   });
 });
 
+test('further engines on a client add no listeners to it, and close one by one', async (t) => {
+  for (const [name, connect] of Object.entries(CLIENTS)) {
+    const client = await connect(t, redis.port);
+    const listeners = () => client.eventNames().map((one) => [one, client.listenerCount(one)]);
+    const first = open(t, { engine: redisEngine({ client, prefix: 'first:' }) });
+    await first.set('k', name);
+    const before = listeners();
+    for (let tenant = 0; tenant < 12; tenant++) {
+      const cache = open(t, { engine: redisEngine({ client, prefix: `tenant${tenant}:` }) });
+      await cache.set('k', tenant);
+      await cache.close();
+    }
+    assert.deepEqual(listeners(), before, name);
+    assert.equal(await first.get('k'), name);
+  }
+});
+
 describe('a silent connection', { concurrency: true }, () => {
   const { 'the oldest node-redis': connectOldest, ...others } = CLIENTS;
 
