@@ -318,6 +318,8 @@ class Connection {
   #isOver = false;
   #isRetired = false;
   #clearTimer: (() => void) | undefined;
+  /** When the timer next looks for silence; `-Infinity` if it will close the connection instead. */
+  #looksAt = Infinity;
   /** When the last reply arrived, by `performance.now()`. */
   answeredAt = performance.now();
   /** The mean round trip. */
@@ -401,8 +403,11 @@ class Connection {
         this.#flush();
       });
     }
-    this.#pending.push({ command, sentAt: performance.now() });
-    if (this.#clearTimer === undefined) {
+    const sentAt = performance.now();
+    const isFirst = this.#pending.push({ command, sentAt }) === 1;
+    // The timer of an answered command is kept, unless that had more time than this one.
+    if (isFirst && sentAt + failoverDelayMs(command.signal, sentAt, this.rttMs) < this.#looksAt) {
+      this.#clearTimer?.();
       this.#watchSilence(false);
     }
   }
@@ -422,6 +427,7 @@ class Connection {
     const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
     const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
     this.#isRetired = true;
+    this.#looksAt = -Infinity;
     this.onPush = undefined;
     this.#clearTimer?.();
     this.#clearTimer = setIdleTimer(
@@ -449,21 +455,21 @@ class Connection {
   /** Calls {@link onSilence} while commands wait and nothing arrives. */
   #watchSilence(wasSilent: boolean): void {
     const [first] = this.#pending;
-    this.#clearTimer = undefined;
+    this.#looksAt = Infinity;
     if (first === undefined) {
       return;
     }
-    const [{ answeredAt }, now] = [this, performance.now()];
-    const since = wasSilent ? now : Math.max(answeredAt, first.sentAt);
+    const now = performance.now();
+    const since = wasSilent ? now : Math.max(this.answeredAt, first.sentAt);
     const look = (): void => {
-      const isSilent = this.answeredAt === answeredAt;
+      const isSilent = this.#pending[0] === first;
       this.#watchSilence(isSilent);
       if (isSilent) {
         this.onSilence(wasSilent);
       }
     };
-    const patienceMs = failoverDelayMs(first.command.signal, first.sentAt, this.rttMs);
-    this.#clearTimer = setIdleTimer(look, Math.max(0, since + patienceMs - now));
+    this.#looksAt = since + failoverDelayMs(first.command.signal, first.sentAt, this.rttMs);
+    this.#clearTimer = setIdleTimer(look, Math.max(0, this.#looksAt - now));
   }
 
   /** Sends the commands of this turn in as few frames as possible. */
