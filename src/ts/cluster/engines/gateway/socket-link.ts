@@ -318,8 +318,6 @@ class Connection {
   #isOver = false;
   #isRetired = false;
   #clearTimer: (() => void) | undefined;
-  /** When the timer next looks for silence; `-Infinity` if it will close the connection instead. */
-  #looksAt = Infinity;
   /** When the last reply arrived, by `performance.now()`. */
   answeredAt = performance.now();
   /** The mean round trip. */
@@ -403,11 +401,9 @@ class Connection {
         this.#flush();
       });
     }
-    const sentAt = performance.now();
-    const isFirst = this.#pending.push({ command, sentAt }) === 1;
-    // The timer of an answered command is kept, unless that had more time than this one.
-    if (isFirst && sentAt + failoverDelayMs(command.signal, sentAt, this.rttMs) < this.#looksAt) {
-      this.#clearTimer?.();
+    this.#pending.push({ command, sentAt: performance.now() });
+    // A running timer is not shortened: that of the greeting spaces out reconnections in a stall.
+    if (this.#clearTimer === undefined) {
       this.#watchSilence(false);
     }
   }
@@ -427,7 +423,6 @@ class Connection {
     const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
     const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
     this.#isRetired = true;
-    this.#looksAt = -Infinity;
     this.onPush = undefined;
     this.#clearTimer?.();
     this.#clearTimer = setIdleTimer(
@@ -455,7 +450,7 @@ class Connection {
   /** Calls {@link onSilence} while commands wait and nothing arrives. */
   #watchSilence(wasSilent: boolean): void {
     const [first] = this.#pending;
-    this.#looksAt = Infinity;
+    this.#clearTimer = undefined;
     if (first === undefined) {
       return;
     }
@@ -468,8 +463,8 @@ class Connection {
         this.onSilence(wasSilent);
       }
     };
-    this.#looksAt = since + failoverDelayMs(first.command.signal, first.sentAt, this.rttMs);
-    this.#clearTimer = setIdleTimer(look, Math.max(0, this.#looksAt - now));
+    const patienceMs = failoverDelayMs(first.command.signal, first.sentAt, this.rttMs);
+    this.#clearTimer = setIdleTimer(look, Math.max(0, since + patienceMs - now));
   }
 
   /** Sends the commands of this turn in as few frames as possible. */
