@@ -204,7 +204,8 @@ describe("a program's work ends the same with and without a cache", { concurrenc
 
 test('further engines on a client add no listeners to it, and close one by one', async (t) => {
   for (const [name, connect] of Object.entries(CLIENTS)) {
-    const client = await connect(t, redis.port);
+    // This server forbids the `INFO` with which old clients greet it.
+    const client = await connect(t, redis.port, { isPlain: true });
     const listeners = () => client.eventNames().map((one) => [one, client.listenerCount(one)]);
     const first = open(t, { engine: redisEngine({ client, prefix: 'first:' }) });
     await first.set('k', name);
