@@ -3,7 +3,8 @@
  *
  * Arguments: the kind of client, URLs with commas between them, and how many clients take turns. It
  * reads lines of two numbers: calls to begin a second, and how many may be under way. Ten times a
- * second it prints how many calls have succeeded and failed so far.
+ * second it prints how many calls have succeeded and failed so far. To a message it replies with
+ * its memory after a collection.
  */
 import { createInterface } from 'node:readline';
 
@@ -52,4 +53,8 @@ setInterval(() => {
     );
   }
 }, 5);
+process.on('message', () => {
+  globalThis.gc();
+  process.send(process.memoryUsage());
+});
 setInterval(() => console.log(`${succeeded} ${failed}`), 100);

@@ -103,8 +103,8 @@ async function startCaller(language, kind, urls, clients, stops) {
   const [program, ...words] =
     language === 'rust'
       ? [programs.client, kind, urls, 'offer']
-      : [process.execPath, script, kind, urls, String(clients)];
-  const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] });
+      : [process.execPath, '--expose-gc', script, kind, urls, String(clients)];
+  const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit', 'ipc'] });
   stops.push(() => child.kill('SIGKILL'));
   const ticks = [];
   const lines = createInterface({ input: child.stdout }).on('line', (line) => {
@@ -114,7 +114,17 @@ async function startCaller(language, kind, urls, clients, stops) {
   await Promise.race([once(lines, 'line'), once(child, 'exit')]);
   if (ticks.length === 0) throw new Error('the caller ended before its first call');
   const offer = (rate, most = ENDLESS) => child.stdin.write(`${Math.round(rate)} ${most}\n`);
-  return { ticks, offer, pid: child.pid };
+  return { ticks, offer, child };
+}
+
+/** Returns the resident memory of a native process, in MB. */
+const residentOf = ({ pid }) => Number(execFileSync('ps', ['-o', 'rss=', '-p', `${pid}`])) / 1024;
+
+/** Resolves with the MB that a caller in Node retains. Its resident memory varies with garbage. */
+async function retainedBy(child) {
+  child.send('memory');
+  const [{ heapUsed, external }] = await once(child, 'message');
+  return (heapUsed + external) / 2 ** 20;
 }
 
 /** Runs `work` with a caller, its lines and its peers, all its own. */
@@ -132,8 +142,8 @@ async function withLink([language, kind, scheme, behind], clients, work) {
       urls = gateway.ws;
     }
     const caller = await startCaller(language, kind, urls, clients, stops);
-    const pid = String(gateway?.child.pid ?? caller.pid);
-    const megabytes = () => Number(execFileSync('ps', ['-o', 'rss=', '-p', pid])) / 1024;
+    const { child } = gateway ?? caller;
+    const megabytes = () => (language === 'js' ? retainedBy(child) : residentOf(child));
     const replace = (line, index) => behind[index](stops).then((port) => line.leadTo(port));
     return await work({ ...caller, lines, megabytes, replace });
   } finally {
@@ -171,16 +181,17 @@ async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, m
   // Callers who wait for their answers offer what fits.
   const fits = await rateAt(5_000, underWay);
   const rates = [await rateAt(fits), await rateAt(3 * fits), await rateAt(10 * fits)];
-  const before = megabytes();
+  const before = await megabytes();
   await rateAt(10 * fits);
-  return { fits, rates, growth: megabytes() - before };
+  return { fits, rates, growth: (await megabytes()) - before };
 }
 
-/** Resolves with the cells of a link's row, and whether it meets the goals. */
-async function rowOf(link) {
-  const seconds = await Promise.all(
-    Object.keys(FAULTS).map((fault) => withLink(link, 1, (all) => recovery(fault, all))),
-  );
+const recoveriesOf = (link) =>
+  Promise.all(Object.keys(FAULTS).map((fault) => withLink(link, 1, (all) => recovery(fault, all))));
+
+/** Loads a link. Resolves with the cells of its row, and whether it meets the goals. */
+async function rowOf(link, recoveries) {
+  const seconds = await recoveries;
   const load = link[0] === 'gateway' ? CROWDED : FAR;
   const { fits, rates, growth } = await withLink(link, load.clients, (all) => loads(load, all));
   const share = rates[2] / Math.max(fits, ...rates);
@@ -200,17 +211,28 @@ print(heads);
 print(heads.map(() => '---'));
 const pattern = new RegExp(process.env.ONLY ?? '', 'i');
 const names = Object.keys(LINKS).filter((name) => pattern.test(name));
-const missed = [];
-const takeTurns = async (waiting) => {
-  for (let name; (name = waiting.shift()) !== undefined;) {
-    const { cells, isMet } = await rowOf(LINKS[name]).catch((error) => ({ cells: [error] }));
-    print([name, ...cells]);
-    if (!isMet) missed.push(name);
-  }
+const [missed, recoveries] = [[], {}];
+const twoAtOnce = ([...waiting], work) => {
+  const takeTurns = async () => {
+    while (waiting.length > 0) await work(waiting.shift());
+  };
+  return Promise.all([takeTurns(), takeTurns()]);
 };
-const light = names.filter((name) => LINKS[name][0] !== 'gateway');
-await Promise.all([takeTurns(light), takeTurns(light)]);
-// A gateway and its clients need most of a core, so these rows run alone.
-await takeTurns(names.filter((name) => LINKS[name][0] === 'gateway'));
+const printRow = async (name) => {
+  const row = rowOf(LINKS[name], recoveries[name]);
+  const { cells, isMet } = await row.catch((error) => ({ cells: [error] }));
+  print([name, ...cells]);
+  if (!isMet) missed.push(name);
+};
+// The faults come first, since starting their many processes would stall the lines of a load.
+await twoAtOnce(names, (name) => {
+  recoveries[name] = recoveriesOf(LINKS[name]);
+  return recoveries[name].catch(() => undefined);
+});
+// These loads need half a core or more, so they run alone.
+const heavy = names.filter((name) => /^A gateway|to nodes/.test(name));
+const light = names.filter((name) => !heavy.includes(name));
+await twoAtOnce(light, printRow);
+for (const name of heavy) await printRow(name);
 if (missed.length > 0) console.log(`A goal is missed by: ${missed.join('; ')}`);
 process.exit(missed.length > 0 ? 1 : 0);
