@@ -68,22 +68,27 @@ const signIn = async () => {
 };
 const stored = () => tab.evaluate(() => kept());
 
-/** Calls that nobody awaits, each with what is stored after them. */
+/** Calls that nobody awaits, each with the navigation and with what is stored after it. */
 const LAST_CALLS = [
-  ["cache.set('cart', 1)", { user: 'ada', cart: 1 }],
-  ["cache.sync.delete('user')", {}],
-  ["cache.set('cart', 1); cache.close()", { user: 'ada', cart: 1 }],
-  // The first write is still in progress when the page ends.
-  ["cache.set('cart', 1); cache.flush(); for (let n = 0; n < 20; n++) await 0; cache.clear()", {}],
+  ["cache.set('cart', 1)", LINK, { user: 'ada', cart: 1 }],
+  ["cache.sync.delete('user')", RELOAD, {}],
+  ["cache.set('cart', 1); cache.close()", LINK, { user: 'ada', cart: 1 }],
+  // The first write is still in progress when the page is left. A reload would race with it:
+  // Chromium aborts the waiting transactions of a page that it destroys, even committed ones.
+  [
+    "cache.set('cart', 1); cache.flush(); for (let n = 0; n < 20; n++) await 0; cache.clear()",
+    LINK,
+    {},
+  ],
 ];
 
 /** WebKit stores no value for a page that has been left. */
 function lastWriteTests() {
   test("the changes of a page's last moment are stored", async (t) => {
-    for (const [at, [calls, wanted]] of LAST_CALLS.entries()) {
+    for (const [calls, how, wanted] of LAST_CALLS) {
       const { leave } = await visit(t);
       await tab.evaluate(signIn);
-      await leave(`self.atPageHide = async () => { ${calls} }; ${at % 2 ? RELOAD : LINK}`);
+      await leave(`self.atPageHide = async () => { ${calls} }; ${how}`);
       assert.deepEqual(await stored(), wanted, calls);
     }
   });
