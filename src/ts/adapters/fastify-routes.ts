@@ -24,10 +24,6 @@ import type { HandlerResponse, Head } from './own-fields.js';
 import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, type Page } from './pages.js';
 
-type Hook<R> = (request: R, reply: FastifyReplyLike, done: () => void) => void;
-
-type Marked = Record<symbol, true | undefined>;
-
 /** The hooks that Fastify runs for a route. */
 interface RouteHooks {
   preHandler: unknown[] | null;
@@ -36,7 +32,12 @@ interface RouteHooks {
 
 /** What the first `onSend` hook does with the payload of a request. It is called once. */
 const ON_SEND = /* @__PURE__ */ Symbol('tidecache.onSend');
-type Request = FastifyRequestLike & { [ON_SEND]?: ((payload: unknown) => unknown) | undefined };
+/** The caches whose hooks a request has passed, in that order, until it is looked up in them. */
+const CACHES = /* @__PURE__ */ Symbol('tidecache.caches');
+type Request = FastifyRequestLike & {
+  [ON_SEND]?: ((payload: unknown) => unknown) | undefined;
+  [CACHES]?: Pick<PageCache<FastifyRequestLike>, 'find'>[];
+};
 
 const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
   const work = request[ON_SEND];
@@ -69,12 +70,11 @@ export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
   cache: RouteStore,
   options?: RouteCacheOptions<R>,
 ): (request: R, reply: FastifyReplyLike, done: () => void) => void {
-  // The added hook stays with the route, but a program may call this one for some requests only.
-  const mark = Symbol('tidecache.isCached');
-  const lookUp = lookUpIn(new PageCache(cache, options), mark);
+  const pages = new PageCache(cache, options);
   let key: symbol | undefined;
   return (request, _, done) => {
-    (request as unknown as Marked)[mark] = true;
+    // The added hook stays with the route, but a program may call this one for some requests only.
+    ((request as Request)[CACHES] ??= []).push(pages);
     key ??= Object.getOwnPropertySymbols(request).find(
       (it) => it.description === 'fastify.context',
     );
@@ -90,31 +90,35 @@ export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
   };
 }
 
-/** Returns the last `preHandler` hook. It passes requests without `mark` through. */
-function lookUpIn<R extends FastifyRequestLike>(pages: PageCache<R>, mark: symbol): Hook<R> {
-  return (request, reply, done) => {
-    const { method, protocol: scheme, host, headers } = request;
-    const asked = { method, scheme, host, target: targetOf(request), headers };
-    const finding = (request as unknown as Marked)[mark] && pages.find(request, asked);
-    if (finding === undefined) {
-      done();
+/** The last `preHandler` hook. It asks the request's caches in turn. */
+function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): void {
+  const pages = request[CACHES]?.shift();
+  if (pages === undefined) {
+    done();
+    return;
+  }
+  const { method, protocol: scheme, host, headers } = request;
+  const asked = { method, scheme, host, target: targetOf(request), headers };
+  // Express middleware in Fastify gets `raw`.
+  const finding = pages.find(request, asked, request.raw);
+  if (finding === undefined) {
+    lookUp(request, reply, done);
+    return;
+  }
+  void finding.then((found) => {
+    // `handlerTimeout` may answer while the request waits for another.
+    const isSent = (reply as { sent?: boolean }).sent === true;
+    if (found instanceof Run) {
+      watch(request, reply, found, isSent);
+    } else if (found !== undefined && !isSent) {
+      const head = headOfHit(found, asked, FieldMap.ofNode(reply.getHeaders()));
+      // `send` would guess a type and serialize a string.
+      request[ON_SEND] = () => fill(reply, found, head);
+      reply.send();
       return;
     }
-    void finding.then((found) => {
-      // `handlerTimeout` may answer while the request waits for another.
-      const isSent = (reply as { sent?: boolean }).sent === true;
-      if (found instanceof Run) {
-        watch(request, reply, found, isSent);
-      } else if (found !== undefined && !isSent) {
-        const head = headOfHit(found, asked, FieldMap.ofNode(reply.getHeaders()));
-        // `send` would guess a type and serialize a string.
-        (request as Request)[ON_SEND] = () => fill(reply, found, head);
-        reply.send();
-        return;
-      }
-      done();
-    });
-  };
+    lookUp(request, reply, done);
+  });
 }
 
 /** Gives a reply the head of a hit, and returns its payload. */

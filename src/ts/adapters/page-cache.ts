@@ -9,6 +9,8 @@
  *   take a second lookup.
  * - Requests that join a load get only a page that may be stored. If the handler has added tags,
  *   they read it from the cache, because a load does not check such tags for those who join it.
+ * - An access check may stand between two middlewares. So only the last one that a request passes
+ *   stores its response, under a key that no earlier one reads.
  * - After a response that was not stored, this process starts and joins no load for its key, so
  *   that nobody waits in vain. Such requests only read, and watch for a response that is storable.
  */
@@ -68,8 +70,18 @@ const JOINS_MAX = 2;
 /** For how long, and for how many keys, a response that was not stored is remembered. */
 const [UNSTORED_MS, UNSTORED_MAX] = [10_000, 4096];
 
-/** The property by which a request knows its {@link Run}. */
-const RUN = /* @__PURE__ */ Symbol('tidecache.run');
+/** The property for {@link Passed}. It is global, since an app may load both ESM and CommonJS. */
+const PASSED = /* @__PURE__ */ Symbol.for('tidecache.passedRouteCache');
+type Passing = { [PASSED]?: Passed };
+
+/** The last `routeCache` that a request has passed. */
+interface Passed {
+  /** How many it had passed before. */
+  readonly depth: number;
+  /** Unset if the request could not be looked up. Then later ones lack its tags, and pass it on. */
+  visit?: Visit;
+  run?: Run;
+}
 
 /** The result of a lookup: with `'again'` a load has brought nothing, with `'failed'` an error. */
 type Step = Run | Page | Variant | 'again' | 'failed';
@@ -113,32 +125,36 @@ export class PageCache<R extends object> {
 
   /**
    * Resolves with the page for a request, or with a run for its handler; never rejects. With
-   * `undefined`, at once or later, the request passes through.
+   * `undefined`, at once or later, the request passes through. `owner` is the object that all
+   * middleware of the request shares.
    */
-  find(source: R, request: PageRequest): Promise<Page | Run | undefined> | undefined {
-    const key = keyOf(request);
-    const owner = source as { [RUN]?: Run };
-    const outer = owner[RUN];
-    if (key === undefined && outer === undefined) {
+  find(
+    source: R,
+    request: PageRequest,
+    owner: object = source,
+  ): Promise<Page | Run | undefined> | undefined {
+    const outer = (owner as Passing)[PASSED];
+    const passed: Passed = { depth: outer === undefined ? 0 : outer.depth + 1 };
+    (owner as Passing)[PASSED] = passed;
+    outer?.run?.leaveToInner();
+    const key = keyOf(request, passed.depth);
+    if (key === undefined || (outer !== undefined && outer.visit === undefined)) {
       return undefined;
     }
     try {
-      const tags = this.#tagsOf(source);
-      if (outer !== undefined) {
-        // A second lookup would wait for the first.
-        outer.include(tags, this.#ttl);
-        return undefined;
-      }
+      const own = this.#tagsOf(source);
+      const tags = outer === undefined ? own : [...new Set([...outer.visit!.tags, ...own])];
       const { method, headers } = request;
-      return this.#find(owner, { method, headers, tags, routeTtl: this.#ttl, key: key! });
+      const routeTtl = this.#ttl ?? outer?.visit!.routeTtl;
+      passed.visit = { method, headers, tags, routeTtl, key };
+      return this.#find(passed, passed.visit);
     } catch (error) {
-      outer?.abandon();
       this.#entries.report(error);
       return undefined;
     }
   }
 
-  async #find(owner: { [RUN]?: Run }, visit: Visit): Promise<Page | Run | undefined> {
+  async #find(passed: Passed, visit: Visit): Promise<Page | Run | undefined> {
     const { method, headers, key } = visit;
     const mayStore = method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
     const deadline = Date.now() + WAIT_MS;
@@ -147,7 +163,7 @@ export class PageCache<R extends object> {
         const mayLoad = joins < JOINS_MAX && leftMs > 0 && !this.#entries.isUnstored(visit);
         const step = await (mayLoad ? this.#load(visit, leftMs) : this.#read(visit));
         if (step instanceof Run) {
-          return (owner[RUN] = step);
+          return (passed.run = step);
         }
         if (typeof step === 'string') {
           joins += step === 'again' ? 1 : JOINS_MAX;
@@ -314,10 +330,9 @@ export class Run {
   done: Promise<unknown> | undefined;
   readonly #entries: PageEntries;
   readonly #visit: Visit;
-  readonly #stale: Page | undefined;
+  #stale: Page | undefined;
   readonly #began = Date.now();
   readonly #lateTags: string[] = [];
-  #routeTtl: number | undefined;
   /** Unset if the request does not load, and when the load has ended. */
   #load: Load | undefined;
   #head: Omit<PageHead, 'storedAt' | 'hasLateTags'> | undefined;
@@ -334,7 +349,6 @@ export class Run {
     visit.headers = { ...visit.headers };
     this.#visit = visit;
     this.#stale = stale;
-    this.#routeTtl = visit.routeTtl;
     this.#load = load;
   }
 
@@ -361,15 +375,15 @@ export class Run {
     }
   }
 
-  /** Adds the options of a further `routeCache` that the request passes. */
-  include(tags: readonly string[], ttl: number | undefined): void {
-    this.#lateTags.push(...tags);
-    this.#routeTtl = ttl ?? this.#routeTtl;
+  /** Ends the run, because its request has reached a further `routeCache`. */
+  leaveToInner(): void {
+    this.refuse(false);
+    this.#stale = undefined;
   }
 
   /** Whether a response with this head could be stored. */
   allows(head: Head): boolean {
-    return termsOf(this.#visit.headers, head, this.#routeTtl) !== undefined;
+    return termsOf(this.#visit.headers, head, this.#visit.routeTtl) !== undefined;
   }
 
   /** Takes the head that the client gets, and the handler's response if that is known. */
@@ -383,7 +397,7 @@ export class Run {
     const terms = termsOf(
       headers,
       status === 304 ? { ...sent, status: 200 } : sent,
-      this.#routeTtl,
+      this.#visit.routeTtl,
     );
     if (status >= 500) {
       this.fail(`has responded with status ${status}`);

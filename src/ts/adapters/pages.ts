@@ -88,8 +88,12 @@ const OF_THE_BYTES = ['content-type', 'content-encoding'];
 /** The pages that were read from a local cache, which returns the same bytes for each hit. */
 const pagesRead = /* @__PURE__ */ new WeakMap<Uint8Array, Page>();
 
-/** Returns the key of a request, or `undefined` if it passes through. */
-export function keyOf({ method, scheme, host, target, headers }: PageRequest): string | undefined {
+/**
+ * Returns the key of a request, or `undefined` if it passes through. `depth` is the number of
+ * `routeCache` middlewares that it has passed before.
+ */
+export function keyOf(request: PageRequest, depth: number): string | undefined {
+  const { method, scheme, host, target, headers } = request;
   const rawHost = headers['host'] ?? headers[':authority'];
   const isCacheable =
     (method === 'GET' || method === 'HEAD') &&
@@ -102,8 +106,9 @@ export function keyOf({ method, scheme, host, target, headers }: PageRequest): s
   if (!isCacheable) {
     return undefined;
   }
-  const key = `${KEY_PREFIX}${scheme} ${host} ${rawHost} ${target}`;
-  return key.length > KEY_LENGTH_MAX ? `${KEY_PREFIX}#sha256:${hashOf(key)}` : key;
+  const prefix = depth === 0 ? KEY_PREFIX : `${KEY_PREFIX}in${depth} `;
+  const key = `${prefix}${scheme} ${host} ${rawHost} ${target}`;
+  return key.length > KEY_LENGTH_MAX ? `${prefix}#sha256:${hashOf(key)}` : key;
 }
 
 /** Returns the key for a request that the page under `key` does not answer. */
