@@ -1,8 +1,9 @@
 //! Long runs of tests, which read their length and seed from environment variables.
 //!
 //! `cargo xtask soak WHAT` runs one of [`SOAKS`]; `soak seeds` runs the searches at their full
-//! length, and `soak matrix` is a tier of the test steps. `cargo xtask sim` runs seeds of the
-//! cluster's simulator, or with `--states` every state of its model.
+//! length, `soak coverage` reports the coverage of `src/ts`, and `soak matrix` is a tier of the
+//! test steps. `cargo xtask sim` runs seeds of the cluster's simulator, or with `--states` every
+//! state of its model.
 
 use crate::build::{self, Flavour};
 use crate::progress::at_once;
@@ -107,9 +108,13 @@ const SOAKS: &[Soak] = &[
 /// Runs what `arguments` ask for.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let what = arguments.first().map(String::as_str);
+    if what == Some("coverage") {
+        return coverage(project, &arguments[1..]);
+    }
     let Some(soak) = SOAKS.iter().find(|soak| Some(soak.what) == what) else {
         let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
-        return Err(Failure::new(format!("say what to soak: {}, seeds, matrix", all.join(", "))));
+        let all = all.join(", ");
+        return Err(Failure::new(format!("say what to soak: {all}, coverage, seeds, matrix")));
     };
     let variables = variables(&arguments[1..], &[soak.length, SEED])?;
     at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
@@ -125,6 +130,18 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
             .inherited()?;
     }
     Ok(())
+}
+
+/// Reports the branches of `src/ts` that the tests in Node reach.
+fn coverage(project: &Project, arguments: &[String]) -> Result<(), Failure> {
+    let variables = variables(arguments, &[("--only", ".")])?;
+    at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
+    build::package(project, Flavour::Development, Packages::All)?;
+    Tool::new(project, "node")
+        .arg("xtask/js/coverage.mjs")
+        .envs(setup::browser_environment(project))
+        .envs(variables)
+        .inherited()
 }
 
 /// Runs the steps that search, at the length and with the combinations that CI has no time for.
