@@ -147,12 +147,13 @@ export class FetchLink implements GatewayTransport {
     const start = performance.now();
     const greeting = this.#hasHandshake ? [] : [encodeCommand(HELLO)];
     const address = this.#addresses[0]!;
+    const [signal, stopListening] = whenAllAbort(signals);
     try {
       // Calls may abort while the token is fetched. `PING` replaces them to keep the reply order.
       const live = (): Uint8Array[] =>
         commands.map((command, at) => (signals[at]!.aborted ? encodeCommand(['PING']) : command));
       const body = (): Uint8Array => joinBytes([...greeting, ...live()]);
-      const bytes = await this.#post(address, body, whenAllAbort(signals));
+      const bytes = await this.#post(address, body, signal);
       const answers = decodeAll(bytes) as Reply[];
       if (greeting.length > 0) {
         checkEngine(answers.shift());
@@ -169,6 +170,8 @@ export class FetchLink implements GatewayTransport {
       this.#state = 'down';
       this.#failOver(address);
       throw asCacheError(error, 'no answer from the gateway');
+    } finally {
+      stopListening();
     }
   }
 
@@ -205,17 +208,22 @@ export class FetchLink implements GatewayTransport {
   }
 }
 
-/** Returns a signal that aborts when all of these have. */
-function whenAllAbort(signals: readonly AbortSignal[]): AbortSignal {
+/** Returns a signal that aborts when all of these have, and a function that stops listening. */
+function whenAllAbort(signals: readonly AbortSignal[]): [AbortSignal, () => void] {
   const controller = new AbortController();
   let left = signals.length;
-  for (const signal of signals) {
+  const stops = signals.map((signal) =>
     onAbort(signal, () => {
       left--;
       if (left === 0) {
         controller.abort(signal.reason);
       }
-    });
-  }
-  return controller.signal;
+    }),
+  );
+  const stopAll = (): void => {
+    for (const stop of stops) {
+      stop();
+    }
+  };
+  return [controller.signal, stopAll];
 }
