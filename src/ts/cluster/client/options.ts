@@ -204,6 +204,8 @@ export interface Call {
 /** A checked read. Its consistency is `READ_ONE`, `READ_QUORUM` or `READ_ALL`. */
 export interface ReadParams extends Call {
   readonly consistency: number;
+  /** How often a claim has contradicted this call's read. After the first time none is brief. */
+  readonly conflicts?: number;
 }
 
 /** A checked write. */

@@ -13,6 +13,7 @@
  */
 
 import { outsideRequest } from '../../../base/platform.js';
+import { pause } from '../../../base/waiting.js';
 import type { FoundEntry } from '../../client/backend.js';
 import { startTimeout } from '../../links/timeout.js';
 import type { NodeHealth } from '../../links/types.js';
@@ -245,7 +246,7 @@ async function remove(
   subject: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (;;) {
+  for (let tries = 1; ; await beforeRetry(tries++)) {
     const held = await session.last(subject, signal);
     if (held !== undefined && !held.isEntry && !held.isGuard) {
       return false;
@@ -273,7 +274,7 @@ async function replace(
   signal: AbortSignal,
   by: (held: StoredMessage, isLive: boolean) => readonly [Uint8Array, HeaderList] | undefined,
 ): Promise<StoredMessage | undefined> {
-  for (;;) {
+  for (let tries = 1; ; await beforeRetry(tries++)) {
     const held = await session.last(subject, signal);
     const written = held && by(held, session.remainingMs(held) > 0);
     if (written === undefined) {
@@ -297,7 +298,7 @@ async function putIfAbsent(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   let after = 0;
-  for (;;) {
+  for (let tries = 1; ; await beforeRetry(tries++)) {
     const sequence = await session.publish(subject, payload ?? NOTHING, ttl, signal, after);
     if (sequence !== undefined) {
       return sequence;
@@ -313,6 +314,13 @@ async function putIfAbsent(
   }
 }
 
+/** Pauses once a write fails repeatedly, so that it cannot flood the server until its deadline. */
+function beforeRetry(tries: number): Promise<void> | undefined {
+  return tries > QUICK_TRIES ? pause(Math.min(tries, 50) * Math.random()) : undefined;
+}
+
+/** How often a write is repeated without a pause. */
+const QUICK_TRIES = 3;
 /** How often the server's clock is measured. */
 const CLOCK_MS = 60_000;
 /** How long opening and measuring may take. */
@@ -411,7 +419,7 @@ export class NatsSession {
       after === undefined ? [] : [['Nats-Expected-Last-Subject-Sequence', `${after}`]];
     const request = { payload, headers: [...headers, ...condition] };
     const bytes = payload.length + subject.length + OVERHEAD_BYTES;
-    for (;;) {
+    for (let tries = 1; ; await beforeRetry(tries++)) {
       const answer = await this.link.ask<ApiReply & { seq: number }>(subject, request, signal);
       if (answer.error === undefined) {
         this.#publishedBytes += bytes;
