@@ -36,6 +36,21 @@ test('the cache fills, hits are counted and both rates are shown', async () => {
   });
 });
 
+test('the chart opens filled, on a load where adaptive is well ahead of LRU', async () => {
+  // No request is made after the opening ones.
+  const prepare = (page) => page.addInitScript(() => (window.requestAnimationFrame = () => 0));
+  const work = async (page) => {
+    await page.$$eval('.rates, .what-if details', (all) => all.forEach((it) => (it.open = true)));
+    const cells = (selector) => page.locator(selector).allTextContents();
+    await page.locator('.what-if tbody tr').first().waitFor({ state: 'attached' });
+    const ages = (await cells('.rates tbody th')).map((text) => parseFloat(text));
+    assert.ok(Math.max(...ages) >= 25, `${ages}`);
+    const [lru, adaptive] = await cells('.what-if tbody tr:nth-child(2) td');
+    assert.ok(parseFloat(adaptive) - parseFloat(lru) > 5, `${adaptive} and ${lru}`);
+  };
+  await visit('live', work, { prepare });
+});
+
 test('a larger capacity holds more, another policy keeps the entries', async () => {
   await visit('live', async (page) => {
     await liveLong(page);

@@ -13,7 +13,6 @@ import {
   assertKeyboardReachesAll,
   nextDrawing,
   preferColours,
-  slide,
   untilFilled,
   visit,
   waitForText,
@@ -32,10 +31,7 @@ const press = (page, name) => page.getByRole('button', { name, exact: true }).cl
 /** What each panel does before its picture is taken. */
 const ACTS = {
   start: (page) => Promise.all([untilFilled(page, ''), draw(5_000)]),
-  live: async (page) => {
-    await slide(page, 'scan', 20);
-    await Promise.all([untilFilled(page, 'live'), draw(6_000)]);
-  },
+  live: (page) => Promise.all([untilFilled(page, 'live'), draw(2_000)]),
   policies: (page) => untilFilled(page, 'policies'),
   cluster: async (page) => {
     await Promise.all([untilFilled(page, 'cluster'), draw(4_000)]);

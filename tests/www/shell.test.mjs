@@ -1,9 +1,10 @@
 /** The page around the panels: layout, themes, first load, no network. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
-import { untilFilled, visit } from './visit.mjs';
+import { untilFilled, visit, waitForText } from './visit.mjs';
 
 const PANELS = ['', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 55_400;
@@ -61,6 +62,45 @@ test('the first screen shows that adaptive hits more often than LRU, and the cod
     await page.waitForFunction(() => document.querySelectorAll('.numbers tbody tr').length > 0);
     await page.getByRole('button', { name: 'Pause' }).click();
     assert.equal(await page.getAttribute('.pause', 'aria-pressed'), 'true');
+  });
+});
+
+test("the first screen has the README's install line, and code that fits a phone", async () => {
+  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
+  const work = async (page) => {
+    assert.equal(await page.textContent('.command'), /^npm install .*$/m.exec(readme)[0]);
+    assert.equal(await page.textContent('.code .keyword'), 'import');
+    assert.equal(await page.textContent('.code .string'), "'tidecache'");
+    const heights = await page.$eval('.code pre', (pre) =>
+      ['pre-wrap', 'pre'].map((whiteSpace) => {
+        Object.assign(pre.style, { whiteSpace });
+        return pre.offsetHeight;
+      }),
+    );
+    assert.equal(heights[0], heights[1], 'no line wraps');
+    for (const address of await page.$$eval('.ways li > a', (all) => all.map(({ href }) => href))) {
+      assert.equal((await fetch(address)).status, 200, address);
+    }
+  };
+  await visit('', work, { viewport: { width: 390, height: 844 } });
+});
+
+test("the first screen's saved cache survives a reload, and follows a second tab", async () => {
+  await visit('', async (page) => {
+    const status = '.saved [role=status]';
+    await page.getByRole('button', { name: 'Try it here' }).click();
+    await waitForText(page, status, /^Nothing is cached/);
+    await page.getByRole('button', { name: 'Load' }).click();
+    await waitForText(page, status, /^Cached at /);
+    const loaded = await page.textContent(status);
+    await page.reload();
+    await page.getByText(loaded).waitFor();
+    const opened = page.context().waitForEvent('page');
+    await page.getByRole('link', { name: 'Open a second tab' }).click();
+    const second = await opened;
+    await second.getByText(loaded).waitFor();
+    await second.getByRole('button', { name: 'Delete' }).click();
+    await waitForText(page, status, /^Nothing is cached/);
   });
 });
 

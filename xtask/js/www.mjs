@@ -45,8 +45,10 @@ const shared = {
 };
 
 async function buildPage() {
+  const [command] = /^npm install .*$/m.exec(readFileSync(inRoot('pkg/README.md'), 'utf8'));
   await build({
     ...shared,
+    define: { INSTALL_COMMAND: JSON.stringify(command) },
     build: { outDir: dist, emptyOutDir: true, target: 'es2022', modulePreload: false },
   });
 }

@@ -1,5 +1,6 @@
 /** Benchmarks: here and now against lru-cache. */
 
+import '../../style/live.css';
 import { Panel } from '../shell/panel';
 import { shape, widthFor } from '../shell/svg';
 import { fillTable, write } from '../shell/table';

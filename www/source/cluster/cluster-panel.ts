@@ -2,7 +2,8 @@
 
 import { CacheQuorumError } from 'tidecache/cluster';
 
-import { callWith, copyOnClick } from '../shell/code';
+import '../../style/live.css';
+import { callWith, copyOnClick, showCode } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { Panel } from '../shell/panel';
 import { sayMeaning } from '../shell/slider';
@@ -81,7 +82,7 @@ export class ClusterPanel extends Panel {
     this.#counts = { failed: 0, wrong: 0 };
     this.#written = 0;
     this.#isReady = false;
-    write(this.find('.code pre'), codeFor(quorums));
+    showCode(this.find('.code pre'), codeFor(quorums));
     try {
       this.#world = new World(quorums, (id, direction) => {
         const { kind, label } = this.#underWay;

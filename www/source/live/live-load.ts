@@ -40,7 +40,7 @@ const SCAN_KEYS = 1e6;
 
 /** One cache and what was asked of it. */
 export class LiveLoad {
-  /** Counted since the settings last made another cache. */
+  /** Counted across changes of the settings, so that the chart shows what a change does. */
   hits = 0;
   misses = 0;
   hitBytes = 0;
@@ -85,7 +85,6 @@ export class LiveLoad {
       this.cache = this.#make();
       this.cells.fill(Cell.Absent);
       this.#fills++;
-      Object.assign(this, { hits: 0, misses: 0, hitBytes: 0, missBytes: 0 });
     }
   }
 

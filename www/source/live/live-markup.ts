@@ -30,10 +30,10 @@ const place = (color: string): string =>
 
 const sliders = {
   speed: slider({ name: 'speed', label: 'Requests per second', min: 0, max: 100, value: 45 }),
-  keys: slider({ name: 'keys', label: 'Different pages', min: 0, max: 100, value: 30 }),
+  keys: slider({ name: 'keys', label: 'Different pages', min: 0, max: 100, value: 34 }),
   skew: slider({
     ...{ name: 'skew', label: 'Skew', note: '(Zipf)' },
-    ...{ min: 0, max: 1.4, step: 0.05, value: 0.9 },
+    ...{ min: 0, max: 1.4, step: 0.05, value: 0.7 },
   }),
   scan: slider({
     ...{ name: 'scan', label: 'Scans', note: '(share of requests)' },
@@ -50,8 +50,8 @@ const sliders = {
 export const LIVE_MARKUP = `
   <header>
     <h1>Live cache</h1>
-    <p class="lead">A <code>TTLCache</code> in this page. Change the load and the cache, and watch
-      the hit rate.</p>
+    <p class="lead">A <code>TTLCache</code> in this page, warmed up with half a minute's worth of
+      requests. Switch the policy to LRU or change the load, and watch the hit rate.</p>
   </header>
   <div class="beside">
     <section class="card" aria-labelledby="rate-title">

@@ -3,7 +3,8 @@
 import type { Duration, EvictionPolicy } from 'tidecache';
 import { duration } from 'tidecache';
 
-import { callWith, copyOnClick } from '../shell/code';
+import '../../style/live.css';
+import { callWith, copyOnClick, showCode } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { LiveChart } from '../shell/live-chart';
 import { Panel } from '../shell/panel';
@@ -23,6 +24,8 @@ const WINDOW_MS = 2_000;
 const FRAME_MS_MAX = 100;
 const REQUEST_MS_MAX = 8;
 const BATCH = 50;
+/** The distance between the samples that the chart opens with. */
+const OPENING_STEP_MS = 500;
 const TTLS: readonly Duration[] = [
   '1s',
   '2s',
@@ -68,17 +71,15 @@ export class LivePanel extends Panel {
     const places = new PlacesMap(this.find('.places'));
     const curve = new WhatIfCurve(this.find('.what-if'));
     curve.draw(load);
+    this.#runAhead(load);
     const placeOf = (key: string): string => places.describe(load, key);
     const entries = new EntriesTable(this.find('.entries'), () => load, placeOf, signal);
     this.listen('form', 'input', () => {
       const next = this.#settings();
-      if (next.maxSize !== load.settings.maxSize || next.policy !== load.settings.policy) {
-        this.#samples = [];
-      }
       load.change(next);
-      write(this.find('.code pre'), codeFor(next));
+      showCode(this.find('.code pre'), codeFor(next));
     });
-    write(this.find('.code pre'), codeFor(load.settings));
+    showCode(this.find('.code pre'), codeFor(load.settings));
     copyOnClick(this.find('.copy'), () => codeFor(load.settings), signal);
     this.listen('form', 'submit', (event) => {
       event.preventDefault();
@@ -105,6 +106,7 @@ export class LivePanel extends Panel {
       }
       last = now;
     });
+    this.#draw(load, chart);
     every(drawingMs(), signal, () => {
       this.#draw(load, chart);
       curve.draw(load);
@@ -114,6 +116,15 @@ export class LivePanel extends Panel {
     signal.addEventListener('abort', () => {
       load.close();
     });
+  }
+
+  /** Makes the requests of the chart's whole span in one go, so that the chart opens filled. */
+  #runAhead(load: LiveLoad): void {
+    const now = performance.now();
+    for (let ago = SPAN_MS + WINDOW_MS; ago >= 0; ago -= OPENING_STEP_MS) {
+      load.request((load.settings.speed * OPENING_STEP_MS) / 1000);
+      this.#samples.push(sampleOf(load, now - ago));
+    }
   }
 
   /** Makes the requests that are due, and no more than fit into a part of the frame. */
@@ -134,9 +145,8 @@ export class LivePanel extends Panel {
 
   #draw(load: LiveLoad, chart: LiveChart): void {
     const now = performance.now();
-    const { hits, misses, hitBytes, missBytes } = load;
     if (!this.#paused) {
-      this.#samples.push({ at: now, hits, misses, hitBytes, missBytes });
+      this.#samples.push(sampleOf(load, now));
       this.#samples = this.#samples.filter(({ at }) => now - at < SPAN_MS + WINDOW_MS);
     }
     const newest = this.#samples.at(-1)?.at ?? now;
@@ -216,6 +226,10 @@ export class LivePanel extends Panel {
     }
     return settings;
   }
+}
+
+function sampleOf({ hits, misses, hitBytes, missBytes }: LiveLoad, at: number): Sample {
+  return { at, hits, misses, hitBytes, missBytes };
 }
 
 /** Returns a program with a cache of these settings. */

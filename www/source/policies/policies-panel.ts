@@ -2,8 +2,9 @@
 
 import { EvictionPolicy } from 'tidecache';
 
+import '../../style/live.css';
 import { UnknownLog, type Choice } from '../requests/formats.mjs';
-import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
+import { CODE_BOX, callWith, copyOnClick, showCode } from '../shell/code';
 import { onTheme } from '../shell/palette';
 import { Panel } from '../shell/panel';
 import { ratioScale, sayMeaning, slider } from '../shell/slider';
@@ -202,7 +203,7 @@ export class PoliciesPanel extends Panel {
     const counts = `${ids.length.toLocaleString('en')} requests, ${keys.toLocaleString('en')} keys`;
     write(this.find('.told'), `${name}: ${counts}${cut}.`);
     write(this.find('.verdict'), 'Running.');
-    write(this.find('.code pre'), codeFor('lru', sizes));
+    showCode(this.find('.code pre'), codeFor('lru', sizes));
     // All that will be there has its place from the beginning.
     this.#draw();
     // Written like this, the bundler finds the worker's file.
@@ -219,7 +220,7 @@ export class PoliciesPanel extends Panel {
         this.#stop();
         const { policy, words } = verdict(results);
         write(this.find('.verdict'), words.replace(/\s+/g, ' ').replaceAll(' %', '\u00a0%'));
-        write(this.find('.code pre'), codeFor(policy, sizes));
+        showCode(this.find('.code pre'), codeFor(policy, sizes));
       }
     };
     worker.onerror = ({ message }) => {

@@ -1,6 +1,7 @@
 /** Explain this response: what an RFC 9111 cache does with it, now and later, and why. */
 
-import { CODE_BOX, callWith, copyOnClick } from '../shell/code';
+import '../../style/live.css';
+import { CODE_BOX, callWith, copyOnClick, showCode } from '../shell/code';
 import { Panel } from '../shell/panel';
 import { sayMeaning, slider } from '../shell/slider';
 import { fillTable, write } from '../shell/table';
@@ -157,7 +158,7 @@ export class ResponsePanel extends Panel {
     const nothing =
       asked === undefined ? 'The server is not asked.' : 'The headers of the request.';
     write(this.find('.asked'), asked?.join('\n') || nothing);
-    write(this.find('.code pre'), codeFor(this.field('shared').checked));
+    showCode(this.find('.code pre'), codeFor(this.field('shared').checked));
     this.find('.life').replaceChildren(drawTimeLine(explanation));
     const spans = spansOf(explanation).map(({ name, from, to }) => [
       name,

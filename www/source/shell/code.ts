@@ -10,6 +10,21 @@ export const CODE_BOX = `<div class="code">
   <button type="button" class="copy">Copy</button>
   <span class="note" role="status"></span></div>`;
 
+/** Strings, comments and keywords. The group makes `split` return them at the odd positions. */
+const TOKEN = /('.*?'|\/\/.*|\b(?:import|from|const|new|await|async|export)\b)/;
+
+/** Writes JavaScript into `pre`, highlighted. */
+export function showCode(pre: Element, code: string): void {
+  const parts = code.split(TOKEN).map((text, at) => {
+    if (at % 2 === 0) {
+      return text;
+    }
+    const className = { "'": 'string', '/': 'comment' }[text[0]!] ?? 'keyword';
+    return Object.assign(document.createElement('span'), { className, textContent: text });
+  });
+  pre.replaceChildren(...parts);
+}
+
 /** Copies what `text` returns at each click on the button, and says so in the element after it. */
 export function copyOnClick(button: Element, text: () => string, signal: AbortSignal): void {
   const say = (words: string) => (): void => {

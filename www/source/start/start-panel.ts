@@ -1,14 +1,20 @@
-/** The first screen: `adaptive` beside LRU on the same requests, and the code for it. */
+/** The first screen: what Tidecache is, its code, and `adaptive` against LRU. */
 
 import { TTLCache } from 'tidecache';
 
-import { CODE_BOX, copyOnClick } from '../shell/code';
+import { CODE_BOX, copyOnClick, showCode } from '../shell/code';
 import { drawingMs, every } from '../shell/frames';
 import { Panel } from '../shell/panel';
 import { pathThrough } from '../shell/svg';
 import { fillTable, write } from '../shell/table';
 import { showTrouble } from '../shell/trouble';
 import { seeded, zipf } from '../work/random';
+
+/** The install command of the package's README. The build fills it in. */
+declare const INSTALL_COMMAND: string;
+
+/** The address at which the saved cache is open, so that a reload or another tab shows it too. */
+const SAVED = '#/?saved';
 
 const SAMPLES = 120;
 const REQUESTS_A_SAMPLE = 200;
@@ -20,9 +26,12 @@ const POLICIES = ['adaptive', 'lru'] as const;
 
 const CODE = `import { TTLCache } from 'tidecache';
 
-const pages = new TTLCache({ maxSize: ${CAPACITY}, evictionPolicy: 'adaptive' });
-const page = await pages.getOrSet(url, () => render(url));
-console.log(pages.getStats().hitRate);`;
+const pages = new TTLCache({
+  maxSize: ${CAPACITY},
+  evictionPolicy: 'adaptive',
+});
+// Concurrent misses share one load.
+await pages.getOrSet(url, render);`;
 
 /** The hit rates of one moment in percent, in the order of the policies. */
 type Rates = readonly number[];
@@ -34,13 +43,13 @@ export class StartPanel extends Panel {
 
   protected readonly markup = `
     <section class="promise">
-      <h1>More hits from a cache of the same size.</h1>
-      <p class="lead">Tidecache is one cache for pages, servers and clusters. Its policy
-        <code>adaptive</code> keeps what is asked for often, where LRU keeps what came last.</p>
+      <h1>Cache slow queries, API calls and HTTP responses.</h1>
+      <p class="lead">Tidecache is a TypeScript library with a Rust core and no dependencies, for
+        Node, browsers and service workers. It caches in memory, on Redis or on its own nodes.</p>
     </section>
     <section class="card tide" aria-labelledby="tide-title">
       <div class="reading">
-        <h2 id="tide-title">Hit rate, now</h2>
+        <h2 id="tide-title">Hit rate at the same size</h2>
         <div class="pair">
           <p><span class="figure"><span class="rate">0.0</span><span class="unit">%</span></span>
             <span class="key">adaptive</span></p>
@@ -62,23 +71,32 @@ export class StartPanel extends Panel {
         </details>
       </figure>
       <div class="reading">
-        <p class="note">Two caches of ${CAPACITY} entries in this page get the same requests:
-          for ${PAGES} pages, some far more popular than others (Zipf 0.9), and one in
-          ${CRAWLER_EVERY} from a crawler, for a page that nobody asks for again.</p>
+        <p class="note">Two caches of ${CAPACITY} entries get the same requests for ${PAGES} pages,
+          some far more popular than others (Zipf 0.9). One request in ${CRAWLER_EVERY} is from a
+          crawler, for a page that is never requested again. <a href="#/live">Tune a live cache</a>,
+          or <a href="#/policies">compare all seven eviction policies</a>.</p>
         <button type="button" class="pause" aria-pressed="false">Pause</button>
       </div>
     </section>
-    <section class="card" aria-labelledby="code-title">
-      <h2 id="code-title">The code</h2>
+    <section class="card install" aria-labelledby="code-title">
+      <h2 id="code-title">Install it from a clone</h2>
+      <pre class="command">${INSTALL_COMMAND.replaceAll('/', '/<wbr>')}</pre>
       ${CODE_BOX}
     </section>
     <ul class="ways">
-      <li><a href="#/live">Tune a live cache</a>
-        <span>Set its capacity, lifetime and eviction policy, and copy the code.</span></li>
-      <li><a href="#/policies">Compare eviction policies</a>
-        <span>Run seven policies on a workload or on your own request log.</span></li>
-      <li><a href="#/cluster">Break a cluster</a>
-        <span>Kill, pause and disconnect nodes while reads and writes go on.</span></li>
+      <li><a href="../guides/browser.html" target="_top">Survive a reload, sync across tabs</a>
+        <span>Entries are saved in IndexedDB, and a delete reaches every tab.</span>
+        <button type="button" class="try">Try it here</button>
+        <div class="saved" hidden>
+          <p role="status"></p>
+          <p class="buttons"><button type="button" class="load">Load</button>
+            <button type="button" class="delete">Delete</button>
+            <a href="${SAVED}" target="_blank">Open a second tab</a></p>
+        </div></li>
+      <li><a href="../guides/service-worker.html" target="_top">Make an app work offline</a>
+        <span>A service worker serves this playground: disconnect and reload to try it.</span></li>
+      <li><a href="#/cluster">Read with a quorum</a>
+        <span>Kill and disconnect nodes in web workers while reads and writes go on.</span></li>
     </ul>`;
 
   #samples: Rates[] = [];
@@ -130,8 +148,28 @@ export class StartPanel extends Panel {
       this.#paused = !this.#paused;
       this.find('.pause').setAttribute('aria-pressed', String(this.#paused));
     });
-    write(this.find('.code pre'), CODE);
+    showCode(this.find('.code pre'), CODE);
     copyOnClick(this.find('.copy'), () => CODE, signal);
+    this.listen('.try', 'click', () => {
+      history.replaceState(null, '', SAVED);
+      this.#openSaved(signal);
+      this.find('.load').focus();
+    });
+    if (location.hash === SAVED) {
+      this.#openSaved(signal);
+    }
+  }
+
+  /** Its code is loaded only now, which keeps persistence out of the first load. */
+  #openSaved(signal: AbortSignal): void {
+    const place = this.find('.saved');
+    this.find('.try').hidden = true;
+    place.hidden = false;
+    import('./saved-cache')
+      .then(({ runSaved }) => {
+        runSaved(place, signal);
+      })
+      .catch(showTrouble);
   }
 
   #draw(): void {
