@@ -1,10 +1,13 @@
-//! `cargo xtask demo`: the demonstrations, on the development bundle.
+//! `cargo xtask demo`: the demonstrations, on the package in `packaging/releases` if it was made
+//! from this checkout's sources, and else on the development bundle.
 
 use crate::build::{self, Flavour};
 use crate::progress::part;
 use crate::project::Project;
+use crate::release;
 use crate::setup::{self, Need, Packages};
-use crate::shell::{Failure, Tool};
+use crate::shell::{Failure, Tool, last_lines};
+use crate::stamp::Stamp;
 
 /// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until
 /// interrupted, unless `--once`. With `--engine` it is that of an existing engine, with `--page` it
@@ -16,7 +19,12 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     }
     // The examples of engines use clients of Redis.
     let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
-    build::with_playground(project, Flavour::Development, packages)?;
+    if release::unpack_if_current(project)? {
+        setup::node_packages(project, packages)?;
+        playground(project)?;
+    } else {
+        build::with_playground(project, Flavour::Development, packages)?;
+    }
     if options.board {
         return board(project, options.once);
     }
@@ -32,6 +40,16 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     script.inherited()?;
     Tool::new(project, "node").arg(CLUSTER).inherited()?;
     if options.once { Ok(()) } else { Tool::new(project, "node").arg(SERVER).inherited() }
+}
+
+/// Builds the playground on the unpacked package.
+fn playground(project: &Project) -> Result<(), Failure> {
+    part(project, "build: playground", || {
+        // What is built here must not pass for the playground of a build of the sources.
+        Stamp::of(project, "playground").write("")?;
+        let printed = Tool::new(project, "node").arg("xtask/js/www.mjs").logged(project, "www")?;
+        Ok(last_lines(&printed, 1))
+    })
 }
 
 /// Compiles the page in Rust, and serves it unless `once`. It needs nothing of the npm package.

@@ -1,8 +1,8 @@
 //! Where things are: the repository's root and the folders that xtask writes to.
 
-use std::env;
 use std::fs::{self, File};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::{env, io};
 
 use crate::shell::Failure;
 
@@ -56,11 +56,29 @@ impl Project {
 
     /// Waits for the lock called `name`. It is held until the file is dropped or the process ends.
     pub(crate) fn lock(&self, name: &str) -> Result<File, Failure> {
+        self.with_lock_file(name, |file| file.lock().map(|()| file))
+    }
+
+    /// Like [`Self::lock`], but any number of processes may hold the lock in this way.
+    pub(crate) fn lock_shared(&self, name: &str) -> Result<File, Failure> {
+        self.with_lock_file(name, |file| file.lock_shared().map(|()| file))
+    }
+
+    /// Like [`Self::lock`], but returns `None` instead of waiting.
+    pub(crate) fn try_lock(&self, name: &str) -> Result<Option<File>, Failure> {
+        self.with_lock_file(name, |file| Ok(file.try_lock().is_ok().then_some(file)))
+    }
+
+    fn with_lock_file<T>(
+        &self,
+        name: &str,
+        lock: impl FnOnce(File) -> io::Result<T>,
+    ) -> Result<T, Failure> {
         let path = self.own("locks").join(name.replace([':', ' '], "-"));
-        let open = || File::options().write(true).create(true).truncate(false).open(&path);
+        let open =
+            || File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = fs::create_dir_all(self.own("locks")).and_then(|()| open());
-        let locked = file.and_then(|file| file.lock().map(|()| file));
-        locked.map_err(|error| Failure::writing(&path, &error))
+        file.and_then(lock).map_err(|error| Failure::writing(&path, &error))
     }
 
     /// Returns the text of a file of the repository.

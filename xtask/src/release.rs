@@ -7,9 +7,11 @@
 use std::fs;
 
 use crate::build::{self, Flavour};
+use crate::progress::part;
 use crate::project::Project;
 use crate::setup::Packages;
 use crate::shell::{Failure, Tool};
+use crate::stamp::Stamp;
 
 /// Builds the package, and does with it what `arguments` ask for.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
@@ -17,8 +19,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     if !(arguments.is_empty() || arguments == ["--dry-run"] || is_keeping) {
         return Err(Failure::new("release takes --dry-run, --keep, or nothing"));
     }
-    let version = project.locked_version("Cargo.lock", "tidecache")?;
-    let kept = Kept { project, version };
+    let kept = Kept::of(project)?;
     if is_keeping {
         kept.check_unreleased()?;
     } else {
@@ -31,13 +32,43 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     Tool::new(project, "node").arg("xtask/js/release.mjs").args(arguments).inherited()
 }
 
+/// Unpacks the package of the current version to `pkg/` if it was made from today's files, and
+/// returns whether it did. While tests run it does not, since they test what `pkg/` holds.
+pub(crate) fn unpack_if_current(project: &Project) -> Result<bool, Failure> {
+    let kept = Kept::of(project)?;
+    let package = kept.file("tgz");
+    // A download without git has no hash, and is built.
+    if !(project.path(&package).exists() && kept.has_todays_inputs().unwrap_or(false)) {
+        return Ok(false);
+    }
+    let Some(_no_tests) = project.try_lock(TESTS_LOCK)? else { return Ok(false) };
+    part(project, "build: package", || {
+        // No build has this stamp, so the next one replaces the package.
+        Stamp::of(project, "package").write("unpacked")?;
+        let folder = project.path("pkg");
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir_all(&folder).map_err(|error| Failure::writing(&folder, &error))?;
+        let words = ["-xzf", &package, "-C", "pkg", "--strip-components=1"];
+        Tool::new(project, "tar").args(words).logged(project, "unpack")?;
+        Ok(format!("using {package}, which was built from these sources"))
+    })?;
+    Ok(true)
+}
+
+/// The lock that all runs of `cargo xtask test` share.
+pub(crate) const TESTS_LOCK: &str = "tests";
+
 /// The package of the current version in `packaging/releases`, whether it is there or not.
 struct Kept<'a> {
     project: &'a Project,
     version: String,
 }
 
-impl Kept<'_> {
+impl<'a> Kept<'a> {
+    fn of(project: &'a Project) -> Result<Self, Failure> {
+        Ok(Self { project, version: project.locked_version("Cargo.lock", "tidecache")? })
+    }
+
     fn file(&self, ending: &str) -> String {
         format!("packaging/releases/tidecache-{}.{ending}", self.version)
     }
@@ -52,11 +83,7 @@ impl Kept<'_> {
 
     /// Fails if the package is there and was made from other files than today's.
     fn check_inputs(&self) -> Result<(), Failure> {
-        if !self.project.path(&self.file("tgz")).exists() {
-            return Ok(());
-        }
-        let recorded = self.project.read(&self.file("inputs")).unwrap_or_default();
-        if recorded.trim_end() == self.hash_of_inputs()? {
+        if !self.project.path(&self.file("tgz")).exists() || self.has_todays_inputs()? {
             return Ok(());
         }
         let remedy = match self.check_unreleased() {
@@ -64,6 +91,11 @@ impl Kept<'_> {
             Err(_) => "it is released, so raise the version",
         };
         Err(Failure::new(format!("the inputs of {} have changed; {remedy}", self.file("tgz"))))
+    }
+
+    fn has_todays_inputs(&self) -> Result<bool, Failure> {
+        let recorded = self.project.read(&self.file("inputs")).unwrap_or_default();
+        Ok(recorded.trim_end() == self.hash_of_inputs()?)
     }
 
     /// Copies the package of the last build, and records its inputs.
@@ -94,21 +126,63 @@ impl Kept<'_> {
     }
 }
 
-#[test]
-fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
-    let root = Project::locate().path("target/tmp/kept-package");
+/// Returns an empty repository below target/.
+#[cfg(test)]
+fn scratch(name: &str) -> Project {
+    let root = Project::locate().path("target/tmp").join(name);
     let _ = fs::remove_dir_all(&root);
     let project = Project::at(root);
-    let put = |file: &str, text: &str| {
-        let path = project.path(file);
-        fs::create_dir_all(path.parent().expect("a folder")).and_then(|()| fs::write(path, text))
-    };
-    let put = |file, text| put(file, text).expect("target/ is writable");
-    for file in ["src/lib.rs", "src/ts/a.ts", "packaging/releases/SHA256SUMS"] {
+    put(&project, "packaging/releases/SHA256SUMS", "");
+    Tool::new(&project, "git").arg("init").output().expect("there is git");
+    project
+}
+
+#[cfg(test)]
+fn put(project: &Project, file: &str, text: &str) {
+    let path = project.path(file);
+    let folder = fs::create_dir_all(path.parent().expect("a folder"));
+    folder.and_then(|()| fs::write(path, text)).expect("target/ is writable");
+}
+
+#[test]
+fn unpack_if_current_uses_the_kept_package_only_for_its_inputs_and_while_no_test_runs() {
+    let project = scratch("unpacked-package");
+    let put = |file, text| put(&project, file, text);
+    let unpack = || unpack_if_current(&project).map_err(|failure| failure.to_string());
+    put("Cargo.lock", "[[package]]\nname = \"tidecache\"\nversion = \"9.0.0\"\n");
+    put("src/ts/a.ts", "first");
+    put("pkg/built.js", "built");
+    assert_eq!(unpack(), Ok(false), "there is no package yet");
+
+    put("target/package/package/index.js", "kept");
+    let words = ["-czf", "target/package/tidecache.tgz", "-C", "target/package", "package"];
+    Tool::new(&project, "tar").args(words).output().expect("there is tar");
+    Kept::of(&project).and_then(|kept| kept.write()).expect("it is kept");
+    put("src/ts/a.ts", "second");
+    assert_eq!(unpack(), Ok(false), "an input has changed");
+
+    put("src/ts/a.ts", "first");
+    let tests = project.lock_shared(TESTS_LOCK).expect("nobody has the lock");
+    assert_eq!(unpack(), Ok(false), "tests are running");
+    // Not by closing it: a process that another test is starting may have the file open too.
+    tests.unlock().expect("it is locked");
+
+    let stamp = Stamp::of(&project, "package");
+    stamp.write("of a build").expect("target/ is writable");
+    assert_eq!(unpack(), Ok(true));
+    assert_eq!(project.read("pkg/index.js").ok().as_deref(), Some("kept"));
+    assert!(!project.path("pkg/built.js").exists());
+    assert!(!stamp.is("of a build"), "the next build would leave the package in place");
+}
+
+#[test]
+fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
+    let project = scratch("kept-package");
+    let put = |file, text| put(&project, file, text);
+    for file in ["src/lib.rs", "src/ts/a.ts"] {
         put(file, "first");
     }
     put("target/package/tidecache.tgz", "built");
-    Tool::new(&project, "git").arg("init").output().expect("there is git");
     let kept = Kept { project: &project, version: "9.0.0".into() };
     let complaint = || kept.check_inputs().err().map(|failure| failure.to_string());
     assert_eq!(complaint(), None, "there is no package yet");

@@ -31,6 +31,7 @@ use crate::build::{self, Flavour};
 use crate::cpu;
 use crate::progress::{running, say};
 use crate::project::Project;
+use crate::release::TESTS_LOCK;
 use crate::setup::{self, Packages};
 use crate::shell::{Failure, Printed, require_unix};
 use crate::stamp::Stamp;
@@ -49,6 +50,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     if request.is_all || request.steps.iter().any(|step| step.needs.contains(&Wait::Programs)) {
         require_unix()?;
     }
+    let _testing = project.lock_shared(TESTS_LOCK)?;
     // Read before anything is built, so that an edit during the run counts as untested.
     let states =
         request.steps.iter().filter_map(|step| Some((step.name, request.state(project, step)?)));
