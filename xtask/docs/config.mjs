@@ -37,7 +37,7 @@ const page = (text, link) => ({ text, link });
 
 export default defineConfig({
   title: 'tidecache',
-  description: 'A cache for one process, for a cluster and for HTTP responses',
+  description: 'Cache slow queries, API calls and HTTP responses, in memory or on Redis',
   base: process.env.DOCS_BASE ?? '/',
   outDir: process.env.DOCS_OUT,
   head: [['link', { rel: 'icon', href: 'data:,' }]],

@@ -9,14 +9,15 @@ const GROUPS = {
   Guides:
     'guides/server guides/redis guides/routes guides/memoize guides/browser ' +
     'guides/service-worker guides/*',
-  'One process': 'semantics loading policies persistence bytes monitoring',
+  'In memory': 'semantics loading policies persistence bytes monitoring',
   'Shared caches': 'shared redis cluster nats node',
   HTTP: 'http adapters',
   Rust: 'rust rust-cluster',
-  'Moving from': 'from-lru-cache from-keyv from-workbox from-*',
-  Details: 'details/local details/cluster details/engines details/server details/http details/*',
+  'Migrating from': 'from-lru-cache from-keyv from-workbox from-*',
+  'Edge cases':
+    'details/local details/cluster details/engines details/server details/http details/*',
   Reference: 'api reference/local reference/http reference/cluster reference/*',
-  Facts: 'errors runtimes benchmarks conformance compatibility design *',
+  Background: 'errors runtimes benchmarks conformance compatibility design *',
   'The project': 'changelog contributing tests examples security',
 };
 
