@@ -10,7 +10,15 @@ import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { compare, compareEngine } from './lib/caches.mjs';
 import { compareEnvelopes } from './lib/envelopes.mjs';
-import { loadToday, RELEASES, SINCE_FOURTH, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { compareTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
+import {
+  loadToday,
+  RELEASES,
+  SINCE_FIFTH,
+  SINCE_FOURTH,
+  SINCE_SECOND,
+  stored,
+} from './lib/releases.mjs';
 import { jsonValues } from './lib/values.mjs';
 
 const { DistributedCache, jsonCodec } = await loadToday('cluster');
@@ -29,6 +37,15 @@ for (const release of RELEASES) {
     t.after(() => cache.close());
     await compareEngine(cache);
     if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
+    if (SINCE_FIFTH.includes(release)) {
+      const typed = new DistributedCache({
+        engine: redisEngine({ client, prefix: 'typed:' }),
+        types: TYPES,
+        timeout: LONG_TIMEOUT_MS,
+      });
+      t.after(() => typed.close());
+      await compareTypedAndHashed(typed);
+    }
     const text = new TextEncoder().encode('by the gateway');
     assert.deepEqual(await cache.get('by-gateway'), text);
     if (!SINCE_SECOND.includes(release)) return;

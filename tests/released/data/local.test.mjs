@@ -5,17 +5,19 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { journalOf } from '../../js/lib/persist-files.mjs';
-import { compareAdapters } from './lib/adapters.mjs';
+import { compareAdapters, compareBuilds } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
 import { CHANGED, readChanges } from './lib/changes.mjs';
 import {
   loadToday,
   RELEASES,
+  SINCE_FIFTH,
   SINCE_FOURTH,
   SINCE_SECOND,
   SINCE_THIRD,
   stored,
 } from './lib/releases.mjs';
+import { compareRoutes, withRoutesFile } from './lib/routes.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
@@ -103,4 +105,16 @@ for (const release of SINCE_FOURTH) {
     await compareAdapters(cache, loadToday);
     await cache.close();
   });
+}
+
+for (const release of SINCE_FIFTH) {
+  test(`each build of Next.js finds the page that it has stored with ${release}`, async () => {
+    const persist = file(stored(release, 'next-builds.bin'));
+    const cache = new TTLCache({ maxSize: 100, persist });
+    await compareBuilds(cache, loadToday);
+    await cache.close();
+  });
+
+  test(`routeCache serves the responses that ${release} has stored`, () =>
+    withRoutesFile(stored(release, 'routes.bin'), 60_000, compareRoutes));
 }

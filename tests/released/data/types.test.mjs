@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { Cluster } from '../../js/lib/cluster.mjs';
 import { EXAMPLES, TYPES } from '../../js/lib/value-types.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { loadReleased, RELEASES } from './lib/releases.mjs';
+import { loadReleased, RELEASES, SINCE_FIFTH } from './lib/releases.mjs';
 
 const cluster = new Cluster({ ids: ['a'], maxTimeout: LONG_TIMEOUT_MS });
 const typed = cluster.client({ timeout: LONG_TIMEOUT_MS, types: TYPES });
@@ -28,5 +28,19 @@ for (const release of RELEASES) {
     await old.set('old', row);
     const values = [await old.get('new'), await typed.get('old'), await old.get('whole')];
     assert.deepEqual(values, [row, row, Uint8Array.of(1)]);
+  });
+}
+
+for (const release of SINCE_FIFTH) {
+  test(`${release} with the same types shares typed values`, async (t) => {
+    const { DistributedCache } = await loadReleased(release, 'cluster');
+    const nodes = [cluster.address('a')];
+    const old = new DistributedCache({ nodes, timeout: LONG_TIMEOUT_MS, types: TYPES });
+    t.after(() => old.close());
+    for (const { about, value } of EXAMPLES) {
+      await Promise.all([typed.set(`new ${about}`, value), old.set(`old ${about}`, value)]);
+      const found = [await old.get(`new ${about}`), await typed.get(`old ${about}`)];
+      assert.deepEqual(found, [value, value]);
+    }
   });
 }

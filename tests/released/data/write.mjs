@@ -16,7 +16,7 @@ import { NatsServers } from '../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { said } from '../node/lib/says.mjs';
-import { fillAdapters, fillAdaptersWithoutMarkers } from './lib/adapters.mjs';
+import { fillAdapters, fillAdaptersWithoutMarkers, fillBuilds } from './lib/adapters.mjs';
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
 import { fillEnvelopes } from './lib/envelopes.mjs';
@@ -24,7 +24,9 @@ import { changeInPage, liveInPage, precacheInPage, storeInPage } from './lib/in-
 import { startPages } from './lib/page.mjs';
 import { loadToday, scratch } from './lib/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
+import { fillRoutes, withRoutesFile } from './lib/routes.mjs';
 import { startWithState, withClient } from './lib/state.mjs';
+import { fillTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
 import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
@@ -80,13 +82,20 @@ async function writeJournal(folder) {
 async function writeAdapters(folder) {
   const { TTLCache } = await loadToday('index');
   const { file } = await loadToday('persist');
-  const fillers = { 'adapters.bin': fillAdapters, 'next-log.bin': fillAdaptersWithoutMarkers };
+  const fillers = {
+    'adapters.bin': fillAdapters,
+    'next-log.bin': fillAdaptersWithoutMarkers,
+    'next-builds.bin': fillBuilds,
+  };
   for (const [name, fillWith] of Object.entries(fillers)) {
     const cache = new TTLCache({ defaultTtl: Infinity, persist: file(path.join(folder, name)) });
     await fillWith(cache, loadToday);
     await cache.close();
   }
 }
+
+/** The responses of `routeCache`, in a file. */
+const writeRoutes = (folder) => withRoutesFile(path.join(folder, 'routes.bin'), 0, fillRoutes);
 
 /** Responses in files. */
 async function writeHttp(folder) {
@@ -155,6 +164,12 @@ async function writeRedis(folder) {
     timeout: LONG_TIMEOUT_MS,
   });
   await json.setMany(jsonValues(), Infinity);
+  const typed = new DistributedCache({
+    engine: redisEngine({ client, prefix: 'typed:' }),
+    types: TYPES,
+    timeout: LONG_TIMEOUT_MS,
+  });
+  await fillTypedAndHashed(typed);
   const gateway = await startGateway(url, { prefix: 'compat:' });
   const body = 'by the gateway';
   const { ok } = await gateway.fetch('/v1/kv/by-gateway', { method: 'PUT', body });
@@ -164,6 +179,7 @@ async function writeRedis(folder) {
   cpSync(path.join(servers.folder, 'dump.rdb'), path.join(folder, 'redis/dump.rdb'));
   await cache.close();
   await json.close();
+  await typed.close();
   client.destroy();
   await gateway.end();
   await servers.stop();
@@ -209,6 +225,6 @@ if (folder === undefined) throw new Error('say where: tests/released/VERSION/dat
 // What is there already is a release's.
 mkdirSync(folder);
 const inFiles = [writeLocal, writeMoreLocal, writeJournal, writeAdapters, writeHttp, writeMoreHttp];
-for (const write of [...inFiles, writeState, writeRedis, writeNats, writeBrowser]) {
+for (const write of [...inFiles, writeRoutes, writeState, writeRedis, writeNats, writeBrowser]) {
   await write(folder);
 }

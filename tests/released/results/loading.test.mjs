@@ -8,8 +8,8 @@ import { assertSame, differences, loadTested, RELEASE } from './lib/compare.mjs'
 import { loadingProgram } from './lib/loading-programs.mjs';
 import { runLoading, SUBJECTS } from './lib/loading-runs.mjs';
 
-/** 0.3.0 does not await Promises among the values of a local batch. This release does. */
-const WITH_PROMISES = '0.2.0';
+/** 0.3.0 does not await Promises among the values of a local batch. */
+const WITH_PROMISES = RELEASE === '0.3.0' ? '0.2.0' : RELEASE;
 
 async function search(subject, release, hasPromises) {
   const isCluster = subject.startsWith('cluster');

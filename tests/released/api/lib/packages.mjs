@@ -19,8 +19,8 @@ export const VERSIONS = readdirSync(released)
   .filter((name) => existsSync(path.join(released, name, 'crate-api.txt')))
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 
-/** The first four releases. */
-export const [FIRST, SECOND, THIRD, FOURTH] = ['0.1.0', '0.1.1', '0.2.0', '0.3.0'];
+/** The first five releases. */
+export const [FIRST, SECOND, THIRD, FOURTH, FIFTH] = ['0.1.0', '0.1.1', '0.2.0', '0.3.0', '0.4.0'];
 
 /** Returns the path of the package of a version. */
 export function tarballOf(version) {

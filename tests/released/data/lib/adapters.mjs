@@ -68,3 +68,34 @@ export async function fillAdaptersWithoutMarkers(cache, load) {
   );
   assert.ok((await cache.deleteMany(keys)) >= 6, 'the markers have other names');
 }
+
+/** The ids of a build and of its deployment. */
+const BUILDS = { plain: ['monday'], deployed: ['monday', 'eu:1 ä'], escaped: ['a/b'] };
+
+/** Resolves with a page handler for each build. It reads the ids from files, as in Next's server. */
+async function buildsOf(cache, load) {
+  const Handler = (await load('next')).nextCacheHandler(cache);
+  return Object.entries(BUILDS).map(([name, [build, deploymentId]]) => {
+    const readFileSync = (file) =>
+      file.endsWith('BUILD_ID') ? build : JSON.stringify({ config: { deploymentId } });
+    const fs = { existsSync: () => false, readFileSync };
+    return [name, new Handler({ serverDistDir: `/${name}/.next/server`, fs })];
+  });
+}
+
+/** Stores a page of Next.js for each of several builds, under one path. */
+export async function fillBuilds(cache, load) {
+  for (const [html, pages] of await buildsOf(cache, load)) {
+    await pages.set('/', { ...PAGE, html }, { tags: ['home'] });
+  }
+}
+
+/** Compares a cache with what {@link fillBuilds} has stored, and changes that. */
+export async function compareBuilds(cache, load) {
+  const builds = await buildsOf(cache, load);
+  for (const [html, pages] of builds) {
+    assert.deepEqual((await pages.get('/')).value, { ...PAGE, html });
+  }
+  await builds[0][1].revalidateTag('home');
+  for (const [, pages] of builds) assert.equal(await pages.get('/'), null);
+}

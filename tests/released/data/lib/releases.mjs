@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { packageFile } from '../../../js/lib/package.mjs';
 import { longer } from '../../../js/lib/random.mjs';
 import {
+  FIFTH,
   FOURTH,
   packageOf,
   releasedProject,
@@ -27,6 +28,9 @@ export const SINCE_THIRD = VERSIONS.slice(VERSIONS.indexOf(THIRD));
 
 /** Those that have envelopes, markers, Next's log, and hints for eviction. */
 export const SINCE_FOURTH = VERSIONS.slice(VERSIONS.indexOf(FOURTH));
+
+/** Those that have `types`, hashed keys, responses of `routeCache`, and Next's build keys. */
+export const SINCE_FIFTH = VERSIONS.slice(VERSIONS.indexOf(FIFTH));
 
 /** Returns the first and the last of some releases, and all in `cargo xtask soak seeds`. */
 export const ends = (releases) => longer([...new Set([releases[0], releases.at(-1)])], releases);

@@ -1,0 +1,114 @@
+/** The responses of `routeCache`: the same routes in Express, Hono and Fastify. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { mock } from 'node:test';
+
+import { until } from '../../../lib/wait.mjs';
+import { root } from '../../api/lib/packages.mjs';
+import { loadToday } from './releases.mjs';
+
+const require = createRequire(path.join(root, 'target/adapters/package.json'));
+
+/** A response lives for a year at most, so it is written and read with the clock set to this. */
+const WRITTEN = Date.UTC(2026, 11, 30);
+const PUBLIC = { 'cache-control': 'public, max-age=3600' };
+const VARIES = { ...PUBLIC, vary: 'accept-language' };
+const OPTIONS = { ttl: '1h', tags: ['all'] };
+
+/** The path and the headers of a request; the status, the headers and the body of its response. */
+const EXCHANGES = [
+  ['text', {}, 200, { ...PUBLIC, etag: '"t"', 'cache-tag': 'late' }, 'grüner Tee'],
+  ['bytes', {}, 200, { ...PUBLIC, 'content-type': 'image/gif' }, Buffer.of(255, 0, 10)],
+  ['moved', {}, 308, { ...PUBLIC, location: '/text' }, ''],
+  ['anonymous', {}, 200, {}, 'by the option ttl'],
+  [`hashed?${'q'.repeat(300)}`, {}, 200, PUBLIC, 'a long URL'],
+  ['varies', { 'accept-language': 'en' }, 200, VARIES, 'tea'],
+  ['varies', { 'accept-language': 'fr' }, 200, VARIES, 'thé'],
+];
+
+/** Each resolves with a server that listens, and whose route answers with `answer()`. */
+const SERVERS = {
+  async express(cached, answer) {
+    const app = require('express')().get('/express/:name', cached, (_, response) => {
+      const [status, headers, body] = answer();
+      response.status(status).set(headers).end(body);
+    });
+    return app.listen(0, '127.0.0.1');
+  },
+  async hono(cached, answer) {
+    const app = new (require('hono').Hono)().get('/hono/:name', cached, (context) => {
+      const [status, headers, body] = answer();
+      return context.body(body, status, headers);
+    });
+    const { serve } = require('@hono/node-server');
+    return serve({ ...app, port: 0, hostname: '127.0.0.1', overrideGlobalObjects: false });
+  },
+  async fastify(cached, answer) {
+    const app = require('fastify')().get('/fastify/:name', { preHandler: cached }, (_, reply) => {
+      const [status, headers, body] = answer();
+      return reply.code(status).headers(headers).send(body);
+    });
+    return (await app.ready()).server.listen(0, '127.0.0.1');
+  },
+};
+
+/** Calls `work(ask)` for each framework. `ask(exchange, answer)` resolves with the response. */
+async function inEach(cache, work) {
+  for (const [framework, start] of Object.entries(SERVERS)) {
+    let next;
+    const server = await start((await loadToday(framework)).routeCache(cache, OPTIONS), () => next);
+    if (!server.listening) await once(server, 'listening');
+    const ask = async ([name, given], answer) => {
+      next = answer;
+      const url = `http://127.0.0.1:${server.address().port}/${framework}/${name}`;
+      const options = { headers: { ...given, host: 'shop.example' }, agent: false };
+      const [response] = await once(get(url, options), 'response');
+      return [response.statusCode, response.headers, await buffer(response)];
+    };
+    await work(ask).finally(() => server.close());
+  }
+}
+
+/** Calls `work` with a cache on a file, `ms` milliseconds after the moment of writing. */
+export async function withRoutesFile(name, ms, work) {
+  const [{ TTLCache }, { file }] = [await loadToday('index'), await loadToday('persist')];
+  const now = mock.method(Date, 'now', () => WRITTEN + ms);
+  const clock = { now: () => WRITTEN + ms };
+  const cache = new TTLCache({ maxSize: 100, clock, persist: file(name) });
+  try {
+    await work(cache);
+  } finally {
+    await cache.close();
+    now.mock.restore();
+  }
+}
+
+/** Stores the responses. */
+export const fillRoutes = (cache) =>
+  inEach(cache, async (ask) => {
+    for (const exchange of EXCHANGES) {
+      const { size } = cache;
+      await ask(exchange, exchange.slice(2));
+      await until('the response is stored', () => cache.size > size);
+    }
+  });
+
+/** Compares a cache with what {@link fillRoutes} has stored a minute before, and changes that. */
+export async function compareRoutes(cache) {
+  const DOWN = [503, {}, 'the handler has run'];
+  await inEach(cache, async (ask) => {
+    for (const exchange of EXCHANGES) {
+      const [name, , status, headers, body] = exchange;
+      const found = await ask(exchange, DOWN);
+      assert.deepEqual(found, [status, { ...found[1], ...headers }, Buffer.from(body)], name);
+    }
+    assert.equal((await ask(['anonymous', { cookie: 'user=ada' }], DOWN))[0], 503);
+  });
+  const frameworks = Object.keys(SERVERS).length;
+  assert.equal(await cache.invalidateTags('late'), frameworks);
+  assert.equal(await cache.invalidateTags('all'), frameworks * (EXCHANGES.length - 1));
+}
