@@ -2,6 +2,8 @@
  * A program's tests find the cache at work in the environments of Jest and vitest, which hide or
  * exchange much of what a runtime has.
  */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
@@ -120,6 +122,20 @@ for (const environment of ['node', 'jsdom']) {
     await run(process.execPath, [program, '--rootDir', '.'], { cwd });
   });
 }
+
+test('Jest finds no open handle in a test that uses a cache', async () => {
+  const cwd = path.join(project, 'jest/handles');
+  await write(cwd, {
+    'package.json': '{"type":"commonjs","jest":{"transform":{}}}',
+    'a.test.js': `const cache = new (require('tidecache').TTLCache)();
+      test('loads', async () => expect(await cache.getOrSet('a', () => 1)).toBe(1));`,
+  });
+  const program = path.join(project, 'node_modules/jest/bin/jest.js');
+  const words = ['--rootDir', '.', '--detectOpenHandles', '--json', '--outputFile', 'result.json'];
+  await run(process.execPath, [program, ...words], { cwd });
+  const result = JSON.parse(await readFile(path.join(cwd, 'result.json'), 'utf8'));
+  assert.deepEqual([result.numPassedTests, result.openHandles], [1, []]);
+});
 
 const vitest = `import { expect, test } from 'vitest';
 (${contract})({ load: (name) => import(name), test, expect });

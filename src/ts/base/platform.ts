@@ -39,15 +39,53 @@ export function nodeBuiltin(name: string): unknown {
   return nodeGlobals().process?.getBuiltinModule?.(`node:${name}`);
 }
 
+/** Calls `work` in another async context. */
+type InContext = <T>(work: () => T) => T;
+
+/** The part of Node's `AsyncResource` that is used here. Node keeps its state under symbols. */
+interface AsyncResource {
+  [state: symbol]: unknown;
+  asyncId(): number;
+  runInAsyncScope: InContext;
+}
+
 /** Node's `async_hooks`, or the global object in the edge runtime of Next.js. */
 interface AsyncHooks {
-  readonly AsyncLocalStorage?: { snapshot?(): <T>(work: () => T) => T };
+  readonly AsyncLocalStorage?: { snapshot?(): InContext };
+  readonly AsyncResource?: new (type: string) => AsyncResource;
+}
+
+/**
+ * Does what `AsyncLocalStorage.snapshot()` does, in a way that the users of Node's async hooks
+ * tolerate. Returns `undefined` where resources are not those of Node.
+ */
+function snapshotForHooks(
+  Resource: NonNullable<AsyncHooks['AsyncResource']>,
+): InContext | undefined {
+  class Scope extends Resource {
+    /** Without this, Jest reports an open handle. */
+    hasRef(): boolean {
+      return false;
+    }
+  }
+  const first = new Scope('tidecache');
+  const id = Object.getOwnPropertySymbols(first).find((name) => first[name] === first.asyncId());
+  // OpenTelemetry's `AsyncHooksContextManager` leaves a context after each scope, but enters one
+  // only for an id that was created in it. So each scope gets a new id.
+  return (
+    id &&
+    ((work) => {
+      first[id] = new Scope('tidecache').asyncId();
+      return first.runInAsyncScope(work);
+    })
+  );
 }
 
 const inFirstContext = /* @__PURE__ */ (() => {
   try {
     const hooks = (nodeBuiltin('async_hooks') ?? globalThis) as AsyncHooks;
-    return hooks.AsyncLocalStorage?.snapshot?.();
+    const inNode = hooks.AsyncResource && snapshotForHooks(hooks.AsyncResource);
+    return inNode ?? hooks.AsyncLocalStorage?.snapshot?.();
   } catch {
     // Polyfills of Node throw for what they lack.
     return undefined;

@@ -1,0 +1,56 @@
+/** A request keeps its trace when a call sets a timer outside of the request. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { lastJson, run, write } from '../package/lib/project.mjs';
+import { NODES } from '../package/lib/runtimes.mjs';
+import { project } from './lib/apps.mjs';
+
+/** Resolves with the calls after which the trace is lost. Its text goes into a program. */
+async function lostAfter(name) {
+  const { context, createContextKey, ROOT_CONTEXT } = await import('@opentelemetry/api');
+  const { [name]: Manager } = await import('@opentelemetry/context-async-hooks');
+  const { TTLCache } = await import('tidecache');
+  const { CacheNode, DistributedCache } = await import('tidecache/cluster');
+  context.disable();
+  context.setGlobalContextManager(new Manager().enable());
+  const [node, { port1, port2 }] = [new CacheNode({ id: 'a' }), new MessageChannel()];
+  node.attach(port2);
+  const local = new TTLCache({ staleWhileRevalidate: '1h' });
+  // A node that has just started may not answer reads yet. The calls set their timers either way.
+  const nodes = [{ id: 'a', address: port1 }];
+  const shared = new DistributedCache({ nodes, whenUnavailable: 'load' });
+  shared.on('error', () => undefined);
+  const calls = {
+    'the first write': () => local.set('a', 1, '1d'),
+    'a write with a shorter TTL': () => local.set('b', 1, '1m'),
+    'a hit': () => local.get('a'),
+    expire: () => local.expire('a'),
+    'a stale hit': () => local.getOrSet('a', async () => 2, { timeout: '1h' }),
+    'a read of a cluster': () => shared.get('a'),
+    'a load in a cluster': () => shared.getOrSet('a', async () => 1),
+  };
+  const [trace, lost] = [createContextKey('trace'), []];
+  for (const [about, call] of Object.entries(calls)) {
+    await context.with(ROOT_CONTEXT.setValue(trace, about), async () => {
+      await call();
+      await new Promise((resolve) => setImmediate(resolve));
+      if (context.active().getValue(trace) !== about) lost.push(about);
+    });
+  }
+  for (const part of [shared, node]) await part[Symbol.asyncDispose]();
+  port1.close();
+  return lost;
+}
+
+await write(project, {
+  'traces.mjs': `const lostAfter = ${lostAfter};
+    const older = await lostAfter('AsyncHooksContextManager');
+    console.log(JSON.stringify([older, await lostAfter('AsyncLocalStorageContextManager')]));`,
+});
+
+for (const { program, version } of NODES) {
+  test(`no call loses its trace under OpenTelemetry's context managers in Node ${version}`, async () => {
+    assert.deepEqual(lastJson(await run(program, ['traces.mjs'], { cwd: project })), [[], []]);
+  });
+}
