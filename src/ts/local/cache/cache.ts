@@ -41,6 +41,7 @@ import type {
   Version,
 } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
+import { INSPECT, show, type Inspection } from '../store/inspect.js';
 import { hostOf, LazyStore } from '../store/lazy-store.js';
 import {
   defaultsOf,
@@ -58,11 +59,6 @@ import { loadOne, plainHit, valueOf } from './loads.js';
 import { Scope, type Metrics, type StoreView } from './scope.js';
 import { withContext } from './shared-load.js';
 import { runTransaction, StoreTransaction } from './transaction.js';
-
-/** How many entries `console.log` shows of a cache: as many as Node shows of a Map. */
-const SHOWN_MAX = 100;
-/** The caches that are being shown, to detect cycles. */
-const shown = new Set<unknown>();
 
 /** The hooks of a class that does not override them. */
 let plainPreSet: unknown;
@@ -126,34 +122,12 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
       warnOnce('entries without a TTL end after 5 minutes; give maxSize, maxWeight or defaultTtl');
       return undefined;
     };
-    // For `console.log` in Node, Deno and Bun.
-    const show = function (
-      this: TTLCache,
-      depth: number | null,
-      options: object,
-      inspect: (shown: unknown, options: object) => string,
-    ): string {
-      // A Proxy, or an object that only inherits from a cache.
-      if (!(#scope in this)) {
-        return inspect(this, { ...options, customInspect: false });
-      }
-      const title = `${this.constructor.name}(${this.size})`;
-      // A value may refer to the cache that holds it.
-      if (shown.has(this) || (depth !== null && depth < 0)) {
-        return `[${title}]`;
-      }
-      shown.add(this);
-      try {
-        const held = new Map<string, unknown>();
-        for (const [key, value] of this.#existingView()?.entries() ?? []) {
-          if (held.set(key, value).size === SHOWN_MAX) {
-            break;
-          }
-        }
-        return `${title} ${inspect(held, { ...options, depth })}`;
-      } finally {
-        shown.delete(this);
-      }
+    const inspected = function (this: TTLCache, ...given: Inspection): string {
+      const [, options, inspect] = given;
+      // `this` may be a Proxy, or an object that only inherits from a cache.
+      return #scope in this
+        ? show(this, this.#root.store, this.#scope.namespace.prefix, given)
+        : inspect(this, { ...options, customInspect: false });
     };
     Object.defineProperties(this.prototype, {
       // Not an accessor of the class, so that a subclass may have a field of this name.
@@ -167,7 +141,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
           }
         },
       },
-      [Symbol.for('nodejs.util.inspect.custom')]: { value: show },
+      [INSPECT]: { value: inspected },
       [Symbol.for('tidecache.metrics')]: { value: metrics },
       [Symbol.for('tidecache.forEver')]: { value: forEver },
       [HOST]: { value: host },

@@ -13,6 +13,7 @@ import { needFunction, type Config } from '../../base/options.js';
 import { warnAfterKey, warnOfSurplus } from '../../base/surplus.js';
 import type { Entry, SetHow, SyncCache } from '../../base/types.js';
 import type { Callbacks } from '../store/callbacks.js';
+import { INSPECT, show, type Inspection } from '../store/inspect.js';
 import type { LazyStore } from '../store/lazy-store.js';
 import { readLifetime } from '../../base/lifetime.js';
 import { NO_COUNTS, type Counts, type Namespace } from '../store/namespaces.js';
@@ -216,6 +217,10 @@ class NamespaceStore<V> implements StoreView<V> {
   entries(): IterableIterator<[string, V]> {
     warnOfSurplus('entries', 0, arguments);
     return this.store.entriesOf(this.scope.namespace.prefix);
+  }
+
+  [INSPECT](...given: Inspection): string {
+    return show(this, this.store, this.scope.namespace.prefix, given);
   }
 
   counts(): Counts {

@@ -25,6 +25,7 @@ import { ByteSlots } from '../slots/byte-slots.js';
 import { SlotTable } from '../slots/slot-table.js';
 import type { Callbacks } from './callbacks.js';
 import { EntryTable } from './entry-table.js';
+import { INSPECT, show, type Inspection } from './inspect.js';
 import { jittered, lifetimeOf, readLifetime, totalWeight, weightOf } from '../../base/lifetime.js';
 import type { Lifetime, Prepared } from '../../base/lifetime.js';
 import type { Counts } from './namespaces.js';
@@ -211,6 +212,10 @@ export class Store<V> implements SyncCache<V> {
   entries(): IterableIterator<[string, V]> {
     warnOfSurplus('entries', 0, arguments);
     return this.entriesOf('');
+  }
+
+  [INSPECT](...given: Inspection): string {
+    return show(this, this, '', given);
   }
 
   /** Yields the entries of one namespace without its `prefix`; `''`: those in no namespace. */

@@ -72,6 +72,34 @@ test('Node shows what a cache holds', async () => {
   assert.equal(inspect(cache), 'TTLCache(0) Map(0) {}');
 });
 
+test('inspect shows the entries of namespaces, with their keys as events have them', async () => {
+  const cache = new TTLCache();
+  const [users, teams] = [cache.namespace('users'), cache.namespace('teams')];
+  await Promise.all([users.set('7', 1), users.namespace('old').set('8', 2), teams.set('7', 3)]);
+  const line = (shown) => inspect(shown, { breakLength: Infinity });
+  assert.equal(
+    line(cache),
+    "TTLCache(3) Map(3) { 'users:7' => 1, 'teams:7' => 3, 'users:old:8' => 2 }",
+  );
+  assert.equal(line(users), "TTLCache(1) Map(2) { '7' => 1, 'old:8' => 2 }");
+  await cache.set('teams:7', 4);
+  assert.match(line(cache), /'teams:7' => 4, .*\[ 'teams', '7' \] => 3/);
+  for (let at = 0; at < 200; at++) await teams.set(`${at}`, at);
+  assert.match(line(cache), /^TTLCache\(203\) Map\(100\)/);
+});
+
+test('inspect shows the entries of sync, and no internals', async () => {
+  const cache = new TTLCache();
+  const [{ sync }, { sync: users }] = [cache, cache.namespace('users')];
+  users.set('7', 'Ada');
+  assert.equal(inspect(sync), "SyncCache(1) Map(1) { 'users:7' => 'Ada' }");
+  assert.equal(inspect(users), "SyncCache(1) Map(1) { '7' => 'Ada' }");
+  sync.set('cycle', sync);
+  assert.match(inspect(new Proxy(sync, {}), { depth: null }), /\[SyncCache\(2\)\]/);
+  await cache.close();
+  for (const closed of [sync, users]) assert.equal(inspect(closed), 'SyncCache(0) Map(0) {}');
+});
+
 test('what inspect meets in a value, a proxy or a stub does no harm', async () => {
   const cache = new TTLCache();
   await cache.set('a', { cache });
