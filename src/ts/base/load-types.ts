@@ -95,17 +95,34 @@ export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOp
   keyPrefix?: string;
 }
 
+/** Options of a wrapped function whose tags may depend on the arguments. */
+export interface WrappingOptions<A extends unknown[], R> extends Omit<WrapOptions<A, R>, 'tags'> {
+  /**
+   * The tags of each result, or a function that returns them. It is called in each call, with the
+   * same arguments and `this` as `key`. @defaultValue none
+   */
+  tags?: readonly string[] | TagsOf<A>;
+}
+
+/**
+ * Returns the tags of a call. It may declare fewer parameters than the function has, so `A` is not
+ * inferred from it. As a method's type it also accepts them where `A` is unknown.
+ */
+export type TagsOf<A extends unknown[]> = {
+  tags(...args: [A][A extends unknown ? 0 : never]): readonly string[];
+}['tags'];
+
 /** A function whose results are cached. */
 export type Wrapped<A extends unknown[], R> = ((...args: A) => Promise<R>) & {
   /**
-   * Removes the results for these arguments; for a method, on all instances. Resolves with whether
-   * there were any.
+   * Removes the results for these arguments; for a method, on all instances. An `undefined` at the
+   * end counts as a missing argument. Resolves with whether there were any.
    */
   invalidate(...args: A): Promise<boolean>;
 };
 
 /** Last argument of a wrapper: options or a TTL. */
-export type WrapHow<A extends unknown[], R> = Duration | WrapOptions<A, R>;
+export type WrapHow<A extends unknown[], R> = Duration | WrapOptions<A, R> | WrappingOptions<A, R>;
 
 /** A method whose results can be cached. */
 export type Method<This, A extends unknown[], R> = (this: This, ...args: A) => Promise<R>;

@@ -53,10 +53,15 @@ export function isItemOf(value: unknown, at: unknown, list: unknown): boolean {
  * parameters or `arguments`, or if its source cannot be read.
  */
 export function mayUseExtraArguments(fn: unknown): boolean {
+  return hasUncountedParameters(fn) || String(fn).includes('...');
+}
+
+/** The same, except that a `...` in the body of the function does not count. */
+export function hasUncountedParameters(fn: unknown): boolean {
   const text = String(fn);
   const parameters = text.slice(0, text.search(/=>|\)\s*\{/));
   return (
-    /\b(?:arguments|eval)\b|\.\.\.|\[(?:native |byte)code/.test(text) || /=(?!>)/.test(parameters)
+    /\b(?:arguments|eval)\b|\[(?:native |byte)code/.test(text) || /=(?!>)|\.\.\./.test(parameters)
   );
 }
 

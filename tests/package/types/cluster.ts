@@ -283,3 +283,17 @@ export async function availability(
   await Promise.all([either.get('7'), either.getMany(['7']), either.touch('7', '1m')]);
   await Promise.all(['7'].map(local.delete.bind(local)));
 }
+
+export function wrappedWithTags(cache: DistributedCache<User>): Promise<User> {
+  const find = async (id: number, name: string): Promise<User> => ({ name: `${id}${name}` });
+  const tagged = withCache(cache.namespace('users'), find, {
+    keyPrefix: 'find',
+    tags: (id, name) => [id.toFixed(), name.trim()],
+  });
+  return tagged(7, 'Ada');
+}
+
+/** The upgrade notes of 0.5.0 advise this form. */
+export function facadeOf(cache: TTLCache<User>): Pick<DistributedCache<User>, 'invalidateTags'> {
+  return { invalidateTags: (...tags: string[]) => cache.invalidateTags(...tags) };
+}

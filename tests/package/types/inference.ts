@@ -35,6 +35,7 @@ import type {
   SyncCache,
   Transaction,
   Version,
+  WrapOptions,
   Wrapped,
 } from 'tidecache';
 import { instrument, metricsText, publish } from 'tidecache/metrics';
@@ -358,4 +359,52 @@ export async function slimTakesTheModuleInManyForms(bytes: Uint8Array<ArrayBuffe
   await slimInit('https://example.org/core.wasm');
   await slimInit(new URL('https://example.org/core.wasm'));
   is<Promise<User | undefined>>()(new SlimCache<User>().get('ada'));
+}
+
+export function tagsAreTypedFromTheFunction(cache: TTLCache<User>): void {
+  const find = async (id: number, locale?: string): Promise<User> => ({ name: `${id}${locale}` });
+  const byAll = withCache(cache, find, {
+    tags: (id, locale) => {
+      is<number>()(id);
+      is<string | undefined>()(locale);
+      return [`user:${id}`];
+    },
+  });
+  const bySome = withCache(cache, find, { tags: (id: number) => [`user:${id}`] });
+  const byNone = withCache(cache, find, { tags: () => ['users'] as const });
+  for (const wrapped of [byAll, bySome, byNone]) {
+    is<Promise<User>>()(wrapped(7, 'de'));
+  }
+  // @ts-expect-error a list is needed
+  withCache(cache, find, { tags: (id) => `user:${id}` });
+  // @ts-expect-error it has to be synchronous
+  withCache(cache, find, { tags: async () => ['users'] });
+  // @ts-expect-error the id is a number
+  withCache(cache, find, { tags: (id: string) => [id] });
+}
+
+/** `WrapOptions` has fixed tags, so its values stay options of a load. */
+export function wrapOptionsLoad(how: WrapOptions<[number], User>): Promise<User> {
+  is<readonly string[] | undefined>()(how.tags);
+  return withCache(shared, db.user, how)(7);
+}
+
+export class Orders {
+  @cached(shared, { tags: (id, page) => [id.toFixed(), page.trim()] })
+  async inferred(id: number, page: string): Promise<User> {
+    return { name: `${id}${page}` };
+  }
+
+  @cached(shared, { tags: (id: number) => [`user:${id}`] })
+  async annotated(id: number, page: string): Promise<User> {
+    return { name: `${id}${page}` };
+  }
+}
+
+/** The upgrade notes of 0.5.0 advise these forms for methods with overloads. */
+export function facadeOf(cache: TTLCache<User>): Pick<TTLCache<User>, 'has' | 'delete'> {
+  return {
+    has: (key) => cache.has(key),
+    delete: (...args: Parameters<typeof cache.delete>) => cache.delete(...args),
+  };
 }

@@ -20,6 +20,11 @@ export class Service {
     return this.find(id);
   }
 
+  @cached(users, { tags: (id: number) => [`user:${id}`] })
+  async tagged(id: number, locale: string): Promise<User> {
+    return { name: `${id}${locale}` };
+  }
+
   @cached(users)
   static async first(): Promise<User> {
     return { name: 'Ada' };

@@ -9,8 +9,13 @@
 import { WRAP_HOST, type CommonCache, type WrapHost } from '../../base/common-cache.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { asOptions } from '../../base/inputs.js';
+import { readTags } from '../../base/lifetime.js';
 import { readLoad } from '../../base/load-rules.js';
-import { isMapCallback, mayUseExtraArguments } from '../../base/mapped-calls.js';
+import {
+  hasUncountedParameters,
+  isMapCallback,
+  mayUseExtraArguments,
+} from '../../base/mapped-calls.js';
 import { checkFunction, needFunction, readString } from '../../base/options.js';
 import { isA, isObject } from '../../base/platform.js';
 import { warnOnce } from '../../base/warning.js';
@@ -22,15 +27,20 @@ import type {
   LoadingOptions,
   Method,
   WrapHow,
-  WrapOptions,
   Wrapped,
+  WrappingOptions,
 } from '../../base/load-types.js';
 
 /** A `CommonCache`, without the overloads that would mislead the inference of `V`. */
 type EitherCache<V> = Pick<CommonCache<V>, 'getOrThrow' | 'delete' | 'invalidateTags'>;
 
+type Tags = readonly string[];
+
 /** Number of wrapped functions so far, which makes default keys unique. */
 let wraps = 0;
+
+/** The number of parameters that is assumed for a function with default or rest parameters. */
+const PARAMETERS_ASSUMED = 8;
 
 /**
  * Returns a function that calls `fn` and caches its results in `cache`.
@@ -41,6 +51,8 @@ let wraps = 0;
  * await user(7); // does not
  * await user.invalidate(7);
  * ```
+ *
+ * With `tags: (id) => [...]`, `cache.invalidateTags` removes the results for some arguments.
  *
  * Default keys support strings, numbers, bigints, booleans, null, undefined, Dates, URLs, arrays,
  * plain objects, Maps and Sets, also nested. If the function is a method of a class and uses
@@ -58,19 +70,26 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   fn: (...args: A) => R | PromiseLike<R>,
   how?: WrapHow<A, R>,
 ): Wrapped<A, R> {
-  const options: WrapOptions<A, R> = asOptions(how);
-  const { host, load, prefix, ownArgs, keyOf } = readWrap(cache, fn, options);
+  const options: WrappingOptions<A, R> = asOptions(how);
+  const { host, load, prefix, ownArgs, keyOf, tagsOf } = readWrap(cache, fn, options);
   // With `key`, instances share their results.
   const methods = new Methods(options.key === undefined ? fn : '');
   const resultOf = resultsOf(cache, fn, load);
   const fit = options.key === undefined ? host.fitKey : undefined;
   const fitted = (key: string): string => (fit === undefined ? key : fit(prefix, key));
   const tagOf = (key: string): string => host.fitTag?.(host.prefix + key) ?? host.prefix + key;
+  // The most arguments of a call that ended with `undefined`. Other processes may make such calls.
+  const assumed = hasUncountedParameters(fn) ? PARAMETERS_ASSUMED : 0;
+  let longest = host.isShared ? Math.max(fn.length, assumed) : 0;
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
     const key = keyOf(args);
+    const tags = tagsOf?.(args);
+    if (args.length > longest && args[args.length - 1] === undefined) {
+      longest = args.length;
+    }
     if (!methods.has(this, wrapped)) {
-      return resultOf(fitted(key), this, args);
+      return resultOf(fitted(key), this, args, tags);
     }
     if (host.isShared) {
       warnOnce(
@@ -80,18 +99,31 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
     }
     const ownKey = `${prefix}@${instanceId(this)}${key.slice(prefix.length)}`;
     // `invalidate` removes the results of all instances by this tag.
-    return resultOf(fitted(ownKey), this, args, tagOf(key));
+    return resultOf(fitted(ownKey), this, args, [...(tags ?? []), tagOf(key)]);
   }
   wrappers.set(fn, wrapped);
   const invalidate = async (...given: A): Promise<boolean> => {
-    const key = keyOf(ownArgs(given, invalidate));
+    const args = ownArgs(given, invalidate);
+    const calls = options.key === undefined ? equalCalls(args, longest) : [args];
+    const keys = calls.map((call) => keyOf(call));
     // Removals are owed only where the cache says so: `'load'` of a function is for its loads.
     const more = (load.whenUnavailable === 'fail' ? [{ whenUnavailable: 'fail' }] : []) as [];
-    const others = methods.usesThis ? cache.invalidateTags(tagOf(key), ...more) : 0;
-    const [isHeld, count] = await Promise.all([cache.delete(fitted(key), ...more), others]);
-    return isHeld || count !== 0;
+    const others = methods.usesThis ? cache.invalidateTags(...keys.map(tagOf), ...more) : 0;
+    const own = keys.map((key) => cache.delete(fitted(key), ...more));
+    return (await Promise.all([others, ...own])).some(Boolean);
   };
+  Object.defineProperty(wrapped, 'name', { value: fn.name });
   return Object.assign(wrapped, { invalidate });
+}
+
+/** Returns the calls of up to `longest` arguments that differ only by `undefined` at the end. */
+function equalCalls<A extends unknown[]>(args: A, longest: number): A[] {
+  const calls: A[] = [];
+  let length = Math.max(args.length, longest);
+  do {
+    calls.push(Array.from({ length }, (_, at) => args[at]) as A);
+  } while (length-- > 0 && args[length] === undefined);
+  return calls;
 }
 
 /**
@@ -109,15 +141,15 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
   cache: TTLCache<V> | EitherCache<V>,
   how?: WrapHow<A, R>,
 ): CachedDecorator<A, V, R> {
-  const options: WrapOptions<A, R> = asOptions(how);
+  const options: WrappingOptions<A, R> = asOptions(how);
   const wrap = <This>(method: Method<This, A, R>, name: string | symbol): Method<This, A, R> => {
-    const { load, prefix, ownArgs, keyOf } = readWrap(cache, method, options, name);
+    const { load, prefix, ownArgs, keyOf, tagsOf } = readWrap(cache, method, options, name);
     const resultOf = resultsOf(cache, method, load, options.key !== undefined);
     const own: Method<This, A, R> = async function (...given) {
       const args = ownArgs(given, own);
       const ownKey = keyOf(args, this);
       const key = options.key === undefined ? `${prefix}@${instanceId(this)}${ownKey}` : ownKey;
-      return resultOf(key, this, args);
+      return resultOf(key, this, args, tagsOf?.(args, this));
     };
     // Its prototype is the method, so it has the method's name and the properties that other
     // decorators have set.
@@ -138,7 +170,7 @@ export function cached<A extends unknown[], V, R extends V | undefined>(
 
 /**
  * Returns a function that gets the result of a call of `fn` from `cache`, or stores it there, with
- * a further `tag` if one is given. For a `TTLCache` the options are checked only once.
+ * further `tags` if they are given. For a `TTLCache` the options are checked only once.
  * `hasOwnKey` is for a method whose `key` may read its instance.
  */
 function resultsOf<This, A extends unknown[], V, R>(
@@ -146,14 +178,14 @@ function resultsOf<This, A extends unknown[], V, R>(
   fn: (this: This, ...args: A) => R | PromiseLike<R>,
   options: LoadingOptions<R>,
   hasOwnKey = false,
-): (key: string, self: This, args: A, tag?: string) => R | Promise<R> {
+): (key: string, self: This, args: A, tags?: Tags) => R | Promise<R> {
   const loaderOf = (self: This, args: A): (() => R | PromiseLike<R>) => {
     const loader = () => fn.apply(self, args);
     // The caller may change an object as soon as the call returns, and the key would not match it.
     return args.some(isObject) || (hasOwnKey && isObject(self)) ? eager(loader) : loader;
   };
-  const byGetOrSet = (key: string, self: This, args: A, tag?: string): Promise<R> => {
-    const how = tag === undefined ? options : { ...options, tags: [...(options.tags ?? []), tag] };
+  const byGetOrSet = (key: string, self: This, args: A, tags?: Tags): Promise<R> => {
+    const how = tags ? { ...options, tags: options.tags?.concat(tags) ?? tags } : options;
     return (cache as unknown as CommonCache<R>).getOrSet(key, loaderOf(self, args), how);
   };
   if (!(cache instanceof TTLCache)) {
@@ -161,18 +193,18 @@ function resultsOf<This, A extends unknown[], V, R>(
   }
   const scope = scopeOf(cache as unknown as TTLCache<R>);
   const checked = readLoad(scope.config, options);
-  return (key, self, args, tag) => {
+  return (key, self, args, tags) => {
     if (cache.getOrSet !== plainGetOrSet) {
-      return byGetOrSet(key, self, args, tag);
+      return byGetOrSet(key, self, args, tags);
     }
     const hit = plainHit(scope, key, checked);
     if (hit !== undefined) {
       return hit;
     }
     // The program may have changed its list of tags; the other options are copies.
-    return tag === undefined && options.tags === undefined
+    return tags === undefined && options.tags === undefined
       ? loadOne(scope, key, loaderOf(self, args), checked, valueOf)
-      : byGetOrSet(key, self, args, tag);
+      : byGetOrSet(key, self, args, tags);
   };
 }
 
@@ -182,7 +214,7 @@ function resultsOf<This, A extends unknown[], V, R>(
  */
 function withoutAdded<A extends unknown[], R>(
   fn: { readonly length: number },
-  { key }: WrapOptions<A, R>,
+  { key }: WrappingOptions<A, R>,
 ): (args: A, called: unknown) => A {
   const count = Math.max(fn.length, key?.length ?? 0, 1);
   const mayUseMore = mayUseExtraArguments(fn) || (key !== undefined && mayUseExtraArguments(key));
@@ -210,19 +242,23 @@ interface Wrap<A extends unknown[], R> {
    * Returns the key for arguments, which the cache rejects if it is not a string. The default key
    * of a decorated method still lacks the prefix and the instance.
    */
-  keyOf(args: A, self?: unknown): string;
+  readonly keyOf: (args: A, self?: unknown) => string;
+  /** Returns the checked tags for arguments, if the option `tags` is a function. */
+  readonly tagsOf: ((args: A, self?: unknown) => Tags) | undefined;
 }
 
 /** Checks the options of a wrapped function. `method` is its name if it is a method. */
 function readWrap<A extends unknown[], R>(
   cache: object,
   fn: { readonly length: number; readonly name: string },
-  options: WrapOptions<A, R>,
+  options: WrappingOptions<A, R>,
   method?: string | symbol,
 ): Wrap<A, R> {
   const host = wrapHostOf(cache);
   needFunction(fn, 'the function');
-  const { key, keyPrefix, ...load } = options;
+  const { key, keyPrefix, ...others } = options;
+  const { tags, ...untagged } = others;
+  const load = typeof tags === 'function' ? untagged : (others as LoadingOptions<R>);
   checkFunction(key, 'key');
   readString(keyPrefix === undefined ? '' : keyPrefix, 'keyPrefix');
   // Ids of instances and wrapped functions differ between processes.
@@ -248,6 +284,10 @@ function readWrap<A extends unknown[], R>(
     prefix,
     ownArgs: withoutAdded(fn, options),
     keyOf: key === undefined ? defaultKeys(method === undefined ? prefix : '') : customKey,
+    tagsOf:
+      typeof tags === 'function'
+        ? (args, self = options) => readTags(Reflect.apply(tags, self, args) as Tags)
+        : undefined,
   };
 }
 
