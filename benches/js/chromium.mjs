@@ -31,6 +31,18 @@ export async function openChromium(folder, before) {
       inPage(browser, `${origin}/`, (page) =>
         page.evaluate((cell) => globalThis.measureCell(cell), parameters),
       ),
+    /** Opens a contestant of the loading calls in such a page. `ask(workload)` runs one slice. */
+    async open(parameters) {
+      const context = await browser.newContext();
+      const page = await context.newPage();
+      await page.goto(`${origin}/`);
+      await page.waitForFunction(() => 'openLoads' in globalThis);
+      const slice = await page.evaluateHandle((cell) => globalThis.openLoads(cell), parameters);
+      return {
+        ask: (workload) => slice.evaluate((run, name) => run(name), workload),
+        close: () => context.close(),
+      };
+    },
     /** Returns the milliseconds from the import in a new page to the answer of the first get. */
     start: () => inPage(browser, `${origin}/empty`, (page) => page.evaluate(firstGet, PACKAGE)),
     async close() {

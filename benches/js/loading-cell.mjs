@@ -1,10 +1,9 @@
 /**
- * One loading call, in a process of its own. Prints a line of JSON.
- *
- *     node benches/js/loading-cell.mjs '{"entry":"../../pkg/index.js","call":"getOrSet"}'
+ * One contestant of `loading.mjs`, in a process of its own. It answers each workload that its
+ * parent sends with the time of one slice. With `count` it prints the memory of one large call.
  */
 import { clocks } from './clocks.mjs';
-import { loadAll, runLoads } from './loading-load.mjs';
+import { loadAll, openLoads } from './loading-load.mjs';
 
 /** Resolves with how much the peak of the resident memory grows by one call for many keys. */
 async function peakOf({ entry, count }) {
@@ -18,4 +17,10 @@ async function peakOf({ entry, count }) {
 }
 
 const cell = JSON.parse(process.argv[2]);
-console.log(JSON.stringify(await ('count' in cell ? peakOf(cell) : runLoads(cell, clocks))));
+if ('count' in cell) {
+  console.log(JSON.stringify(await peakOf(cell)));
+} else {
+  const slice = await openLoads(cell, clocks);
+  process.on('message', async (workload) => process.send(await slice(workload)));
+  process.send('ready');
+}

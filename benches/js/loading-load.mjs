@@ -1,107 +1,171 @@
 /**
- * The loading calls, for Node and for pages. One cache goes through all workloads, so its hits run
- * on code that has also seen misses. Keys are new strings, made outside the timed parts.
+ * The loading calls, for Node and for pages. In each job, all contestants do the same work. One
+ * cache goes through all workloads, so its hits run on code that has also seen misses. Keys are new
+ * strings, made outside the timed parts.
  */
 import { seeded, zipf } from './keys.mjs';
-import { median } from './statistics.mjs';
 
 const SIZE = 5_000;
 const TTL_MS = 3_600_000;
+const TIMEOUT_MS = 2_000;
 /** The keys of one timed part. */
 const SLICE = 5_000;
 /** The keys of one call for several keys. */
 const BATCH = 100;
-/** The least time of a workload, so that the compiler finishes during the warm-up of a fast call. */
-const WORKLOAD_US = 250_000;
+
+/** The name of our contestant in each job. */
+export const OURS = 'Tidecache';
 
 const load = async (key) => ({ key });
-const loadList = async (keys) => keys.map((key) => ({ key }));
-/** The loader of `getOrSetMany`. */
+/** A query for many rows, which come in any order and so have to be indexed. */
 export const loadAll = async (keys) => new Map(keys.map((key) => [key, { key }]));
+
+/** Adds the cheapest timeout that a rival's user can write: one timer for a load, none for a hit. */
+const loadInTime = (key) =>
+  new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('the load took too long')), TIMEOUT_MS);
+    const ending = (end) => (outcome) => {
+      clearTimeout(timer);
+      end(outcome);
+    };
+    load(key).then(ending(resolve), ending(reject));
+  });
 
 const cacheOf = ({ TTLCache }, more) =>
   new TTLCache({ maxSize: SIZE, defaultTtl: TTL_MS, ...more });
 
-/** Each takes Tidecache's module, and returns a function that resolves with the value of a key. */
-const SINGLE = {
-  async 'lru-cache'() {
-    const { LRUCache } = await import('lru-cache');
-    const cache = new LRUCache({ max: SIZE, ttl: TTL_MS, fetchMethod: load });
-    return (key) => cache.fetch(key);
-  },
-  async 'async-cache-dedupe'() {
-    const { createCache } = (await import('async-cache-dedupe')).default;
-    const storage = { type: 'memory', options: { size: SIZE } };
-    const cache = createCache({ ttl: TTL_MS / 1_000, storage }).define('load', load);
-    return (key) => cache.load(key);
-  },
-  getOrSet(ours, more) {
-    const cache = cacheOf(ours, more);
-    return (key) => cache.getOrSet(key, () => load(key));
-  },
-  'getOrSet, stale windows': (ours) =>
-    SINGLE.getOrSet(ours, { staleWhileRevalidate: '10m', staleIfError: '1h' }),
-  'getOrSet, options'(ours) {
-    const cache = cacheOf(ours);
-    return (key) =>
-      cache.getOrSet(key, () => load(key), { ttl: '1h', timeout: '2s', tags: ['users'] });
-  },
-  withCache: (ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' }),
-};
-
-/** The same for several keys. */
-const MANY = {
-  async DataLoader() {
-    const { default: DataLoader } = await import('dataloader');
-    const { LRUCache } = await import('lru-cache');
-    const loader = new DataLoader(loadList, {
-      cacheMap: new LRUCache({ max: SIZE, ttl: TTL_MS }),
-      // In pages it would wait for a timer.
-      batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
-    });
-    return async (keys) => (await loader.loadMany(keys))[0];
-  },
-  getOrSetMany(ours) {
-    const cache = cacheOf(ours);
-    return async (keys) => (await cache.getOrSetMany(keys, loadAll)).get(keys[0]);
-  },
-};
-
-/** Returns for each workload how it draws an id, and its least number of slices. Half warm up. */
-function workloads() {
-  const random = seeded(20261228);
-  let unused = 3 * SIZE;
-  return {
-    mixed: [zipf(3 * SIZE, 0.9, random), 18],
-    hits: [zipf(SIZE / 2, 0.9, random), 22],
-    misses: [() => unused++, 6],
-  };
+async function lruOf(more) {
+  const { LRUCache } = await import('lru-cache');
+  return new LRUCache({ max: SIZE, ttl: TTL_MS, ...more });
 }
 
-/** Asks for all keys, `step` in each call, and checks the first value of each. */
-async function ask(call, keys, step) {
-  for (let at = 0; at < keys.length; at += step) {
+/** `optionsOf` makes new options for each call, as a program that writes them there does. */
+const byGetOrSet = (defaults, optionsOf) => (ours) => {
+  const cache = cacheOf(ours, defaults);
+  return (key) => cache.getOrSet(key, () => load(key), optionsOf?.());
+};
+
+/** With a tag, the keys that have it are kept in a Set, since lru-cache has no tags. */
+const byLru =
+  ({ loader = load, hasTag = false, ...more } = {}) =>
+  async () => {
+    const tagged = new Set();
+    const tagging = {
+      fetchMethod: (key) => (tagged.add(key), loader(key)),
+      dispose: (_, key) => tagged.delete(key),
+    };
+    const cache = await lruOf({ fetchMethod: loader, ...(hasTag && tagging), ...more });
+    return (key) => cache.fetch(key);
+  };
+
+const byDedupe =
+  ({ loader = load, hasTag = false, ...more } = {}) =>
+  async () => {
+    const { createCache } = (await import('async-cache-dedupe')).default;
+    const storage = { type: 'memory', options: { size: SIZE, invalidation: hasTag } };
+    const options = { ...(hasTag && { references: () => ['users'] }), ...more };
+    const cache = createCache({ ttl: TTL_MS / 1_000, storage }).define('load', options, loader);
+    return (key) => cache.load(key);
+  };
+
+const job = (ours, ofLru, ofDedupe = ofLru) => ({
+  [OURS]: ours,
+  'lru-cache': byLru(ofLru),
+  'async-cache-dedupe': byDedupe(ofDedupe),
+});
+
+const WINDOWS = { staleWhileRevalidate: '10m', staleIfError: '1h' };
+const STALE_LRU = {
+  allowStale: true,
+  allowStaleOnFetchRejection: true,
+  noDeleteOnFetchRejection: true,
+};
+const ALL_STALE = 'every hit stale';
+export const MANY = 'getOrSetMany';
+
+/**
+ * The contestants of each job. Each takes Tidecache's module, and gives a function that resolves
+ * with the value of a key, or of the first of several keys.
+ */
+export const JOBS = {
+  getOrSet: job(byGetOrSet()),
+  withCache: job((ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' })),
+  'stale windows': job(byGetOrSet(WINDOWS), STALE_LRU, { stale: 600 }),
+  [ALL_STALE]: job(
+    byGetOrSet({ ...WINDOWS, defaultTtl: 1 }),
+    { ...STALE_LRU, ttl: 1, ttlResolution: 0 },
+    { stale: 600, ttl: () => 0 },
+  ),
+  timeout: job(
+    byGetOrSet({}, () => ({ timeout: '2s' })),
+    { loader: loadInTime },
+  ),
+  tags: job(
+    byGetOrSet({}, () => ({ tags: ['users'] })),
+    { hasTag: true },
+  ),
+  'TTL, timeout and tags': job(
+    byGetOrSet({}, () => ({ ttl: '1h', timeout: '2s', tags: ['users'] })),
+    { loader: loadInTime, hasTag: true },
+  ),
+  [MANY]: {
+    [OURS](ours) {
+      const cache = cacheOf(ours);
+      return async (keys) => (await cache.getOrSetMany(keys, loadAll)).get(keys[0]);
+    },
+    async DataLoader() {
+      const { default: DataLoader } = await import('dataloader');
+      const inOrder = async (keys) => {
+        const rows = await loadAll(keys);
+        return keys.map((key) => rows.get(key));
+      };
+      const loader = new DataLoader(inOrder, {
+        cacheMap: await lruOf(),
+        // In pages it would wait for a timer.
+        batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
+      });
+      return async (keys) => (await loader.loadMany(keys))[0];
+    },
+  },
+};
+
+const CONCURRENT = 'concurrent misses';
+/** All workloads, in the order in which they run. */
+export const WORKLOADS = ['mixed', 'hits', 'misses', CONCURRENT];
+
+/** Returns the workloads of a job. */
+export const workloadsOf = (name) => (name === ALL_STALE ? ['hits'] : WORKLOADS);
+
+/** Asks for some keys, `step` in each call, and checks the first value of each. */
+async function ask(call, keys, from, to, step) {
+  for (let at = from; at < to; at += step) {
     const { key } = await call(step === 1 ? keys[at] : keys.slice(at, at + step));
     if (key !== keys[at]) throw new Error(`${keys[at]} has the value of ${key}`);
   }
 }
 
-/** Resolves with the nanoseconds for a key in each workload: the median of its slices. */
-export async function runLoads({ entry, call: name }, { cpu, turn }) {
-  const call = await (SINGLE[name] ?? MANY[name])(entry && (await import(entry)));
-  const measured = {};
-  for (const [workload, [draw, slices]] of Object.entries(workloads())) {
-    const times = [];
-    const end = cpu() + WORKLOAD_US;
-    while (times.length < slices || cpu() < end) {
-      const drawn = Array.from({ length: SLICE }, () => `user:${1e6 + 7_919 * draw()}`);
-      const keys = JSON.parse(JSON.stringify(drawn));
-      const start = cpu();
-      await ask(call, keys, name in MANY ? BATCH : 1);
-      await turn();
-      times.push((1e3 * (cpu() - start)) / SLICE);
-    }
-    measured[workload] = median(times.slice(times.length >> 1));
-  }
-  return measured;
+/** Resolves with a function that runs one slice of a workload, and gives the ns for a key. */
+export async function openLoads({ entry, job: name, who }, { cpu, turn }) {
+  const call = await JOBS[name][who](entry && (await import(entry)));
+  const random = seeded(20261228);
+  let unused = 3 * SIZE;
+  // Keys in a cycle are all stale again when their turn comes.
+  const hits = name === ALL_STALE ? () => unused++ % (0.8 * SIZE) : zipf(SIZE / 2, 0.9, random);
+  const draws = { mixed: zipf(3 * SIZE, 0.9, random), hits };
+  const step = name === MANY ? BATCH : 1;
+  return async (workload) => {
+    const draw = draws[workload] ?? (() => unused++);
+    const drawn = Array.from({ length: SLICE }, () => `user:${1e6 + 7_919 * draw()}`);
+    const keys = JSON.parse(JSON.stringify(drawn));
+    const callers = workload !== CONCURRENT ? 1 : name === MANY ? 10 : 100;
+    const share = SLICE / callers;
+    const start = cpu();
+    await Promise.all(
+      Array.from({ length: callers }, (_, at) =>
+        ask(call, keys, at * share, (at + 1) * share, step),
+      ),
+    );
+    await turn();
+    return (1e3 * (cpu() - start)) / SLICE;
+  };
 }

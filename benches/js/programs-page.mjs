@@ -1,6 +1,7 @@
-/** One program with one cache in a page, which calls `measureCell`. */
+/** One program with one cache in a page, which calls `measureCell` or `openLoads`. */
 import { clocks } from './clocks.mjs';
-import { runLoads } from './loading-load.mjs';
+import { openLoads } from './loading-load.mjs';
 import { runProgram } from './programs-load.mjs';
 
-globalThis.measureCell = (cell) => ('call' in cell ? runLoads : runProgram)(cell, clocks);
+globalThis.measureCell = (cell) => runProgram(cell, clocks);
+globalThis.openLoads = (cell) => openLoads(cell, clocks);
