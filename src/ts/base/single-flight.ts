@@ -15,7 +15,7 @@ export class Flight<T> {
   /** Settles as the run does. */
   result!: Promise<T>;
   /** How many callers have joined and not left. */
-  waiting = 0;
+  #waiting = 0;
   /** Called when the run is aborted, before its signal. */
   onEnd: ((reason: unknown) => void) | undefined;
   #controller: AbortController | undefined;
@@ -31,12 +31,24 @@ export class Flight<T> {
     (this.#controller ??= new AbortController()).abort(reason);
   }
 
+  /** Counts a caller, which keeps the run going until its {@link exit}. */
+  enter(): void {
+    this.#waiting++;
+  }
+
+  /** Lets a caller leave. The last one aborts the run. */
+  exit(reason: unknown): void {
+    if (--this.#waiting === 0) {
+      this.abort(reason);
+    }
+  }
+
   /**
    * Settles as the run does, or earlier when the caller leaves: rejects with the reason of
    * `signal`, or settles at the `limit` that {@link after} has made.
    */
   join<L = never>(signal?: AbortSignal, limit?: TimeLimit): Promise<T | L> {
-    this.waiting++;
+    this.enter();
     if (signal === undefined && limit === undefined) {
       return this.result;
     }
@@ -44,9 +56,7 @@ export class Flight<T> {
       const leave: Leave = (reason, isSoft) => {
         end();
         (isSoft === true ? resolve : reject)(reason as L);
-        if (--this.waiting === 0) {
-          this.abort(reason);
-        }
+        this.exit(reason);
       };
       const abort = (): void => {
         leave(reasonOf(signal!));
@@ -60,7 +70,7 @@ export class Flight<T> {
       };
       const take = (): void => void this.result.then(resolve, reject).finally(end);
       // Only the first caller may leave a callback on a run that hangs.
-      const stopWaiting = this.waiting === 1 ? undefined : onSettled(this.result, take);
+      const stopWaiting = this.#waiting === 1 ? undefined : onSettled(this.result, take);
       if (stopWaiting === undefined) {
         take();
       }
