@@ -45,15 +45,15 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
     this.#loader = loader;
   }
 
-  /** Calls `load` for each key, with the loader of that key; resolves with the results. */
-  async run(load: (key: Key, one: (context: C) => Promise<V>) => Promise<V>): Promise<Map<Key, V>> {
-    const loader = async (context: C): Promise<V> => {
-      this.#contexts.set(context.key, context);
-      return (await (this.#found ??= this.#load())).get(context.key) as V;
-    };
-    const each = (key: Key) => load(key, loader).finally(this.pass.bind(this, key));
-    const values = await Promise.all(this.#keys.map(each));
-    return new Map(this.#keys.map((key, at) => [key, values[at]!]));
+  /** The loader of a single key. */
+  readonly loadOne = async (context: C): Promise<V> => {
+    this.#contexts.set(context.key, context);
+    return (await (this.#found ??= this.#load())).get(context.key) as V;
+  };
+
+  /** Calls `load` for each key; resolves when all have ended. */
+  async run(load: (key: Key) => Promise<void>): Promise<void> {
+    await Promise.all(this.#keys.map((key) => load(key).finally(this.pass.bind(this, key))));
   }
 
   /** Notes that a key has its result or its load, so that the loader need not wait for it. */
