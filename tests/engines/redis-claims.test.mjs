@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
-import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
@@ -103,4 +103,32 @@ test('a waiter asks only who holds the lease, between its attempts', async (t) =
     return 'loaded';
   });
   assert.equal(await answer, 'loaded');
+});
+
+test("with 'load', the time of a claim that fails is not taken from the loader", async (t) => {
+  const redis = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => redis.stop());
+  const made = LIBRARIES.ioredis.single(redis.port);
+  const cache = open(t, made);
+  const errors = [];
+  cache.on('error', ({ error }) => errors.push(error.code));
+  await cache.connect();
+  const [send, now] = [
+    made.client.sendCommand.bind(made.client),
+    performance.now.bind(performance),
+  ];
+  made.client.sendCommand = (command, ...rest) => {
+    const isClaim = command.name.startsWith('eval') && command.args[1] === '3';
+    if (!isClaim) return send(command, ...rest);
+    t.mock.method(performance, 'now', () => now() + 2 * ENDLESS_TIMEOUT_MS);
+    command.reject(new Error('the connection is lost'));
+    return command.promise;
+  };
+  const how = { whenUnavailable: 'load', staleIfError: '1m', timeout: ENDLESS_TIMEOUT_MS };
+  // A timeout that has already passed would fire before this timer.
+  const loader = () => letTimePass(5).then(() => 'loaded');
+  assert.deepEqual(
+    [await cache.getOrSet('k', loader, how), errors],
+    ['loaded', ['ERR_CACHE_CONNECTION']],
+  );
 });

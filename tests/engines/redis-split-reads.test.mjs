@@ -1,4 +1,4 @@
-/** Loads behind a proxy that sends reads to a replica which is behind, and the rest to the master. */
+/** Loads behind a proxy that sends reads to a lagging replica, and the rest to the master. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 

@@ -7,10 +7,10 @@ import { build } from 'esbuild';
 
 const folder = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../../src/ts');
 
-/** Imports a file of src/ts, bundled; `names` are exported too. */
-export function loadSource(file, names = []) {
+/** Imports a file of src/ts, bundled; `names` are exported too. `options` are esbuild's. */
+export function loadSource(file, names = [], options = {}) {
   const entry = path.join(folder, file);
-  return load({ entryPoints: [entry], plugins: [exportingMore(entry, names)] });
+  return load({ entryPoints: [entry], plugins: [exportingMore(entry, names)], ...options });
 }
 
 /** Imports files of src/ts in one bundle, each as a property; `plugins` are esbuild's. */
