@@ -115,8 +115,8 @@ export type TagsOf<A extends unknown[]> = {
 /** A function whose results are cached. */
 export type Wrapped<A extends unknown[], R> = ((...args: A) => Promise<R>) & {
   /**
-   * Removes the results for these arguments; for a method, on all instances. An `undefined` at the
-   * end counts as a missing argument. Resolves with whether there were any.
+   * Removes the results for these arguments; for a method, on all instances. With default keys,
+   * `undefined` at the end counts as a missing argument. Resolves with whether there were any.
    */
   invalidate(...args: A): Promise<boolean>;
 };

@@ -133,14 +133,19 @@ function functionsOf(next) {
   };
 }
 
-test('invalidate removes what another process has stored with undefined', async ({ a, b }) => {
-  const declared = functionsOf(counting());
+test('invalidate removes what another wrapper has stored with undefined', async ({ a, b }) => {
+  const [declared, local] = [functionsOf(counting()), new TTLCache()];
   delete declared.undeclared;
-  for (const [keyPrefix, fn] of Object.entries(declared)) {
-    const [here, there] = [a, b].map((cache) => withCache(cache, fn, { keyPrefix }));
-    const before = await there(7, undefined, undefined);
-    assert.deepEqual([await here.invalidate(7), await here.invalidate(7)], [true, false]);
-    assert.equal(await there(7, undefined, undefined), before + 1);
+  for (const caches of [
+    [a, b],
+    [local, local],
+  ]) {
+    for (const [keyPrefix, fn] of Object.entries(declared)) {
+      const [here, there] = caches.map((cache) => withCache(cache, fn, { keyPrefix }));
+      const before = await there(7, undefined, undefined);
+      assert.deepEqual([await here.invalidate(7), await here.invalidate(7)], [true, false]);
+      assert.equal(await there(7, undefined, undefined), before + 1);
+    }
   }
 });
 

@@ -37,6 +37,7 @@ import type {
   Version,
   WrapOptions,
   Wrapped,
+  WrappingOptions,
 } from 'tidecache';
 import { instrument, metricsText, publish } from 'tidecache/metrics';
 import { TTLCache as SlimCache, init as slimInit } from 'tidecache/slim';
@@ -371,8 +372,9 @@ export function tagsAreTypedFromTheFunction(cache: TTLCache<User>): void {
     },
   });
   const bySome = withCache(cache, find, { tags: (id: number) => [`user:${id}`] });
+  const how: WrappingOptions<[id: number, locale?: string], User> = { tags: (id) => [`${id}`] };
   const byNone = withCache(cache, find, { tags: () => ['users'] as const });
-  for (const wrapped of [byAll, bySome, byNone]) {
+  for (const wrapped of [byAll, bySome, byNone, withCache(cache, find, how)]) {
     is<Promise<User>>()(wrapped(7, 'de'));
   }
   // @ts-expect-error a list is needed

@@ -44,4 +44,5 @@ export type {
   Status,
   WrapOptions,
   Wrapped,
+  WrappingOptions,
 } from '../../base/load-types.js';

@@ -78,9 +78,10 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
   const fit = options.key === undefined ? host.fitKey : undefined;
   const fitted = (key: string): string => (fit === undefined ? key : fit(prefix, key));
   const tagOf = (key: string): string => host.fitTag?.(host.prefix + key) ?? host.prefix + key;
-  // The most arguments of a call that ended with `undefined`. Other processes may make such calls.
+  // The most arguments of a call that ended with `undefined`. With a `keyPrefix`, other wrappers
+  // and other processes may have made such calls.
   const assumed = hasUncountedParameters(fn) ? PARAMETERS_ASSUMED : 0;
-  let longest = host.isShared ? Math.max(fn.length, assumed) : 0;
+  let longest = options.keyPrefix === undefined ? 0 : Math.max(fn.length, assumed);
   async function wrapped(this: unknown, ...given: A): Promise<R> {
     const args = ownArgs(given, wrapped);
     const key = keyOf(args);
