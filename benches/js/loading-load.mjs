@@ -68,6 +68,29 @@ const byDedupe =
     return (key) => cache.load(key);
   };
 
+/** Keeps the Promises themselves, so a TTL begins before its load, and there are no stale values. */
+async function byPromises() {
+  const cache = await lruOf();
+  return (key) => {
+    let loading = cache.get(key);
+    if (loading === undefined) {
+      cache.set(key, (loading = load(key)));
+      loading.catch(() => cache.delete(key));
+    }
+    return loading;
+  };
+}
+
+const byDataLoader = (loadInOrder) => async () => {
+  const { default: DataLoader } = await import('dataloader');
+  const loader = new DataLoader(loadInOrder, {
+    cacheMap: await lruOf(),
+    // In pages it would wait for a timer.
+    batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
+  });
+  return async (keys) => (await loader.loadMany(keys))[0];
+};
+
 const job = (ours, ofLru, ofDedupe = ofLru) => ({
   [OURS]: ours,
   'lru-cache': byLru(ofLru),
@@ -88,7 +111,7 @@ export const MANY = 'getOrSetMany';
  * with the value of a key, or of the first of several keys.
  */
 export const JOBS = {
-  getOrSet: job(byGetOrSet()),
+  getOrSet: { ...job(byGetOrSet()), '(Promises in a plain lru-cache)': byPromises },
   withCache: job((ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' })),
   'stale windows': job(byGetOrSet(WINDOWS), STALE_LRU, { stale: 600 }),
   [ALL_STALE]: job(
@@ -113,21 +136,18 @@ export const JOBS = {
       const cache = cacheOf(ours);
       return async (keys) => (await cache.getOrSetMany(keys, loadAll)).get(keys[0]);
     },
-    async DataLoader() {
-      const { default: DataLoader } = await import('dataloader');
-      const inOrder = async (keys) => {
-        const rows = await loadAll(keys);
-        return keys.map((key) => rows.get(key));
-      };
-      const loader = new DataLoader(inOrder, {
-        cacheMap: await lruOf(),
-        // In pages it would wait for a timer.
-        batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
-      });
-      return async (keys) => (await loader.loadMany(keys))[0];
-    },
+    DataLoader: byDataLoader(async (keys) => {
+      const rows = await loadAll(keys);
+      return keys.map((key) => rows.get(key));
+    }),
+    '(DataLoader whose rows come in order)': byDataLoader(async (keys) =>
+      keys.map((key) => ({ key })),
+    ),
   },
 };
+
+/** Whether a contestant does the same work as we do. One in parentheses does less. */
+export const isRival = (who) => who !== OURS && !who.startsWith('(');
 
 const CONCURRENT = 'concurrent misses';
 /** All workloads, in the order in which they run. */
