@@ -33,9 +33,14 @@ impl EngineBackend {
             Err(ClientError::Engine(_)) => false,
             Err(error) => return Err(error),
         };
-        let guard = OptionFuture::from(may_store.then(|| load.guard(limit)));
-        // Between the read and the lease another client may have stored a value.
-        let found = join(self.read(key, limit), guard).await.0?;
+        // Between the read and the lease another client may have stored a value. This read is a
+        // script, because a proxy may send a plain `GET` to a replica that lags.
+        let scripted = may_store.then(|| join(self.find(key, limit), load.guard(limit)));
+        let found = match OptionFuture::from(scripted).await {
+            // The server may also forbid scripts.
+            None | Some((Err(ClientError::Engine(_)), ())) => self.read(key, limit).await?,
+            Some((found, ())) => found?,
+        };
         Ok(found.map_or_else(|| Claim::Granted(Box::new(load)), Claim::Found))
     }
 

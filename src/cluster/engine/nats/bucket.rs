@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::direct::{DirectRead, DirectReads};
 use super::message::{BucketMessage, GUARD, age_ms_max, time_ms};
-use super::requests::{JetStream, JetStreamRequest};
+use super::requests::{JetStream, JetStreamRequest, pace};
 use crate::cluster::engine::address::{Address, NatsBucket};
 use crate::cluster::engine::{EngineError, EngineResult, Shared, decode_base64, version_numbers};
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
@@ -139,8 +139,9 @@ impl OpenBucket {
     /// Returns the keys with a prefix, including some that were removed lately.
     pub(crate) async fn keys_with_prefix(&self, prefix: &[u8]) -> EngineResult<Vec<Vec<u8>>> {
         let name = format!("STREAM.INFO.{}", self.subjects.stream);
-        let mut listing = Listing::default();
+        let (mut listing, mut retries) = (Listing::default(), 0);
         loop {
+            let listed = listing.subjects.len();
             let body = json!({ "subjects_filter": self.subjects.keys(), "offset": listing.offset });
             let request = JetStreamRequest { is_slow: true, ..JetStreamRequest::api(&name, &body) };
             let found = self.jetstream.send(&request).await?;
@@ -149,6 +150,9 @@ impl OpenBucket {
             if listing.add(page.cloned().collect(), found["total"].as_u64().unwrap_or(0) as usize) {
                 let keys = listing.subjects.iter().filter_map(|it| self.subjects.key_of(it));
                 return Ok(keys.filter(|key| key.starts_with(prefix)).collect());
+            }
+            if listing.subjects.len() == listed {
+                pace(&mut retries).await;
             }
         }
     }
@@ -187,6 +191,7 @@ impl OpenBucket {
         let bytes = (payload.len() + subject.len()) as u64 + OVERHEAD_BYTES;
         let subject = subject.to_owned();
         let request = JetStreamRequest { subject, headers, payload, ..JetStreamRequest::default() };
+        let mut retries = 0;
         loop {
             let answer = self.jetstream.send(&request).await?;
             let Some(code) = code_of(&answer) else {
@@ -201,6 +206,7 @@ impl OpenBucket {
             if !(why.contains("maximum bytes exceeded") && Box::pin(self.make_room(bytes)).await?) {
                 check_answer(&answer, "to store")?;
             }
+            pace(&mut retries).await;
         }
     }
 
@@ -213,7 +219,7 @@ impl OpenBucket {
         payload: Bytes,
         headers: HeaderMap,
     ) -> EngineResult<Option<u64>> {
-        let mut after = 0;
+        let (mut after, mut retries) = (0, 0);
         loop {
             let sequence =
                 self.publish(subject, payload.clone(), headers.clone(), Some(after)).await?;
@@ -227,6 +233,7 @@ impl OpenBucket {
                 }
                 last => last.map_or(0, |last| last.sequence),
             };
+            pace(&mut retries).await;
         }
     }
 

@@ -308,6 +308,15 @@ pub(crate) async fn pause() {
     sleep_until(Instant::now() + RETRY_DELAY + jitter).await;
 }
 
+/// Counts a retry after a conflict. The first few are immediate, since a conflict is usually over
+/// by then; later ones [`pause`].
+pub(super) async fn pace(retries: &mut u32) {
+    *retries += 1;
+    if *retries > IMMEDIATE_RETRIES {
+        Box::pin(pause()).await;
+    }
+}
+
 impl Drop for JetStream {
     fn drop(&mut self) {
         // The task holds a clone of the client.
@@ -363,6 +372,8 @@ const LATE_PROBE_DELAY: Duration = Duration::from_secs(10);
 const PROBE_MARK: char = 'p';
 /// The shortest delay before a request is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// How often a request is repeated after a conflict without that delay.
+const IMMEDIATE_RETRIES: u32 = 8;
 /// The step by which the reconnect delay grows, and its maximum.
 const RECONNECT: Duration = Duration::from_millis(50);
 const RECONNECT_MAX: Duration = Duration::from_secs(1);

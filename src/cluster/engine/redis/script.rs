@@ -1,6 +1,7 @@
 //! Lua scripts that a server runs atomically. `cargo xtask numbers` copies them to TypeScript.
 //!
-//! The library's own scripts need the right to run `SCRIPT LOAD`, and these do not.
+//! The library's own scripts need the right to run `SCRIPT LOAD`, and these do not. For a missing
+//! key, `GETRANGE` gives an empty string in Redis, and nil in some compatible servers.
 
 use std::sync::OnceLock;
 
@@ -56,7 +57,7 @@ return { redis.call('GET', KEYS[1]), left }",
 /// written it.
 pub(crate) static REPLACE: Script = Script::new(
     1,
-    "local head = redis.call('GETRANGE', KEYS[1], 0, 19)
+    "local head = redis.call('GETRANGE', KEYS[1], 0, 19) or ''
 if head == '' then return 0 end
 if #head < 20 or string.sub(head, 1, 2) ~= '\\255\\1' then return -1 end
 if string.sub(head, 5, 20) ~= ARGV[1] then return 0 end
@@ -114,7 +115,7 @@ return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0",
 #[allow(dead_code)] // Only TypeScript runs it.
 pub(crate) static CLAIM: Script = Script::new(
     3,
-    "if redis.call('GETRANGE', KEYS[1], 4, 19) ~= ARGV[1] then return 0 end
+    "if (redis.call('GETRANGE', KEYS[1], 4, 19) or '') ~= ARGV[1] then return 0 end
 if not redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') then
   local holder = redis.call('GET', KEYS[2])
   if holder ~= ARGV[2] then return { holder } end

@@ -21,7 +21,7 @@ return { redis.call('GET', KEYS[1]), left }`;
  * written it.
  */
 export const REPLACE = `\
-local head = redis.call('GETRANGE', KEYS[1], 0, 19)
+local head = redis.call('GETRANGE', KEYS[1], 0, 19) or ''
 if head == '' then return 0 end
 if #head < 20 or string.sub(head, 1, 2) ~= '\\255\\1' then return -1 end
 if string.sub(head, 5, 20) ~= ARGV[1] then return 0 end
@@ -62,7 +62,7 @@ return redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') and 1 or 0`;
  * It finds its own token if a library has sent it twice.
  */
 export const CLAIM = `\
-if redis.call('GETRANGE', KEYS[1], 4, 19) ~= ARGV[1] then return 0 end
+if (redis.call('GETRANGE', KEYS[1], 4, 19) or '') ~= ARGV[1] then return 0 end
 if not redis.call('SET', KEYS[2], ARGV[2], 'PX', ARGV[3], 'NX') then
   local holder = redis.call('GET', KEYS[2])
   if holder ~= ARGV[2] then return { holder } end
