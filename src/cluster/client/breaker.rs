@@ -61,9 +61,38 @@ impl Breaker {
     }
 }
 
+/// Lets a warning through at most once in [`WARN_EVERY`]. It holds the time of the next.
+#[derive(Default)]
+pub(super) struct WarningLimit(Mutex<Option<Instant>>);
+
+impl WarningLimit {
+    /// Returns whether a warning may be written at `now`, and if so counts it.
+    pub(super) fn take(&self, now: Instant) -> bool {
+        let mut next = lock(&self.0);
+        let is_due = next.is_none_or(|next| now >= next);
+        if is_due {
+            *next = Some(now + WARN_EVERY);
+        }
+        is_due
+    }
+}
+
+const WARN_EVERY: Duration = Duration::from_secs(60);
 const FAILURES_MAX: u32 = 3;
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
 /// The breaker closes after this time without a failure, so a call after a pause tries the cache,
 /// also where an edge worker has cancelled the probe.
 const OPEN_MAX: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_is_repeated_once_a_minute() {
+        let limit = WarningLimit::default();
+        let take = |seconds| limit.take(Instant::ORIGIN + Duration::from_secs(seconds));
+        assert_eq!([5, 5, 64, 65, 124, 500].map(take), [true, false, false, true, false, true]);
+    }
+}

@@ -208,10 +208,11 @@ impl ClientBuilder {
 
     /// Sets whether `get_with` runs its loader when the cache cannot be reached, and returns the
     /// value without storing it. After three timeouts it loads without waiting, until the cache
-    /// answers a probe. By default it fails, so that the origin is not flooded.
+    /// answers a probe. By default it fails, so that the origin is not flooded. The cause, such as
+    /// a wrong password, goes to standard error or the browser's console, at most once a minute.
     ///
     /// With it, an entry that cannot be decoded, as after a change of the codec, is a miss for
-    /// `get_with`, and is left as it is. The first one causes a warning, and all count in
+    /// `get_with`, and is left as it is. It causes a warning, too, and counts in
     /// [`undecodable`](super::ClientStats::undecodable). `get` returns an error in both cases.
     pub const fn load_when_unavailable(mut self, loads: bool) -> Self {
         self.0.loads_when_unavailable = loads;

@@ -146,6 +146,7 @@ impl Client {
         has_answered: bool,
     ) -> Result<Target, ClientError> {
         let loads_when_unavailable = self.inner.breaker.is_some();
+        self.report_unavailable(&error);
         match &error {
             ClientError::Value { .. } if loads_when_unavailable => {
                 self.report_undecodable(&error);

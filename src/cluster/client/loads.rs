@@ -182,10 +182,21 @@ impl Client {
         value::is_valid(self.inner.codec, found) || self.load_despite(error.clone(), false).is_ok()
     }
 
-    /// Counts an entry that was taken for a miss, and warns of the first.
+    /// Counts an entry that was taken for a miss, and warns at most once a minute.
     pub(super) fn report_undecodable(&self, error: &ClientError) {
-        if count(&self.inner.counts.undecodable) == 1 {
+        count(&self.inner.counts.undecodable);
+        if self.inner.undecodable_warnings.take(platform::now().instant) {
             platform::warn(&format!("tidecache: {error}. {UNDECODABLE}"));
+        }
+    }
+
+    /// With `load_when_unavailable`, warns of a failure of the cache, at most once a minute.
+    pub(super) fn report_unavailable(&self, error: &ClientError) {
+        if self.inner.breaker.is_some()
+            && error.is_unavailable()
+            && self.inner.unavailable_warnings.take(platform::now().instant)
+        {
+            platform::warn(&format!("tidecache: {error}. {UNAVAILABLE}"));
         }
     }
 
@@ -290,6 +301,7 @@ impl Client {
         };
         match Breaker::watch(breaker, lookup, self.timeout).await {
             Err(error) if joins && error.is_unavailable() => {
+                self.report_unavailable(&error);
                 Ok(Found::Nothing(Target::Unavailable))
             }
             Err(error) => self.load_despite(error, false).map(Found::Nothing),
@@ -299,11 +311,14 @@ impl Client {
 
     /// Reads a key in the background, for the breaker.
     fn probe(&self, key: &str) {
-        let (Self { inner, timeout, .. }, key) = (self.clone(), key.to_owned());
+        let (client, key) = (self.clone(), key.to_owned());
         // Without a runtime there is no probe, and the breaker closes by itself.
         let _ = platform::spawn(async move {
-            let read = inner.backend.get(&key, Consistency::Quorum, timeout);
-            let _ = Breaker::watch(inner.breaker.as_ref(), read, timeout).await;
+            let Self { inner, timeout, .. } = &client;
+            let read = inner.backend.get(&key, Consistency::Quorum, *timeout);
+            if let Err(error) = Breaker::watch(inner.breaker.as_ref(), read, *timeout).await {
+                client.report_unavailable(&error);
+            }
         });
     }
 
@@ -312,10 +327,14 @@ impl Client {
         let is_missing = match need {
             Need::Nothing(target) => return Ok(Turn::Load(target)),
             // Only a missing key gets a lease, which protects new writes.
-            Need::Delete if self.backend().delete(key, self.timeout).await.is_err() => {
-                return Ok(Turn::Load(Target::Unavailable));
+            Need::Delete => {
+                if let Err(error) = self.backend().delete(key, self.timeout).await {
+                    self.report_unavailable(&error);
+                    return Ok(Turn::Load(Target::Unavailable));
+                }
+                true
             }
-            Need::Delete | Need::Lease => true,
+            Need::Lease => true,
             Need::Refresh => false,
         };
         self.claim(key, Wait::new(is_missing)).await
@@ -399,7 +418,8 @@ impl Client {
         match &stored {
             Ok(Some(true)) => ending.set_stored(),
             Err(error) if !error.is_unavailable() => ending.note = Some(NOTE_EMPTY),
-            _ => {}
+            Err(error) => self.report_unavailable(error),
+            Ok(_) => {}
         }
         if !matches!(stored, Ok(Some(true))) {
             count(&self.inner.counts.unstored);
@@ -560,5 +580,7 @@ enum Need {
 /// The names of markers, and their tokens.
 type Tokens = Vec<(String, u64)>;
 
+const UNAVAILABLE: &str =
+    "With load_when_unavailable loaders run instead; this is logged at most once a minute";
 const UNDECODABLE: &str =
     "With load_when_unavailable such entries are misses; stats().undecodable counts them";

@@ -50,7 +50,7 @@ use super::{Consistency, NodeState};
 
 pub use address::{NodeAddress, TokenTarget};
 use backend::Backend;
-use breaker::Breaker;
+use breaker::{Breaker, WarningLimit};
 pub use builder::ClientBuilder;
 use entry::{Entry, Freshness};
 pub use error::{ClientError, LoadError, NodeFailure, QuorumFailure};
@@ -116,6 +116,9 @@ struct Inner {
     codec: Codec,
     /// Only with the option `load_when_unavailable`.
     breaker: Option<Breaker>,
+    /// One limit for each kind of failure that the option hides, so that neither hides the other.
+    unavailable_warnings: WarningLimit,
+    undecodable_warnings: WarningLimit,
 }
 
 /// The backend of a client.
@@ -154,6 +157,8 @@ impl Client {
             closer: Mutex::new(Some(sender)),
             codec,
             breaker: loads_when_unavailable.then(Breaker::new),
+            unavailable_warnings: WarningLimit::default(),
+            undecodable_warnings: WarningLimit::default(),
         });
         Self { inner, timeout, ttl: options.default_ttl, consistency, tags: Arc::new([]) }
     }
