@@ -149,10 +149,15 @@ impl EntryStore {
         with!(self, store => store.info().await)
     }
 
-    /// Whether all servers that accept writes respond within [`PING_TIMEOUT`]. A check also
+    /// Fails unless all servers that accept writes respond within [`PING_TIMEOUT`]. A check also
     /// replaces silent connections and follows failovers.
-    pub(crate) async fn is_reachable(&self) -> bool {
-        with!(self, store => store.is_reachable().await)
+    pub(crate) async fn check(&self) -> EngineResult<()> {
+        with!(self, store => store.check().await)
+    }
+
+    /// Returns `HOST:PORT` of the master that Sentinel has named last; `None` without Sentinel.
+    pub(crate) fn sentinel_master(&self) -> Option<String> {
+        with!(self, store => store.sentinel_master())
     }
 
     /// Returns the limits of the engine.
@@ -222,6 +227,11 @@ impl EngineError {
     /// The call is not supported; `text` begins with a code.
     pub(crate) fn unsupported(text: impl Into<String>) -> Self {
         Self { text: text.into(), is_failure: false, is_lost: false }
+    }
+
+    /// Returns the text without its first word, which is a code for clients of the gateway.
+    pub(crate) fn reason(&self) -> &str {
+        self.text.split_once(' ').map_or(&self.text, |(_, reason)| reason)
     }
 
     /// Another program has written the value.

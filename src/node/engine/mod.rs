@@ -122,7 +122,7 @@ impl Engine {
     pub(crate) async fn poll_health(self: Rc<Self>, log: Log) {
         let mut last = None;
         loop {
-            let is_up = self.store.is_reachable().await;
+            let is_up = self.store.check().await.is_ok();
             self.is_up.set(is_up);
             if last.replace(is_up) != Some(is_up) {
                 let level = if is_up { Level::Info } else { Level::Warn };

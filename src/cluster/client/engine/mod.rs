@@ -397,8 +397,7 @@ impl EngineBackend {
     }
 
     fn error(&self, error: &EngineError) -> ClientError {
-        // The first word is a code for clients of the gateway.
-        let why = error.text.split_once(' ').map_or(&*error.text, |(_, why)| why);
+        let why = error.reason();
         if !error.is_failure {
             return ClientError::Unsupported(why.into());
         }
@@ -440,6 +439,9 @@ impl Monitor {
 
     /// Checks the servers, more often after a failure. A check also replaces a connection that
     /// hangs, recreates a lost bucket, and measures the NATS server's clock.
+    ///
+    /// With Sentinel it checks every second. After a planned failover the old master accepts writes
+    /// for ten more seconds, so no call fails, but those writes are lost.
     async fn check(&self, store: &EntryStore) {
         let (backend, mut is_suspect) = (&self.0, true);
         loop {
@@ -447,19 +449,24 @@ impl Monitor {
                 let find = || timeout(2 * PING_TIMEOUT, backend.find_servers(store));
                 is_suspect && !matches!(find().await, Ok(Ok(())))
             };
-            let (is_up, is_missing) = join(store.is_reachable(), finding).await;
+            let (is_up, is_missing) = join(store.check().map(|it| it.is_ok()), finding).await;
             // The first request may have had to connect.
             let start = Instant::now();
-            if is_up && store.is_reachable().await {
+            if is_up && store.check().await.is_ok() {
                 let round_trip = start.elapsed();
                 backend.servers.lock().iter_mut().for_each(|it| it.round_trip = round_trip);
             } else if is_missing {
                 backend.servers.lock().iter_mut().for_each(|it| it.state = NodeState::Down);
             }
             sleep_until(Instant::now() + CHECK_INTERVAL_MIN).await;
+            let master = store.sentinel_master();
+            let rest = if master.is_some() { Duration::ZERO } else { CHECK_INTERVAL_MAX };
+            let is_outdated = |server: &NodeStatus| {
+                server.state != NodeState::Up || master.as_ref().is_some_and(|id| *id != server.id)
+            };
             is_suspect = !is_up
-                || backend.servers.lock().iter().any(|server| server.state != NodeState::Up)
-                || timeout(CHECK_INTERVAL_MAX, backend.failed.notified()).await.is_ok();
+                || backend.servers.lock().iter().any(is_outdated)
+                || timeout(rest, backend.failed.notified()).await.is_ok();
         }
     }
 }

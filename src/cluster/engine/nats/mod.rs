@@ -192,9 +192,14 @@ impl Nats {
         Ok(EngineInfo { name: "nats", version: info.version, servers })
     }
 
-    pub(super) async fn is_reachable(&self) -> bool {
-        let request = async { self.bucket().await?.load_info().await };
-        matches!(timeout(PING_TIMEOUT, request).await, Ok(Ok(_)))
+    pub(super) async fn check(&self) -> EngineResult<()> {
+        let request = async { self.bucket().await?.load_info().await.map(drop) };
+        timeout(PING_TIMEOUT, request).await.map_err(|_| EngineError::failure("no answer"))?
+    }
+
+    #[expect(clippy::unused_self, reason = "`with!` calls it as a method")]
+    pub(super) const fn sentinel_master(&self) -> Option<String> {
+        None
     }
 
     #[expect(clippy::unused_self, reason = "`with!` calls it as a method")]

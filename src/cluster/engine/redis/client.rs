@@ -41,8 +41,8 @@ type SlotRange = (u16, Vec<Server>);
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology) -> Self {
-        let (roots, proxy) = Default::default();
-        let connector = Connector { address, takes_flags: true.into(), roots, proxy };
+        let (roots, proxy, opened) = Default::default();
+        let connector = Connector { address, takes_flags: true.into(), roots, proxy, opened };
         let (ranges, replicas, links, lookup, failures) = Default::default();
         Self { connector: Arc::new(connector), topology, ranges, replicas, links, lookup, failures }
     }
@@ -50,6 +50,11 @@ impl RedisClient {
     /// Whether keys lie in slots, which can move between masters.
     pub(crate) fn is_cluster(&self) -> bool {
         self.topology == RedisTopology::Cluster
+    }
+
+    /// Returns the master from the last lookup, if the lookup asks Sentinel.
+    pub(super) fn sentinel_master(&self) -> Option<Server> {
+        self.known_masters().pop().filter(|_| matches!(self.topology, RedisTopology::Sentinel(_)))
     }
 
     /// Sends a command to the master of its first key, and follows redirections.
@@ -164,26 +169,27 @@ impl RedisClient {
         let _ = self.look_up(LOOKUP_INTERVAL).await;
     }
 
-    /// Whether every master serves `probe`. Follows failovers, and drops links to other servers.
-    pub(super) async fn check(self: &Arc<Self>, probe: &Cmd) -> bool {
-        if self.of_key(b"").await.is_err() {
-            return false;
-        }
+    /// Fails unless every master serves `probe`. Follows failovers, and drops other servers' links.
+    pub(super) async fn check(self: &Arc<Self>, probe: &Cmd) -> RedisResult<()> {
+        self.of_key(b"").await?;
         self.look_up(LOOKUP_INTERVAL).now_or_never();
         let links: Vec<_> = self.links.lock().values().cloned().collect();
         let results = join_all(links.iter().map(|link| link.check(probe))).await;
-        if results.contains(&false) {
+        if results.iter().any(Result::is_err) {
             self.look_again().await;
         }
-        let (masters, mut are_all_up) = (self.known_masters(), true);
-        for (link, is_up) in links.iter().zip(results) {
+        let (masters, mut outcome) = (self.known_masters(), Ok(()));
+        for (link, result) in links.iter().zip(results) {
             if masters.contains(&link.server) {
-                are_all_up &= is_up;
-            } else if self.links.lock().remove(&link.server).is_some() && !is_up {
+                let (host, port) = &link.server;
+                let named =
+                    |it: RedisFailure| RedisFailure::of(format!("{host}:{port}: {}", it.text));
+                outcome = outcome.and(result.map_err(named));
+            } else if self.links.lock().remove(&link.server).is_some() && result.is_err() {
                 link.give_up();
             }
         }
-        are_all_up
+        outcome
     }
 
     /// Asks the servers for the masters, staggered by `ASK_DELAY`, and uses the first answer.

@@ -1,8 +1,9 @@
-//! The connection to one server, which is replaced when it is lost or silent.
+//! The connection to one server, which is replaced when it is lost or silent, or when the server is
+//! no longer the master: its address may lead to the new one by now.
 
 use std::pin::pin;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use redis::{
     AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
     RedisError, TlsCertificates, Value, cmd, pipe,
 };
-use tokio::sync::SetOnce;
+use tokio::sync::{Notify, SetOnce};
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -28,6 +29,10 @@ pub(super) struct Link {
     pub(super) server: Server,
     connector: Arc<Connector>,
     connection: Reconnecting<Arc<Connection>, RedisFailure>,
+    /// How many connections it has opened.
+    openings: Arc<AtomicU64>,
+    /// When it last dropped a connection because the server was not the master, or not ready.
+    left_at: Shared<Option<Instant>>,
 }
 
 /// An open connection.
@@ -50,29 +55,32 @@ pub(super) struct Connector {
     pub(super) roots: OnceLock<Option<Vec<u8>>>,
     /// A server that cannot serve the cache, and until when no connection to it is opened.
     pub(super) proxy: Shared<Option<(Server, Instant)>>,
+    /// Notified when a link has opened a connection.
+    pub(super) opened: Notify,
 }
 
 impl Link {
     pub(super) fn new(connector: Arc<Connector>, server: Server) -> Self {
-        Self { server, connector, connection: Reconnecting::default() }
+        let (connection, openings, left_at) = Default::default();
+        Self { server, connector, connection, openings, left_at }
     }
 
     /// Sends a command once; `is_asking` if it is about a slot that the server is receiving.
     pub(super) async fn send(&self, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
         let connection = self.connection().await?;
-        let answer = pin!(connection.window.run(|| connection.send(request, is_asking)));
+        let answer = pin!(connection.window.run(|| self.send_on(&connection, request, is_asking)));
         match select(pin!(connection.abandoned.wait()), answer).await {
             Either::Left(_) => Err(RedisFailure::lost("the connection has gone silent")),
             Either::Right((answer, _)) => answer.ok_or_else(|| RedisFailure::of(OVERLOADED))?,
         }
     }
 
-    /// Whether the server answers `probe`, or answers other commands while the probe is pending.
+    /// Fails unless the server answers `probe`, or other commands while the probe is pending.
     ///
     /// A silent connection is replaced only if a new connection works. Otherwise the server is hung
     /// or has paused writes, and may still answer the commands that it has received.
-    pub(super) async fn check(&self, probe: &Cmd) -> bool {
-        let Ok(connection) = self.connection().await else { return false };
+    pub(super) async fn check(&self, probe: &Cmd) -> RedisResult<()> {
+        let connection = self.connection().await?;
         let silence = || connection.answered_at.get().elapsed();
         let another_works = pin!(async {
             loop {
@@ -82,20 +90,21 @@ impl Link {
                 }
             }
         });
-        let probe = pin!(connection.send(probe, false));
+        let probe = pin!(self.send_on(&connection, probe, false));
         match timeout(PING_TIMEOUT, select(probe, another_works)).await {
-            Ok(Either::Left((Ok(_), _))) => true,
+            Ok(Either::Left((Ok(_), _))) => Ok(()),
             Ok(Either::Left((Err(failure), _))) => match failure.code {
-                Some(_) => failure.redirection.is_some(),
+                Some(_) if failure.redirection.is_some() => Ok(()),
+                Some(_) => Err(failure),
                 // A closed connection is only noticed when it is used.
-                None => self.connection().await.is_ok(),
+                None => self.connection().await.map(drop),
             },
-            _ if silence() < PING_TIMEOUT / 2 => true,
+            _ if silence() < PING_TIMEOUT / 2 => Ok(()),
             Ok(Either::Right(_)) => {
                 self.give_up();
-                true
+                Ok(())
             }
-            Err(_) => false,
+            Err(elapsed) => Err(elapsed.into()),
         }
     }
 
@@ -112,8 +121,37 @@ impl Link {
 
     /// Returns the open connection.
     pub(super) async fn connection(&self) -> RedisResult<Arc<Connection>> {
-        let open = || Arc::clone(&self.connector).open_shared(self.server.clone());
+        let open = || {
+            let (connector, openings) = (Arc::clone(&self.connector), Arc::clone(&self.openings));
+            let server = self.server.clone();
+            async move {
+                let connection = connector.open_shared(&server).await?;
+                openings.fetch_add(1, Relaxed);
+                connector.opened.notify_one();
+                Ok(connection)
+            }
+        };
         self.connection.get(|connection| !connection.is_lost.load(Relaxed), open).await
+    }
+
+    /// Returns how many connections it has opened.
+    pub(super) fn openings(&self) -> u64 {
+        self.openings.load(Relaxed)
+    }
+
+    /// Sends a command, and drops the connection if it is lost. An address may lead to a replica
+    /// for a long time, so an error such as `READONLY` drops one in [`LEAVE_INTERVAL`] at most.
+    async fn send_on(&self, to: &Connection, request: &Cmd, is_asking: bool) -> RedisResult<Value> {
+        let answer = to.send(request, is_asking).await;
+        if let Err(RedisFailure { is_lost: true, code, .. }) = &answer {
+            let mut left_at = self.left_at.lock();
+            let may_leave =
+                code.is_none() || left_at.is_none_or(|at| at.elapsed() >= LEAVE_INTERVAL);
+            if may_leave && !to.is_lost.swap(true, Relaxed) && code.is_some() {
+                *left_at = Some(Instant::now());
+            }
+        }
+        answer
     }
 }
 
@@ -128,9 +166,7 @@ impl Connection {
             request.query_async(&mut socket).await
         };
         self.answered_at.set(Instant::now());
-        answer.map_err(RedisFailure::from).inspect_err(|failure| {
-            self.is_lost.fetch_or(failure.is_lost, Relaxed);
-        })
+        Ok(answer?)
     }
 }
 
@@ -209,8 +245,8 @@ impl Connector {
 
     /// Opens the connection of a link. It loads the scripts, if that is allowed, and notes whether
     /// the server takes flags. Otherwise a write could overtake a read that needs a second try.
-    async fn open_shared(self: Arc<Self>, server: Server) -> RedisResult<Arc<Connection>> {
-        let mut socket = self.open_one(&server).await?;
+    async fn open_shared(&self, server: &Server) -> RedisResult<Arc<Connection>> {
+        let mut socket = self.open_one(server).await?;
         // While writes are paused, `EVALSHA` of an unknown script waits as a write does, so `EVAL`
         // loads this one now. A server without script flags refuses it.
         let read_only = cmd("EVAL").arg(READ_ONLY.text).arg(0).to_owned();
@@ -235,6 +271,9 @@ impl Connector {
 
 /// How long a connection may go without a whole answer.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// The shortest time between two new connections to a server that is not the master.
+const LEAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a proxy that cannot serve the cache is left alone.
 const PROXY_RETRY: Duration = Duration::from_secs(60);

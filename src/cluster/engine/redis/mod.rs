@@ -184,8 +184,12 @@ impl Redis {
         Ok(EngineInfo { name: "redis", version, servers: servers.collect() })
     }
 
-    pub(super) async fn is_reachable(&self) -> bool {
-        self.client.check(cmd("EXISTS").arg(&self.prefix)).await
+    pub(super) async fn check(&self) -> EngineResult<()> {
+        Ok(self.client.check(cmd("EXISTS").arg(&self.prefix)).await?)
+    }
+
+    pub(super) fn sentinel_master(&self) -> Option<String> {
+        self.client.sentinel_master().map(|(host, port)| format!("{host}:{port}"))
     }
 
     #[expect(clippy::unused_self, reason = "`with!` calls it as a method")]

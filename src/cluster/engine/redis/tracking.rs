@@ -1,19 +1,23 @@
 //! Watches for changes, including those by other programs. Each master pushes the names of changed
 //! keys with the prefix (`CLIENT TRACKING … BCAST`, RESP3) on a dedicated connection.
+//!
+//! That connection is replaced whenever the one for commands is. After a failover behind one
+//! address it would otherwise stay on the old master.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures::future::{join, join_all};
+use futures::future::{Either, join, join_all, select};
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, ProtocolVersion, PushInfo, PushKind, Value, cmd};
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::Redis;
-use super::link::{RedisFailure, RedisResult, Server};
+use super::link::{Link, RedisFailure, RedisResult, Server};
 use crate::cluster::engine::PING_TIMEOUT;
 use crate::cluster::engine::changes::{ChangeFeed, INCOMPLETE_INTERVAL, OnChange};
 
@@ -23,6 +27,7 @@ impl Redis {
         let (sender, mut pushes) = unbounded_channel();
         let mut connections = Connections::new();
         loop {
+            let start = Instant::now();
             let next_check = match self.track_masters(&mut connections, &sender, changes).await {
                 Ok(()) => {
                     changes.set_complete();
@@ -36,15 +41,34 @@ impl Redis {
                     Instant::now() + INCOMPLETE_INTERVAL
                 }
             };
-            while let Ok(Some((number, push))) = timeout_at(next_check, pushes.recv()).await {
-                if push.kind == PushKind::Invalidate {
-                    self.publish(&push.data, changes);
-                } else if push.kind == PushKind::Disconnection
-                    && connections.extract_if(|_, (own, _)| *own == number).count() > 0
-                {
-                    changes.set_incomplete();
-                    break;
+            let forwarding = self.forward(&mut pushes, &mut connections, changes);
+            if timeout_at(next_check, forwarding).await.is_ok() {
+                changes.set_incomplete();
+                // A proxy may close each connection as soon as it is open.
+                sleep_until(start + INCOMPLETE_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Publishes pushes until a connection is lost or has to move, and removes that connection.
+    async fn forward(
+        &self,
+        pushes: &mut UnboundedReceiver<(u64, PushInfo)>,
+        connections: &mut Connections,
+        changes: &ChangeFeed<impl OnChange>,
+    ) {
+        let (count, opened) = (connections.len(), &self.client.connector.opened);
+        while connections.len() == count {
+            match select(pin!(opened.notified()), pin!(pushes.recv())).await {
+                Either::Left(_) => {
+                    connections.retain(|to, it| it.openings == self.client.link(to).openings());
                 }
+                Either::Right((Some((number, push)), _)) => match push.kind {
+                    PushKind::Invalidate => self.publish(&push.data, changes),
+                    PushKind::Disconnection => connections.retain(|_, it| it.number != number),
+                    _ => {}
+                },
+                Either::Right((None, _)) => return,
             }
         }
     }
@@ -56,11 +80,10 @@ impl Redis {
         sender: &PushSender,
         changes: &ChangeFeed<impl OnChange>,
     ) -> RedisResult<()> {
-        let ping =
-            async |(server, (_, connection)): (&Server, &mut (u64, MultiplexedConnection))| {
-                let answer = timeout(PING_TIMEOUT, cmd("PING").exec_async(connection)).await;
-                matches!(answer, Ok(Ok(()))).then(|| server.clone())
-            };
+        let ping = async |(server, tracking): (&Server, &mut Tracking)| {
+            let answer = timeout(PING_TIMEOUT, cmd("PING").exec_async(&mut tracking.socket)).await;
+            matches!(answer, Ok(Ok(()))).then(|| server.clone())
+        };
         let pings = join_all(connections.iter_mut().map(ping));
         let (alive, masters) = join(pings, timeout(PING_TIMEOUT, self.client.masters())).await;
         let masters = masters??;
@@ -69,28 +92,25 @@ impl Redis {
         for server in masters {
             if let Entry::Vacant(place) = connections.entry(server) {
                 changes.set_incomplete();
-                let opened = timeout(PING_TIMEOUT, self.track(place.key(), sender.clone())).await;
-                place.insert(opened??);
+                let link = self.client.link(place.key());
+                link.connection().await?;
+                place.insert(timeout(PING_TIMEOUT, self.track(&link, sender.clone())).await??);
             }
         }
         Ok(())
     }
 
-    async fn track(
-        &self,
-        server: &Server,
-        sender: PushSender,
-    ) -> RedisResult<(u64, MultiplexedConnection)> {
+    async fn track(&self, link: &Link, sender: PushSender) -> RedisResult<Tracking> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let (number, openings) = (NEXT.fetch_add(1, Ordering::Relaxed), link.openings());
         let sender = move |push: PushInfo| sender.send((number, push)).map_err(drop);
         let config = AsyncConnectionConfig::new().set_push_sender(sender);
         let login = self.client.connector.login().set_protocol(ProtocolVersion::RESP3);
-        let mut client = self.client.connector.open(server, login, config).await?;
+        let mut socket = self.client.connector.open(&link.server, login, config).await?;
         let mut tracking = cmd("CLIENT");
         tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(&self.prefix);
-        tracking.query_async::<Value>(&mut client).await?;
-        Ok((number, client))
+        tracking.query_async::<Value>(&mut socket).await?;
+        Ok(Tracking { socket, number, openings })
     }
 
     /// Publishes the keys of a push: an array of names, or null if all keys are invalid.
@@ -116,8 +136,17 @@ fn is_refusal(failure: &RedisFailure) -> bool {
 /// Passes on a push with the number of its connection.
 type PushSender = UnboundedSender<(u64, PushInfo)>;
 
-/// The connections that receive pushes, each with a number of its own.
-type Connections = HashMap<Server, (u64, MultiplexedConnection)>;
+/// The connection to each master.
+type Connections = HashMap<Server, Tracking>;
+
+/// A connection that receives pushes.
+struct Tracking {
+    socket: MultiplexedConnection,
+    /// Identifies its pushes.
+    number: u64,
+    /// How many connections for commands had been opened to its server before it.
+    openings: u64,
+}
 
 /// How often to look for new masters, and to check the connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,5 +1,6 @@
 //! The client on real servers of Redis, Valkey and NATS, beside the engines of the npm package.
 
+mod failovers;
 mod faults;
 pub(crate) mod peer;
 

@@ -15,6 +15,7 @@ import { DistributedCache } from '../../../../pkg/cluster.js';
 import { freeze } from '../../../engines/lib/freeze.mjs';
 import { NatsServers } from '../../../engines/lib/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../../engines/lib/redis-servers.mjs';
+import { RewritingProxy } from '../../../engines/lib/rewriting-proxy.mjs';
 import { reservePorts } from '../../../lib/ports.mjs';
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
@@ -23,6 +24,7 @@ const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join('
 const peer = {
   freeze,
   Line,
+  RewritingProxy,
 
   /** Starts an engine, and returns its address. `more` are lines of its configuration. */
   async start(kind, more = []) {
