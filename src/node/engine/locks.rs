@@ -7,12 +7,18 @@
 //!
 //! Locks are granted in the order of [`KeyLocks::lock`], so there is no deadlock, and each is
 //! released by the call's timeout.
+//!
+//! Writes of one key take a round trip each, and every invalidation of a tag removes the same keys.
+//! So a removal is *merged* into the previous call on its key, if that is a removal which is not
+//! yet sent. It would have found nothing to remove, so it sends nothing and only awaits that call.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
 
 use tokio::sync::SetOnce;
+
+use crate::cluster::engine::EngineResult;
 
 /// The keys that a call reads or writes.
 pub(crate) enum KeyAccess<'a> {
@@ -20,6 +26,8 @@ pub(crate) enum KeyAccess<'a> {
     Reads(Vec<&'a [u8]>),
     /// These keys are written, and perhaps read.
     Writes(Vec<&'a [u8]>),
+    /// This one key is removed.
+    Removes(&'a [u8]),
     /// Any key may be written.
     WritesAll,
 }
@@ -42,12 +50,29 @@ struct LockTable {
 struct LockState {
     write: Option<Release>,
     reads: Vec<Release>,
+    /// Set while the last call on the key is a removal.
+    removal: Option<Rc<Removal>>,
+}
+
+/// A removal, and those that are merged into it.
+#[derive(Default)]
+struct Removal {
+    is_sent: Cell<bool>,
+    outcome: SetOnce<EngineResult<()>>,
 }
 
 /// The lock of one call; dropping it releases it.
 pub(crate) struct KeyLock {
     predecessors: Vec<Release>,
     release: Release,
+    part: Part,
+}
+
+/// What a call has to do with merged removals.
+enum Part {
+    None,
+    Sends(Rc<Removal>),
+    MergedInto(Rc<Removal>),
 }
 
 /// Set when a lock is released.
@@ -59,6 +84,7 @@ impl KeyLocks {
         let mut keys = self.0.borrow_mut();
         let (release, mut predecessors) = (Release::default(), Vec::new());
         predecessors.extend(keys.last_of_all.clone().filter(|release| !release.initialized()));
+        let mut part = Part::None;
         match access {
             KeyAccess::None => predecessors.clear(),
             KeyAccess::Reads(names) => {
@@ -70,10 +96,17 @@ impl KeyLocks {
             }
             KeyAccess::Writes(names) => {
                 for name in names {
-                    let key = keys.key(name);
-                    predecessors.append(&mut key.reads);
-                    predecessors.extend(key.write.replace(release.clone()));
+                    keys.key(name).add_write(&release, &mut predecessors);
                 }
+            }
+            KeyAccess::Removes(name) => {
+                let key = keys.key(name);
+                part = if let Some(first) = key.removal.clone().filter(|it| it.is_waiting()) {
+                    Part::MergedInto(first)
+                } else {
+                    key.add_write(&release, &mut predecessors);
+                    Part::Sends(Rc::clone(key.removal.insert(Rc::default())))
+                };
             }
             KeyAccess::WritesAll => {
                 for (_, key) in keys.by_key.drain() {
@@ -85,7 +118,7 @@ impl KeyLocks {
         // A key that is named twice must not wait for itself.
         predecessors
             .retain(|predecessor| !predecessor.initialized() && !Rc::ptr_eq(predecessor, &release));
-        KeyLock { predecessors, release }
+        KeyLock { predecessors, release, part }
     }
 }
 
@@ -105,6 +138,13 @@ impl LockState {
             self.reads.retain(|read| !read.initialized());
         }
         self.reads.push(release.clone());
+        self.removal = None;
+    }
+
+    fn add_write(&mut self, release: &Release, predecessors: &mut Vec<Release>) {
+        predecessors.append(&mut self.reads);
+        predecessors.extend(self.write.replace(release.clone()));
+        self.removal = None;
     }
 
     fn is_released(&self) -> bool {
@@ -112,11 +152,35 @@ impl LockState {
     }
 }
 
+impl Removal {
+    /// Whether it is still going to be sent.
+    fn is_waiting(&self) -> bool {
+        !self.is_sent.get() && !self.outcome.initialized()
+    }
+}
+
 impl KeyLock {
-    /// Waits until the lock is acquired.
+    /// Waits for the removal into which this call is merged; `None` if it has to run itself.
+    pub(crate) async fn merged_outcome(&self) -> Option<EngineResult<()>> {
+        let Part::MergedInto(first) = &self.part else { return None };
+        Some(first.outcome.wait().await.clone())
+    }
+
+    /// Waits until the lock is acquired. From then on the call counts as sent.
     pub(crate) async fn acquired(&mut self) {
         for predecessor in std::mem::take(&mut self.predecessors) {
             predecessor.wait().await;
+        }
+        if let Part::Sends(removal) = &self.part {
+            removal.is_sent.set(true);
+        }
+    }
+
+    /// Releases the lock, and gives the call's outcome to the removals that are merged into it.
+    pub(crate) fn finish(self, outcome: &EngineResult<()>) {
+        if let Part::Sends(removal) = &self.part {
+            // Nobody else sets it.
+            let _ = removal.outcome.set(outcome.clone());
         }
     }
 }
@@ -133,7 +197,10 @@ const KEYS: usize = 64;
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
+
     use super::*;
+    use crate::cluster::engine::EngineError;
 
     fn reads(name: &[u8]) -> KeyAccess<'_> {
         KeyAccess::Reads(vec![name])
@@ -180,6 +247,39 @@ mod tests {
         let twice = locks.lock(&KeyAccess::Writes(vec![b"a", b"a"]));
         assert_eq!(waits(&twice), 0);
         assert_eq!(waits(&locks.lock(&KeyAccess::Reads(vec![b"a", b"a"]))), 2);
+    }
+
+    fn is_merged(lock: &KeyLock) -> bool {
+        matches!(lock.part, Part::MergedInto(_))
+    }
+
+    #[test]
+    fn a_removal_is_merged_only_into_an_unsent_removal_directly_before_it() {
+        let removes = KeyAccess::Removes(b"a");
+        let between = [reads(b"a"), writes(b"a"), KeyAccess::WritesAll, writes(b"b")];
+        let merged = between.map(|access| {
+            let locks = KeyLocks::default();
+            let _before = [locks.lock(&removes), locks.lock(&access)];
+            is_merged(&locks.lock(&removes))
+        });
+        assert_eq!(merged, [false, false, false, true]);
+
+        let locks = KeyLocks::default();
+        let mut sent = locks.lock(&removes);
+        assert!(sent.acquired().now_or_never().is_some());
+        let later = [locks.lock(&removes), locks.lock(&removes), locks.lock(&reads(b"a"))];
+        assert_eq!(later.each_ref().map(is_merged), [false, true, false]);
+        assert_eq!(later.each_ref().map(waits), [1, 0, 1]);
+    }
+
+    #[test]
+    fn a_removal_that_fails_unsent_fails_those_merged_into_it_and_no_later_one() {
+        let (locks, removes) = (KeyLocks::default(), KeyAccess::Removes(b"a"));
+        let (first, second) = (locks.lock(&removes), locks.lock(&removes));
+        assert!(second.merged_outcome().now_or_never().is_none());
+        first.finish(&Err(EngineError::failure("no answer")));
+        assert!(matches!(second.merged_outcome().now_or_never(), Some(Some(Err(_)))));
+        assert!(!is_merged(&locks.lock(&removes)));
     }
 
     #[test]

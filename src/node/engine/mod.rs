@@ -45,6 +45,9 @@ pub(crate) struct Engine {
     pub(crate) name: &'static str,
     pub(crate) calls: Cell<u64>,
     pub(crate) failures: Cell<u64>,
+    /// Keys whose value was asked for and found, and those without one.
+    pub(crate) hits: Cell<u64>,
+    pub(crate) misses: Cell<u64>,
     /// Whether the last health check succeeded.
     pub(crate) is_up: Cell<bool>,
     store: EntryStore,
@@ -69,6 +72,8 @@ impl Engine {
             name: address.name(),
             calls: Cell::new(0),
             failures: Cell::new(0),
+            hits: Cell::new(0),
+            misses: Cell::new(0),
             is_up: Cell::new(false),
             store: EntryStore::new(address, &config.prefix).expect("a server has all engines"),
             prefix: config.prefix.clone().into(),
@@ -92,16 +97,17 @@ impl Engine {
         self.calls.set(self.calls.get() + 1);
         let mut answer = Vec::new();
         let work = async {
+            if let Some(outcome) = lock.merged_outcome().await {
+                return outcome.map(|()| Encoder::new(&mut answer, protocol).integer(0));
+            }
             lock.acquired().await;
             self.run_command(frame, protocol, &mut answer).await
         };
-        let error = match for_client(client, self.limit, work).await {
-            Ok(Ok(())) => return answer,
-            Ok(Err(error)) => error,
-            Err(_) => {
-                EngineError::failure(format!("no answer within {} ms", self.limit.as_millis()))
-            }
-        };
+        let outcome = for_client(client, self.limit, work).await.unwrap_or_else(|_| {
+            Err(EngineError::failure(format!("no answer within {} ms", self.limit.as_millis())))
+        });
+        lock.finish(&outcome);
+        let Err(error) = outcome else { return answer };
         self.failures.set(self.failures.get() + u64::from(error.is_failure));
         answer.clear();
         Encoder::new(&mut answer, protocol).error(error.text.as_bytes());
@@ -118,15 +124,24 @@ impl Engine {
         join(self.changes.run(self.store.watch(&self.changes)), warn).await;
     }
 
-    /// Checks the engine's health forever, and logs changes.
+    /// Checks the engine's health forever. Logs each change, and each new reason for being down.
     pub(crate) async fn poll_health(self: Rc<Self>, log: Log) {
         let mut last = None;
         loop {
-            let is_up = self.store.check().await.is_ok();
-            self.is_up.set(is_up);
-            if last.replace(is_up) != Some(is_up) {
-                let level = if is_up { Level::Info } else { Level::Warn };
-                log.line(level, "engine", &[("up", is_up.into())]);
+            let reason = self.store.check().await.err().map(|error| error.reason().to_owned());
+            self.is_up.set(reason.is_none());
+            match (last.replace(reason.clone()), reason) {
+                (Some(before), reason) if before == reason => {}
+                (_, None) => log.line(Level::Info, "engine", &[("up", true.into())]),
+                (before, Some(reason)) => {
+                    let event =
+                        if before.flatten().is_some() { "engine_still_down" } else { "engine" };
+                    log.line(
+                        Level::Warn,
+                        event,
+                        &[("up", false.into()), ("reason", reason.into())],
+                    );
+                }
             }
             sleep_until(Instant::now() + HEALTH_INTERVAL).await;
         }
@@ -148,7 +163,7 @@ impl Engine {
         let store = &self.store;
         match command {
             Command::Engine(command) => return self.run_engine(command, protocol, out).await,
-            Command::Get { key } => match store.find(key).await? {
+            Command::Get { key } => match self.find(key).await? {
                 Some(found) => {
                     let stored =
                         decode(&found.stored).ok_or_else(|| EngineError::of(&found.stored))?;
@@ -272,12 +287,29 @@ impl Engine {
 
     /// Runs a command such as `INCR`. Commands that only read also work on a read-only engine.
     async fn run_update(&self, update: &Update<'_>) -> EngineResult<UpdateReply> {
-        if update.writes() {
+        let reply = if update.writes() {
             let header = self.versions.borrow_mut().header(0);
-            return self.store.update(update, header).await;
+            self.store.update(update, header).await?
+        } else {
+            let found = self.store.read(update.key).await?;
+            decide(update, wall_ms(), found.as_deref().map(|stored| (stored, None)))?.1
+        };
+        if update.reads() && matches!(reply, UpdateReply::Value(_) | UpdateReply::Null) {
+            self.count_read(reply != UpdateReply::Null);
         }
-        let found = self.store.read(update.key).await?;
-        Ok(decide(update, wall_ms(), found.as_deref().map(|stored| (stored, None)))?.1)
+        Ok(reply)
+    }
+
+    /// Reads a key, and counts the hit or miss.
+    async fn find(&self, key: &[u8]) -> EngineResult<Option<StoredEntry>> {
+        let found = self.store.find(key).await?;
+        self.count_read(found.as_ref().is_some_and(|found| has_header(&found.stored)));
+        Ok(found)
+    }
+
+    fn count_read(&self, is_hit: bool) {
+        let counter = if is_hit { &self.hits } else { &self.misses };
+        counter.set(counter.get() + 1);
     }
 
     /// Adds a header to a plain value.
@@ -299,7 +331,7 @@ impl Engine {
             let are_small = !all.is_empty() && bytes / all.len() < SMALL_BYTES;
             let count = if are_small { PARALLEL_SMALL_READS } else { PARALLEL_READS };
             let some = keys[all.len()..].iter().take(count);
-            for found in join_all(some.map(|key| self.store.find(key))).await {
+            for found in join_all(some.map(|key| self.find(key))).await {
                 let found = found?;
                 bytes += found.as_ref().map_or(NULL_BYTES, |found| found.stored.len() + overhead);
                 all.push(found);
@@ -458,10 +490,11 @@ impl Engine {
     /// Returns the text of `INFO`.
     fn info(&self) -> String {
         let (calls, failures) = (self.calls.get(), self.failures.get());
+        let (hits, misses) = (self.hits.get(), self.misses.get());
         format!(
             "# Server\r\ntidecache_version:{}\r\nredis_version:7.0.0\r\nloading:0\r\n\r\n\
              # Engine\r\nengine:{}\r\nengine_up:{}\r\nengine_calls:{calls}\r\n\
-             engine_failures:{failures}\r\n",
+             engine_failures:{failures}\r\nkeyspace_hits:{hits}\r\nkeyspace_misses:{misses}\r\n",
             env!("CARGO_PKG_VERSION"),
             self.name,
             u8::from(self.is_up.get()),
@@ -483,6 +516,9 @@ pub(crate) fn usage<'a>(command: &'a Command<'_>) -> Option<(KeyAccess<'a>, usiz
         Target::Key(key) => vec![key],
         Target::Keys(words, step) => words.iter().step_by(step).collect(),
     };
+    if let (Command::Del { .. }, [key]) = (command, &keys[..]) {
+        return Some((KeyAccess::Removes(key), KEY_BYTES));
+    }
     let gets_number =
         matches!(command, Command::Exists { .. } | Command::Ttl { .. } | Command::PTtl { .. });
     let gets_value = access.reads && !gets_number || matches!(command, Command::Update(_));

@@ -21,6 +21,10 @@ pub(crate) async fn text(worker: &Worker) -> String {
         }
     }
     let stats = totals.stats;
+    let (hits, misses) = match &worker.engine {
+        Some(engine) => (engine.hits.get(), engine.misses.get()),
+        None => (stats.hits, stats.misses),
+    };
     let config = worker.config();
     let rejected = worker.shared.turned_away() + stats.turned_away;
     let mut all = vec![
@@ -33,8 +37,8 @@ pub(crate) async fn text(worker: &Worker) -> String {
         ("max_weight_bytes", "Capacity in bytes.", config.max_weight),
         ("epoch", "Number of the cluster's configuration.", config.epoch),
         ("commands_total", "Commands that were answered.", stats.commands),
-        ("hits_total", "Reads that found an entry.", stats.hits),
-        ("misses_total", "Reads that found none.", stats.misses),
+        ("hits_total", "Reads that found an entry.", hits),
+        ("misses_total", "Reads that found none.", misses),
         ("evictions_total", "Values that were dropped for lack of room.", evictions),
         ("sessions_opened_total", "Sessions that were opened.", stats.opened),
         ("turned_away_total", "Connections and sessions beyond the limit.", rejected),
