@@ -211,12 +211,16 @@ const FILES: &[(&str, &[(&str, Source)])] = &[
                     "PAUSE_MIN as PAUSE_MS_MIN",
                     "PAUSE_MAX as PAUSE_MS_MAX",
                     "PAUSE_MAX_KNOWN as PAUSE_MS_MAX_KNOWN",
+                    "PAUSE_MAX_IDLE as PAUSE_MS_MAX_IDLE",
                     "DIAL_EVERY as DIAL_MS",
                     "CHECK_FETCH as CHECK_FETCH_MS",
                     "HANDSHAKE as HANDSHAKE_MS",
                 ]),
             ),
-            ("src/cluster/client/nodes/calls.rs", Constants(&["RENEW_EVERY as RENEW_MS"])),
+            (
+                "src/cluster/client/nodes/calls.rs",
+                Constants(&["IDLE_FAILURES", "RENEW_EVERY as RENEW_MS"]),
+            ),
             ("src/cluster/client/engine/lease.rs", Constants(&["LOAD_MAX as LOAD_MS_MAX"])),
             (
                 "src/cluster/coordinator/mod.rs",

@@ -28,6 +28,9 @@ pub(super) struct Call {
     pub(super) ttl: Duration,
 }
 
+/// After more failures to connect than this since the last call, the pause grows further.
+pub(super) const IDLE_FAILURES: u32 = 12;
+
 /// The id of requests that no call waits for.
 pub(super) const NO_CALL: u64 = 0;
 

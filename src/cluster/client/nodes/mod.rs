@@ -35,7 +35,13 @@ pub(super) struct Nodes {
 
 impl Backend for Arc<Nodes> {
     fn near_copy(&self, key: &str) -> Option<Stored> {
-        lock(&self.state).near_copy(key.as_bytes())
+        let mut state = lock(&self.state);
+        let (copy, has_woken) = (state.near_copy(key.as_bytes()), state.record_call());
+        drop(state);
+        if has_woken {
+            self.change(|_| ());
+        }
+        copy
     }
 
     fn get<'a>(

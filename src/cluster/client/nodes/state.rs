@@ -7,7 +7,9 @@ use core::time::Duration;
 use hashbrown::HashMap;
 
 use super::Membership;
-use super::calls::{Calls, Connects, Leases, LookupKey, Lookups, NO_CALL, store_waker};
+use super::calls::{
+    Calls, Connects, IDLE_FAILURES, Leases, LookupKey, Lookups, NO_CALL, store_waker,
+};
 use crate::cluster::client::address::Endpoint;
 use crate::cluster::client::backend::Stored;
 use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
@@ -116,6 +118,7 @@ impl State {
         waker: &Waker,
     ) -> Result<u64, ClientError> {
         self.admit(waker)?;
+        self.record_call();
         let (near_key, ttl) = match kind {
             CallKind::Request(Action::Get { ref key, .. }) | CallKind::Lookup(ref key) => {
                 ((self.config.near > 0).then(|| key.clone()), Duration::ZERO)
@@ -145,6 +148,16 @@ impl State {
             }
         }
         Ok(id)
+    }
+
+    /// Ends the long pauses of an idle client; returns whether there was one.
+    pub(super) fn record_call(&mut self) -> bool {
+        let mut resting = 0;
+        for (node, peer) in self.peers.iter_mut().enumerate() {
+            resting |= u32::from(mem::take(&mut peer.idle_failures) > IDLE_FAILURES) << node;
+        }
+        self.dial(resting);
+        resting != 0
     }
 
     /// Fails if the client is closed. Wakes the call if it has to restart the tasks.
@@ -539,10 +552,12 @@ impl State {
     }
 
     /// Records that a connection is lost or could not be opened. Returns whether the node had
-    /// accepted it, and whether it has ever answered a greeting.
-    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> (bool, bool) {
-        let Some(peer) = self.peer_of(task) else { return (false, false) };
+    /// accepted it, whether it has ever answered a greeting, and its failures since the last call.
+    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> (bool, bool, u32) {
+        let Some(peer) = self.peer_of(task) else { return (false, false, 0) };
         let was_accepted = peer.session == Session::Accepted;
+        let idle_failures = if was_accepted { 0 } else { peer.idle_failures.saturating_add(1) };
+        peer.idle_failures = idle_failures;
         let is_known = peer.max_ttl != Duration::MAX;
         let is_unauthorized = failure == LinkFailure::Auth;
         if !peer.is_over() {
@@ -552,7 +567,7 @@ impl State {
             self.coordinator.handle(self.now, Input::Stranger { node: task.node });
         }
         self.forget_connection(task.node);
-        (was_accepted, is_known)
+        (was_accepted, is_known, idle_failures)
     }
 
     /// Returns a warning if the task's node answers but is excluded from quorums by a conflict.
@@ -622,6 +637,8 @@ pub(super) struct Peer {
     is_full: bool,
     /// Whether a call needs the node, so that the pause before the next attempt ends early.
     pub(super) is_wanted: bool,
+    /// How many attempts to connect have failed in a row since the client's last call.
+    idle_failures: u32,
     /// Whether frames wait for the connection or for replies, either of which wakes the task.
     is_held: bool,
     session: Session,
@@ -659,6 +676,7 @@ impl Peer {
             max_ttl: Duration::MAX,
             is_full: false,
             is_wanted: false,
+            idle_failures: 0,
             is_held: false,
             session: Session::New,
         }

@@ -5,6 +5,9 @@
 //! node ends the backoff. If a connection is silent, a check task opens a second one; if the node
 //! answers there, the silent connection and its task are replaced.
 //!
+//! Each attempt may ask the application's server for a ticket. So after a dozen failures without a
+//! call, the backoff goes on doubling up to a minute. Any call ends that long pause.
+//!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
 use core::future::poll_fn;
@@ -23,7 +26,7 @@ use crate::cluster::client::address::{Endpoint, TokenTarget};
 use crate::cluster::client::{ClientError, lock};
 
 use super::Nodes;
-use super::calls::store_waker;
+use super::calls::{IDLE_FAILURES, store_waker};
 use super::state::{LinkStep, LinkTask, Plan, Readiness, State};
 use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Received, lost};
 use crate::cluster::coordinator::link::{FAILED, LATE};
@@ -109,18 +112,17 @@ impl Link {
             });
             let panicked = |_| lost(PANICKED);
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
-            let (was_accepted, is_known) =
+            let (was_accepted, is_known, idle_failures) =
                 self.nodes.change(|state| state.link_down(self.task, failure));
             let warning = lock(&self.nodes.state).warning(self.task);
             if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
                 platform::warn(&warning);
             }
             attempt = if was_accepted { 0 } else { DOUBLINGS_MAX.min(attempt + 1) };
-            let longest = if is_known { PAUSE_MAX_KNOWN } else { PAUSE_MAX };
             if matches!(endpoint, Endpoint::Port(_)) {
                 return;
             }
-            let span_ms = (PAUSE_MIN * (1 << attempt)).min(longest).as_millis() as u64;
+            let span_ms = longest_pause(attempt, is_known, idle_failures).as_millis() as u64;
             let end = platform::now().instant + Duration::from_millis(platform::random() % span_ms);
             let mut alarm = Alarm::default();
             poll_fn(|context| {
@@ -182,6 +184,14 @@ impl Link {
         })
         .await
     }
+}
+
+/// Returns the backoff before its jitter.
+fn longest_pause(attempt: u32, is_known: bool, idle_failures: u32) -> Duration {
+    let usual =
+        (PAUSE_MIN * (1 << attempt)).min(if is_known { PAUSE_MAX_KNOWN } else { PAUSE_MAX });
+    let doublings = idle_failures.saturating_sub(IDLE_FAILURES).min(DOUBLINGS_MAX);
+    (usual * (1 << doublings)).min(PAUSE_MAX_IDLE)
 }
 
 /// A connection while it is open.
@@ -283,6 +293,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);
 const DOUBLINGS_MAX: u32 = 7;
 
+/// The longest pause of a client that makes no calls.
+const PAUSE_MAX_IDLE: Duration = Duration::from_secs(60);
+
 /// The shortest time between two attempts, however many calls need the node.
 const DIAL_EVERY: Duration = Duration::from_millis(100);
 
@@ -295,3 +308,58 @@ const PANICKED: &str = "connecting has panicked; check the token_for or token_wi
     and that the runtime was built with enable_all()";
 const NO_HANDSHAKE: &str = "no connection within 5 s; check the address, firewalls, and the \
     token_for or token_with function";
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+    use std::task::{Wake, Waker};
+
+    use super::*;
+    use crate::cluster::client::backend::Backend;
+    use crate::cluster::client::nodes::state::CallKind;
+    use crate::cluster::client::options::Options;
+
+    #[test]
+    fn after_a_dozen_failures_without_a_call_the_pause_grows_to_a_minute() {
+        let seconds = |is_known| {
+            [1, 12, 13, 14, 18, u32::MAX].map(|it| longest_pause(7, is_known, it).as_secs())
+        };
+        assert_eq!(seconds(true), [1, 1, 2, 4, 60, 60]);
+        assert_eq!(seconds(false), [5, 5, 10, 20, 60, 60]);
+    }
+
+    #[derive(Default)]
+    struct Wakes(AtomicU32);
+
+    impl Wake for Wakes {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, SeqCst);
+        }
+    }
+
+    #[test]
+    fn any_call_ends_a_long_pause_and_restarts_the_count_of_failures() {
+        let request = |nodes: &Arc<Nodes>| {
+            let kind = CallKind::Lookup(b"k".into());
+            nodes.change(|state| state.begin(kind, HANDSHAKE, Waker::noop())).unwrap();
+        };
+        for call in [request, |nodes: &Arc<Nodes>| drop(nodes.near_copy("k"))] {
+            let urls = ["ws://127.0.0.1:1", "ws://127.0.0.1:2", "ws://127.0.0.1:3"];
+            let options = Options { nodes: urls.map(Into::into).into(), ..Options::default() };
+            let nodes = Nodes::new(options).unwrap();
+            let plan = nodes.change(|state| state.plan(Waker::noop())).unwrap();
+            let (task, target, ..) = plan.starts.into_iter().next().unwrap();
+            let link = Link { nodes: Arc::clone(&nodes), task, target };
+            let fail = || nodes.change(|state| state.link_down(task, LinkFailure::Lost(None)).2);
+            assert!((1..=20).all(|failures| fail() == failures));
+
+            let counter = Arc::<Wakes>::default();
+            let waker = Waker::from(Arc::clone(&counter));
+            assert!(!link.is_wanted(&Context::from_waker(&waker)));
+            call(&nodes);
+            assert_eq!(counter.0.load(SeqCst), 1);
+            assert!(link.is_wanted(&Context::from_waker(&waker)));
+            assert_eq!(fail(), 1);
+        }
+    }
+}

@@ -143,6 +143,7 @@ export class Coordinator implements SessionListener, FrameSource {
   /** Sends a request whose key and value are within the limits; rejects with a {@link Failure}. */
   request(request: NodeRequest): Promise<Result> {
     this.#start();
+    this.#recordCall();
     return this.#promise((resolve, reject) => {
       const at = moment();
       this.#requests.set(this.#nextId, { resolve, reject, ttlMs: request.ttlMs, at });
@@ -176,6 +177,7 @@ export class Coordinator implements SessionListener, FrameSource {
    */
   connect(): Promise<void> {
     this.#start();
+    this.#recordCall();
     return this.#promise<void>((resolve, reject) => {
       const cancel = startTimeout(this.#config.timeout, () => {
         pending.isLate = true;
@@ -255,8 +257,12 @@ export class Coordinator implements SessionListener, FrameSource {
     return { warmAt: numbers[0]!, nodes };
   }
 
-  /** Whether the near copy of a key is valid now, and has `version` if that is given. */
+  /**
+   * Whether the near copy of a key is valid now, and has `version` if that is given. It counts as a
+   * call, because a near hit makes no request.
+   */
   hasValidCopy(key: Uint8Array, version = NOTHING): boolean {
+    this.#recordCall();
     return this.#core.nearHas(performance.now(), Date.now(), key, version);
   }
 
@@ -334,6 +340,12 @@ export class Coordinator implements SessionListener, FrameSource {
       for (const link of this.links) {
         link.start();
       }
+    }
+  }
+
+  #recordCall(): void {
+    for (const link of this.links) {
+      link.recordCall();
     }
   }
 

@@ -4,7 +4,8 @@
  * A lost connection is reopened after exponential backoff with full jitter [1]. The backoff starts
  * at 50 ms and doubles up to 5 s, or 1 s for a node that was up before; an accepted handshake
  * resets it. An operation that needs the node cuts the pause short ({@link NodeLink.dial}). A
- * silent connection is replaced after a {@link NodeLink.check}.
+ * silent connection is replaced after a {@link NodeLink.check}. A client that makes no calls pauses
+ * for longer (`links/idle.ts`).
  *
  * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
  */
@@ -23,6 +24,7 @@ import {
 } from '../../wasm/numbers/timing.js';
 import type { ClusterMember, Endpoint } from '../links/addresses.js';
 import { NODES_DIFFER, ttlTooLong, type Failure } from '../links/errors.js';
+import { isLongPause, randomPauseMs } from '../links/idle.js';
 import {
   listenToPushes,
   maxTtlOf,
@@ -55,6 +57,8 @@ export class NodeLink {
   /** The functions that end the running checks. */
   readonly #checks = new Set<() => void>();
   #attempt = 0;
+  /** How many attempts have failed in a row since the client's last call. */
+  #idleFailures = 0;
   #isKnown = false;
   #begunAt = 0;
   #pause: ReturnType<typeof setTimeout> | undefined;
@@ -194,6 +198,14 @@ export class NodeLink {
     }
   }
 
+  /** Records a call of the client, which ends a long pause even if it does not need this node. */
+  recordCall(): void {
+    if (isLongPause(this.#idleFailures) && !this.#isStopped) {
+      this.dial();
+    }
+    this.#idleFailures = 0;
+  }
+
   /** Begins an attempt. */
   #begin(): void {
     this.#pause = undefined;
@@ -227,8 +239,10 @@ export class NodeLink {
     if (!this.#isStopped && this.reconnects) {
       this.#isKnown ||= wasGood;
       this.#attempt = wasGood ? 0 : this.#attempt + 1;
+      this.#idleFailures = wasGood ? 0 : this.#idleFailures + 1;
       const longest = this.#isKnown ? PAUSE_MS_MAX_KNOWN : PAUSE_MS_MAX;
-      this.#wait(Math.random() * Math.min(longest, PAUSE_MS_MIN * 2 ** this.#attempt));
+      const usualMs = Math.min(longest, PAUSE_MS_MIN * 2 ** this.#attempt);
+      this.#wait(randomPauseMs(usualMs, this.#idleFailures));
     }
   }
 

@@ -8,6 +8,8 @@
 export const PAUSE_MS_MIN = 50;
 export const PAUSE_MS_MAX = 5000;
 export const PAUSE_MS_MAX_KNOWN = 1000;
+/** The longest pause of a client that makes no calls. */
+export const PAUSE_MS_MAX_IDLE = 60000;
 /** The shortest time between two attempts, however many calls need the node. */
 export const DIAL_MS = 100;
 /** The timeout of an HTTP check. It frees the browser's connections before the next check. */
@@ -15,6 +17,8 @@ export const CHECK_FETCH_MS = 1900;
 /** The timeout for connecting, including the call of the token function. */
 export const HANDSHAKE_MS = 5000;
 
+/** After more failures to connect than this since the last call, the pause grows further. */
+export const IDLE_FAILURES = 12;
 /** The renewal interval of a lease, which lasts two seconds. */
 export const RENEW_MS = 500;
 

@@ -3,7 +3,7 @@
  * is reopened, to the next gateway if there are several, and pending reads are retried.
  *
  * A connection is used once the gateway has reported its engine. While changes are watched, it is
- * kept open and pinged.
+ * kept open and pinged, and a client that makes no calls reopens it less often (`links/idle.ts`).
  *
  * A silent connection may be dead, or may be transferring a large value. So it is replaced, but
  * stays open for its pending commands and for later commands that must follow its writes.
@@ -14,6 +14,7 @@ import { outsideRequest } from '../../../base/platform.js';
 import type { WebSocketConstructor } from '../../../base/platform.js';
 import { DELAY_MAX_MS, pause, reasonOf, within } from '../../../base/waiting.js';
 import { connectionError, statusText } from '../../links/errors.js';
+import { isLongPause, randomPauseMs } from '../../links/idle.js';
 import type { Token } from '../../links/tokens.js';
 import type { NodeHealth } from '../../links/types.js';
 import {
@@ -80,6 +81,10 @@ export class SocketLink implements GatewayTransport {
   /** The commands that wait for a connection. */
   #unsent: Command[] = [];
   #failures = 0;
+  /** How many attempts to watch again have failed in a row since the client's last call. */
+  #idleFailures = 0;
+  /** Whether the timer is that of a long pause. */
+  #isResting = false;
   #nextAt = 0;
   #isClosed = false;
   #clearTimer: (() => void) | undefined;
@@ -95,6 +100,7 @@ export class SocketLink implements GatewayTransport {
   }
 
   ask(args: readonly Argument[], signal: CallSignal): Promise<Reply> {
+    this.#recordCall();
     const repeats = isRead(args) ? this.#addresses.length : 0;
     return new Promise((resolve, reject) => {
       this.#send({ args, signal, resolve, reject, repeats });
@@ -103,6 +109,7 @@ export class SocketLink implements GatewayTransport {
 
   /** Resolves with an open connection. */
   async open(): Promise<Connection> {
+    this.#recordCall();
     return this.#connection ?? this.#openAnother();
   }
 
@@ -132,6 +139,13 @@ export class SocketLink implements GatewayTransport {
     this.#clearTimer?.();
     for (const connection of [this.#connection, ...this.#retired]) {
       connection?.end(engineClosed());
+    }
+  }
+
+  #recordCall(): void {
+    this.#idleFailures = 0;
+    if (this.#isResting) {
+      this.#watchAgain();
     }
   }
 
@@ -285,17 +299,24 @@ export class SocketLink implements GatewayTransport {
     if (this.#onPush === undefined || this.#isClosed) {
       return;
     }
-    this.#clearTimer = setIdleTimer(() => {
-      this.open()
-        .then((connection) => this.#startWatch(connection))
-        .catch((error: unknown) => {
-          if (remedyOf(error) !== undefined) {
-            this.#onPush = undefined;
-            this.#onRefusal?.(error);
-          }
-          this.#watchAgain();
-        });
-    }, PAUSE_MIN_MS);
+    const attempt = async (): Promise<void> => {
+      this.#isResting = false;
+      try {
+        await this.#startWatch(this.#connection ?? (await this.#openAnother()));
+        this.#idleFailures = 0;
+      } catch (error) {
+        if (remedyOf(error) !== undefined) {
+          this.#onPush = undefined;
+          this.#onRefusal?.(error);
+        }
+        this.#idleFailures++;
+        this.#watchAgain();
+      }
+    };
+    // The usual pause is part of connecting, where calls wait for it. They must not for a long one.
+    this.#isResting = isLongPause(this.#idleFailures);
+    const restMs = this.#isResting ? randomPauseMs(PAUSE_MAX_MS, this.#idleFailures) : 0;
+    this.#clearTimer = setIdleTimer(() => void attempt(), PAUSE_MIN_MS + restMs);
   }
 }
 
