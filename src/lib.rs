@@ -1,7 +1,7 @@
 //! Caches with TTLs, limits by count or weight, and single-flight loads: concurrent misses share
 //! one load. They need no background thread, and run natively and in browsers.
 //!
-//! | Take | For |
+//! | Use | For |
 //! |---|---|
 //! | [`future::Cache`] | async tasks, on any runtime |
 //! | [`sync::Cache`] | threads |
@@ -11,8 +11,8 @@
 //! ```
 //! # let task = std::pin::pin!(async {
 //! // Tasks: one loads a missing key, the others wait for it. Clones are handles of one cache.
-//! let pages = tidecache::future::Cache::new(10_000);
-//! let page = pages.entry("/").or_insert_with(async { "rendered" }).await.into_value();
+//! let pages = tidecache::future::Cache::<String, &str>::new(10_000);
+//! let page = pages.get_or_load("/", async { "rendered" }).await;
 //! assert_eq!(pages.get("/"), Some(page));
 //! # });
 //! # assert!(task.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready());
@@ -22,7 +22,7 @@
 //! // Threads: the same, with loads that block.
 //! let ttl = std::time::Duration::from_secs(300);
 //! let users = tidecache::sync::Cache::builder().max_entries(10_000).default_ttl(ttl).build()?;
-//! assert_eq!(users.get_or_insert_with(1, || "Ada"), "Ada");
+//! assert_eq!(users.get_or_load(&1, || "Ada"), "Ada");
 //! # Ok::<(), tidecache::ConfigError>(())
 //! ```
 //!
@@ -35,11 +35,15 @@
 //! ```
 //!
 //! ```no_run
-//! # #[cfg(feature = "client")]
+//! # #[cfg(feature = "redis")]
 //! # async fn run() -> Result<(), tidecache::cluster::ClientError> {
-//! // Processes, with the feature `client`: one of them loads a missing key.
+//! // Processes that share Redis, with the feature `redis`: one of them loads a missing key.
+//! let shared = tidecache::cluster::Client::builder().engine("redis://127.0.0.1:6379").build()?;
+//! let name: String = shared.get_or_load("user:1", async { "Ada".into() }).await?;
+//! shared.delete("user:1").await?; // after a write to the database
+//!
+//! // The same on Tidecache's own nodes, with the feature `client`.
 //! let shared = tidecache::cluster::Client::new(["ws://127.0.0.1:5001"])?;
-//! let name: String = shared.get_with("user:1", async { "Ada".into() }).await?;
 //! # Ok(()) }
 //! ```
 //!

@@ -34,7 +34,7 @@ async fn on_nodes(nodes: &[Node]) -> Result<(), ClientError> {
     let cache = options(nodes).build()?;
     cache.set("user:1", &User { name: "Ada".into() }).await?;
     let user: Option<User> = cache.get("user:1").await?; // in JavaScript: { name: 'Ada' }
-    let other = cache.get_with("user:2", async { User { name: "Grace".into() } }).await?;
+    let other = cache.get_or_load("user:2", async { User { name: "Grace".into() } }).await?;
     println!("{user:?} {other:?}");
     cache.close().await;
     Ok(())
@@ -42,13 +42,13 @@ async fn on_nodes(nodes: &[Node]) -> Result<(), ClientError> {
 
 async fn name_of(cache: &Client, id: u32) -> Result<Option<String>, LoadError<io::Error>> {
     let select = async move { Ok((id == 7).then(|| "Ada".to_string())) }; // your database
-    cache.try_get_with(&format!("name:v1:{id}"), select).await
+    cache.try_get_or_load(&format!("name:v1:{id}"), select).await
 }
 
 async fn invalidate_prices(options: ClientBuilder) -> Result<(), ClientError> {
     let cache = options
-        .stale_while_revalidate(Duration::from_secs(600)) // The old value at once.
-        .stale_if_error(Duration::from_secs(3600)) // The old value if loading fails.
+        .stale_while_revalidate(Duration::from_secs(600)) // Served during a refresh.
+        .stale_if_error(Duration::from_secs(3600)) // Served if the refresh fails.
         .build()?;
     let prices = cache.with_tags(["prices"]);
     assert_eq!(prices.get_or_load("price:7", async { 250 }).await?, 250);
@@ -66,7 +66,7 @@ async fn on_redis(url: &str) -> Result<(), Box<dyn std::error::Error>> {
         .consistency(Consistency::One)
         .build()?;
     cache.connect().await?; // finds a wrong address, password or version now
-    let page: String = cache.get_with("home", async { "<h1>Home</h1>".into() }).await?;
+    let page: String = cache.get_or_load("home", async { "<h1>Home</h1>".into() }).await?;
     println!("{page}");
     Ok(())
 }
