@@ -208,3 +208,32 @@ test('wrong types, the names of the codec and types beside codec are refused', (
     refuses({ types: { [name]: TYPES.User } }, /which the codec uses/);
   }
 });
+
+test("set rejects a value of Temporal's polyfill without a global or a type", async (t) => {
+  class PlainDate {
+    static from = (text) => Object.assign(new PlainDate(), { text });
+    get [Symbol.toStringTag]() {
+      return 'Temporal.PlainDate';
+    }
+    toString() {
+      return this.text;
+    }
+  }
+  const { Temporal } = globalThis;
+  t.after(() => (globalThis.Temporal = Temporal));
+  const value = { day: PlainDate.from('2027-03-01') };
+
+  globalThis.Temporal = undefined;
+  const message = /an instance of Temporal.PlainDate at ".day".* the option types/;
+  for (const cache of [plain, typed]) {
+    await assert.rejects(cache.set('booking', value), { ...FAILS, message });
+  }
+  const Day = { is: (one) => one instanceof PlainDate, encode: String, decode: PlainDate.from };
+  const withType = client({ types: { Day } });
+  await withType.set('booking', value);
+  assert.deepEqual(await withType.get('booking'), value);
+
+  globalThis.Temporal = { PlainDate };
+  await plain.set('booking', value);
+  assert.deepEqual(await plain.get('booking'), value);
+});

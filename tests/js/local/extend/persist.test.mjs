@@ -171,6 +171,15 @@ test('a value that cannot be carried is named, and nothing is written', async ()
   });
 });
 
+test("dump rejects a value of Temporal's polyfill if there is no global to read it", async (t) => {
+  const { Temporal } = globalThis;
+  t.after(() => (globalThis.Temporal = Temporal));
+  globalThis.Temporal = undefined;
+  const cache = new TTLCache();
+  await cache.set('day', Object.create({ [Symbol.toStringTag]: 'Temporal.PlainDate' }));
+  await assert.rejects(dump(cache), { code: 'ERR_CACHE_SERIALIZATION', key: 'day' });
+});
+
 test('a value that cannot be carried is left out of what is persisted, and told once', async () => {
   const store = memory();
   const errors = [];
