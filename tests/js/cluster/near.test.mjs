@@ -9,6 +9,7 @@ import { turn } from '../lib/tools.mjs';
 import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
+const { DistributedCache } = await load('tidecache/cluster');
 
 const { NearCopies } = await loadSource('cluster/client/near.ts');
 
@@ -306,3 +307,14 @@ test(
     assert.equal(near.closed, false);
   }),
 );
+
+test('near warns once if nodes are reached over HTTP, as a CacheNode without ws is', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const open = (url, near) => new DistributedCache({ nodes: [url], near, WebSocket: class {} });
+  const caches = [open('ws://127.0.0.1:1', new TTLCache()), open('http://127.0.0.1:1')];
+  assert.equal(warn.mock.callCount(), 0);
+  caches.push(...[1, 2].map(() => open('http://127.0.0.1:1', new TTLCache())));
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0].arguments[0], /near keeps no copies .* HTTP.* package ws/);
+  await Promise.all(caches.map((cache) => cache.close()));
+});

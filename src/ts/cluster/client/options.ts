@@ -6,6 +6,7 @@ import { milliseconds, plainToken, readInteger } from '../../base/inputs.js';
 import { checkNames, readFlag } from '../../base/options.js';
 import { findWebSocket } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
+import { warnOnce } from '../../base/warning.js';
 import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
 import { tokenOption, type Token } from '../links/tokens.js';
 import type { DistributedOptions, NearStore, SharedOptions } from '../links/types.js';
@@ -119,11 +120,19 @@ export function readMembership<V>(
   epoch: number,
 ): Membership {
   const members = readNodes(nodes, () => findWebSocket(options.WebSocket));
-  return {
+  const membership = {
     nodes: members,
     epoch: readEpoch(epoch),
     ...readQuorums(options, members.length),
   };
+  const hasNear = options.near !== undefined && options.enabled !== false;
+  if (hasNear && members.some(({ endpoint }) => endpoint.kind === 'fetch')) {
+    warnOnce(
+      'near keeps no copies from nodes that are reached over HTTP, which cannot report changes; ' +
+        'use ws: or wss: addresses, and on Node install the package ws for CacheNode and clients',
+    );
+  }
+  return membership;
 }
 
 /**
