@@ -37,6 +37,11 @@ export function setsAvailability(given: unknown): boolean {
   return (isReaction(whenUnavailable) || isConsistency(consistency)) && hasOnlyOptions(given!);
 }
 
+/** Whether the second argument of `get` or `getMany` is options: a third makes it a default. */
+export function isOptionsOfRead(second: unknown, third: unknown): boolean {
+  return second !== undefined && third === undefined && setsAvailability(second);
+}
+
 /** Whether an object has no other fields than the options of a read. */
 export function hasOnlyOptions(given: object): boolean {
   return Object.keys(given).every((name) => OF_READS.includes(name));

@@ -352,3 +352,19 @@ test(
   },
   ['a', 'b'],
 );
+
+test('get takes options in place of a default value only if they are clearly options', async ({
+  open,
+}) => {
+  const network = await open();
+  const { cache } = network;
+  const options = [{ whenUnavailable: 'fail' }, { consistency: 'one', timeout: 500 }];
+  const values = [{}, { timeout: 5 }, { consistency: 'firm' }, { ...options[0], theme: 'dark' }];
+  for (const given of options) {
+    assert.equal(await cache.get('k', given), undefined);
+    assert.equal(await cache.get('k', given, {}), given);
+  }
+  for (const value of values) assert.equal(await cache.get('k', value), value);
+  network.pause();
+  await assert.rejects(cache.get('k', options[0]), { code: 'ERR_CACHE_QUORUM' });
+});
