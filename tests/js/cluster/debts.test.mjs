@@ -1,5 +1,6 @@
 /** The removals that a client owes after an outage. */
 import assert from 'node:assert/strict';
+import { mock } from 'node:test';
 
 import { until } from '../../lib/wait.mjs';
 import { cutOff, test, untilPaid } from '../lib/outages.mjs';
@@ -149,7 +150,7 @@ test('a payment does not settle a debt that arose after it was sent', async ({ o
   assert.equal(await other.has('k'), false);
 });
 
-test('close tries once more, and reports what it cannot pay', async ({ open, other, logged }) => {
+test('close retries for five seconds, and reports the rest', async ({ open, other, logged }) => {
   const [back, away] = [await open(), await open()];
   await other.setMany({ a: 1, b: 2 });
   await Promise.all([back, away].map(cutOff));
@@ -165,54 +166,74 @@ test('close tries once more, and reports what it cannot pay', async ({ open, oth
   ]) {
     await assert.rejects(call, { code: 'ERR_CACHE_CLOSED' });
   }
-  assert.ok((await timeOf(() => closing)) <= 1000);
+  assert.equal(await timeOf(() => closing), 5000);
   assert.deepEqual([await other.has('a'), await other.has('b')], [false, true]);
   assert.equal(logged.length, 1);
-  assert.match(logged[0].message, /501 owed removals are lost/);
+  assert.match(logged[0].message, /501 pending deletes are lost/);
   const { frames } = away;
   await elapse(5000);
   assert.equal(away.frames, frames);
 });
 
-test("above 10,000 debts a namespace's keys become its clear", async ({ open, other }) => {
-  const network = await open();
-  const { cache } = network;
-  const views = (of) => [
-    of,
-    of.namespace('a'),
-    of.namespace('a').namespace('b'),
-    of.namespace('c'),
-  ];
-  await Promise.all(views(other).map((view) => view.set('bystander', 1)));
+test('close ends when the pending deletes are sent', async ({ open, other, logged }) => {
+  const [network, idle] = [await open(), await open()];
+  await other.set('k', 1);
   await cutOff(network);
-  await cache.namespace('a').deleteMany(range(9_999));
-  await cache.namespace('c').delete('k');
-  assert.equal(cache.getStats().debts, 10_000);
-  await cache.namespace('c').delete('l');
-  await cache.namespace('a').deleteMany(range(100));
-  assert.equal(cache.getStats().debts, 3);
-  await network.reconnect();
-  await untilPaid(cache);
-  const left = await Promise.all(views(other).map((view) => view.has('bystander')));
-  assert.deepEqual(left, [true, false, true, true]);
+  await network.cache.delete('k');
+  logged.length = 0;
+  const resuming = elapse(3000).then(() => network.resume());
+  assert.ok((await timeOf(() => Promise.all([network.cache.close(), resuming]))) < 3500);
+  assert.deepEqual([await other.has('k'), logged], [false, []]);
+  assert.equal(await timeOf(() => idle.cache.close()), 0);
+});
+
+for (const [name, change] of Object.entries(CHANGES)) {
+  test(`waitUntil covers the pending delete of ${name}, for five seconds`, async ({ open }) => {
+    const background = [];
+    const network = await open({ waitUntil: (work) => background.push(work) });
+    const [cache, part] = [network.cache, partOf(network.cache)];
+    await change(part, cache);
+    await cutOff(network);
+    assert.equal(background.length, 0);
+    await change(part, cache);
+    assert.equal(await timeOf(() => background.pop()), 5000);
+    await change(part, cache);
+    network.resume();
+    assert.ok((await timeOf(() => background.pop())) < 2000);
+    assert.equal(cache.getStats().debts, 0);
+  });
+}
+
+test('a waitUntil that throws fails no call', async ({ open }) => {
+  const warn = mock.method(console, 'warn', () => {});
+  const network = await open({ waitUntil: () => assert.fail('there is no request') });
+  await cutOff(network);
+  assert.equal(await network.cache.delete('k'), false);
+  assert.match(warn.mock.calls[0].arguments[0], /waitUntil has thrown.*no request/);
+  warn.mock.restore();
+  network.resume();
 });
 
 test(
-  'above 10,000 debts other calls reject, and owe nothing',
-  async ({ open, other }) => {
+  'above 200,000 pending deletes, calls outside namespaces reject and name the limit',
+  async ({ open }) => {
     const network = await open();
     const { cache } = network;
-    await other.setMany({ bystander: 1, 9999: 1 }, TAGGED);
     await cutOff(network);
-    await cache.deleteMany(range(10_000));
-    await assert.rejects(cache.delete('bystander'), QUORUM);
-    await assert.rejects(cache.set('bystander', 2), QUORUM);
-    await assert.rejects(cache.invalidateTags('t'), QUORUM);
+    await cache.invalidateTags(...range(100_000));
+    await cache.invalidateTags(...range(99_997).map((tag) => `other ${tag}`));
+    await cache.namespace('a').setMany({ k: 1, l: 1 });
+    await cache.set('7', 1);
+    assert.equal(cache.getStats().debts, 200_000);
+    // The two keys of the namespace become its clear.
+    assert.equal(await cache.delete('8'), false);
+    const full = { ...QUORUM, name: 'CacheQuorumError', message: /200,000 pending deletes/ };
+    await assert.rejects(cache.delete('k'), { ...full, required: 1 });
+    await assert.rejects(cache.set('k', 2), full);
+    await assert.rejects(cache.invalidateTags('t'), full);
     assert.deepEqual([await cache.delete('7'), await cache.get('7')], [false, undefined]);
     assert.equal(await cache.namespace('n').delete('k'), false);
-    await network.reconnect();
-    await untilPaid(cache);
-    assert.deepEqual([await other.has('bystander'), await other.has('9999')], [true, false]);
+    assert.equal(cache.getStats().debts, 200_001);
   },
   ['a'],
 );

@@ -76,12 +76,37 @@ test('later calls pay the debts, since a timer would end with its request', asyn
   await cache.set('k', 'old');
   node.isDown = true;
   assert.equal(await cache.delete('k'), false);
+  assert.equal(await timeOf(() => background[0]), 5000);
   node.isDown = false;
   await elapse(10_000);
   assert.equal(await other.get('k'), 'old');
   assert.equal(await cache.get('k'), undefined);
   await Promise.all(background);
   assert.deepEqual([await other.get('k'), cache.getStats().debts], [undefined, 0]);
+});
+
+test('waitUntil and close send a pending delete without a later call', async (t) => {
+  const node = startNode(t, 'a');
+  const background = [];
+  const waitUntil = (work) => background.push(work);
+  const cache = await connect(t, [node], { whenUnavailable: 'load', waitUntil });
+  const other = await connect(t, [node]);
+  cache.on('error', () => {});
+  const deleteInOutage = async () => {
+    await other.set('k', 'old');
+    node.isDown = true;
+    await cache.delete('k');
+  };
+  const recover = () => elapse(1000).then(() => (node.isDown = false));
+
+  await deleteInOutage();
+  await Promise.all([...background, recover()]);
+  assert.equal(await other.has('k'), false);
+
+  await deleteInOutage();
+  await Promise.all(background);
+  await Promise.all([cache.close(), recover()]);
+  assert.equal(await other.has('k'), false);
 });
 
 test('a call that asks no node says nothing about them', async (t) => {

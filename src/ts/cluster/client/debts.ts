@@ -1,5 +1,6 @@
 /**
- * The removals that a client owes its backend, because their calls failed and still resolved.
+ * The removals that a client owes its backend, because their calls failed and still resolved. The
+ * manual calls them pending deletes.
  *
  * Only removals are owed, never values: a removal that comes late or twice costs a miss at most.
  * Three rules keep a debt from being seen:
@@ -7,29 +8,34 @@
  * 1. A read that begins while its key or one of its markers is owed finds the entry invalid.
  * 2. A write first pays the debts that would remove its value later.
  * 3. A payment settles only the debt that it was sent for, not a later one of the same name.
+ *
+ * An outage can leave a debt for each key that is read and then set. So a debt is only its name in
+ * a table, and those of failed writes are paid last: their entries are often still right.
  */
 
 import type { Key } from '../../base/types.js';
 import { CALLS_MAX } from './concurrency.js';
 
 /** The most debts. Beyond it there is room only for as many clears of namespaces. */
-export const DEBTS_MAX = 10_000;
+export const DEBTS_MAX = 200_000;
 
 /** The name of the removal of all entries. */
 export const EVERYTHING = '';
 
-/** A removal that can be sent any number of times. */
-export interface Removal {
-  /** The result of {@link debtName}, the name of a marker, or {@link EVERYTHING}. */
-  readonly name: string;
-  readonly send: () => Promise<unknown>;
-  /** The `clear` of the namespace that it stays within, which can take its place. */
-  readonly clear?: Removal | undefined;
+/** What a call owes if it fails. */
+export interface Removals {
+  /** Results of {@link debtName}, names of markers, or {@link EVERYTHING}. */
+  readonly names: readonly string[];
+  /** The marker of the namespace that they stay within, whose removal can take their place. */
+  readonly namespace?: string | undefined;
+  /** Whether the call was a write, and not a delete or an invalidation. */
+  readonly isOfWrite?: boolean;
 }
 
-interface Debt extends Removal {
-  /** The payment that is under way. */
-  payment?: Promise<void> | undefined;
+/** A namespace with debts, which share this object. */
+interface Namespace {
+  readonly marker: string;
+  count: number;
 }
 
 /** Returns the name of the removal of a key in the backend. No marker's name begins with `k`. */
@@ -37,13 +43,27 @@ export function debtName(key: Key): string {
   return `k${key}`;
 }
 
+/** Returns the key of a result of {@link debtName}; `undefined` for any other name. */
+export function keyOfDebt(name: string): Key | undefined {
+  return name.startsWith('k') ? name.slice(1) : undefined;
+}
+
 /** The debts of one client. */
 export class Debts {
-  readonly #debts = new Map<string, Debt>();
-  /** The debts of each namespace, by the name of its marker. */
-  readonly #byNamespace = new Map<string, Set<Debt>>();
+  /** Sends the removal with this name. The cache sets it before its first call. */
+  send!: (name: string) => Promise<unknown>;
+  /** The error of the last payment that failed. */
+  failure: unknown;
+  /** The debts by their names. A name is in only one of the two. */
+  readonly #explicit = new Map<string, Namespace | undefined>();
+  readonly #ofWrites = new Map<string, Namespace | undefined>();
+  readonly #namespaces = new Map<string, Namespace>();
+  /** The payments under way. A new debt of the same name removes its row. */
+  readonly #payments = new Map<string, { latest?: Promise<void> }>();
   readonly #sharesPayments: boolean;
   readonly #onPaid: () => void;
+  /** How many explicit debts were ever added. */
+  #explicitAdded = 0;
 
   /** In edge workers no request may wait for the payment of another. */
   constructor(sharesPayments: boolean, onPaid: () => void) {
@@ -52,121 +72,154 @@ export class Debts {
   }
 
   get size(): number {
-    return this.#debts.size;
+    return this.#explicit.size + this.#ofWrites.size;
   }
 
   /** Whether the removal of this marker is owed. */
   hasMarker(name: string): boolean {
-    return this.#debts.has(name);
+    return this.#explicit.has(name);
   }
 
   /** Whether a debt would remove an entry with this key and these markers. */
   covers(key: Key, markers: Iterable<string> = []): boolean {
-    return this.#debts.size > 0 && this.#covering(key, markers).length > 0;
+    return this.size > 0 && this.#covering(key, markers).length > 0;
   }
 
   /** Adds the removals of one call; returns false, and adds none, if there is no room. */
-  add(removals: readonly Removal[]): boolean {
-    const fit = (some: readonly Removal[], most: number): boolean => {
-      const added = some.filter(({ name }) => !this.#debts.has(name)).length;
-      return added === 0 || this.#debts.size + added <= most;
+  add({ names, namespace, isOfWrite = false }: Removals): boolean {
+    const fit = (some: readonly string[], most: number): boolean => {
+      const added = some.filter((name) => !this.#has(name)).length;
+      return added === 0 || this.size + added <= most;
     };
-    if (!fit(removals, DEBTS_MAX)) {
+    if (!fit(names, DEBTS_MAX)) {
       this.#mergeFullest();
     }
-    const clear = removals[0]?.clear;
-    const isMerged = clear && (this.#debts.has(clear.name) || !fit(removals, DEBTS_MAX));
-    const [owed, most] = isMerged ? [[clear], 2 * DEBTS_MAX] : [removals, DEBTS_MAX];
+    const isMerged =
+      namespace !== undefined && (this.hasMarker(namespace) || !fit(names, DEBTS_MAX));
+    const [owed, most] = isMerged ? [[namespace], 2 * DEBTS_MAX] : [names, DEBTS_MAX];
     if (!fit(owed, most)) {
       return false;
     }
-    for (const removal of owed) {
-      this.#add(removal);
+    for (const name of owed) {
+      this.#add(name, name === namespace ? undefined : namespace, isOfWrite && !isMerged);
     }
     return true;
   }
 
   /** Pays the debts that {@link covers} finds; `undefined` if there are none. */
   payFor(key: Key, markers: readonly string[]): Promise<unknown> | undefined {
-    const debts = this.#debts.size === 0 ? [] : this.#covering(key, markers);
-    return debts.length === 0 ? undefined : Promise.all(debts.map((debt) => this.#pay(debt)));
+    const names = this.size === 0 ? [] : this.#covering(key, markers);
+    return names.length === 0 ? undefined : Promise.all(names.map((name) => this.#pay(name)));
   }
 
   /**
-   * Pays the present debts, and resolves with the failures. Each of its workers stops at its first,
-   * so during an outage this takes one timeout. With `isAnew` it waits for no earlier payment.
+   * Pays the present debts; never rejects. Each of its workers stops at its first failure, so
+   * during an outage this takes one timeout. With `isAnew` it waits for no earlier payment.
    */
-  async payAll(isAnew = false): Promise<unknown[]> {
-    const names = [...this.#debts.keys()].values();
-    const failures: unknown[] = [];
+  async payAll(isAnew = false): Promise<void> {
+    const names = this.#inOrder();
     const work = async (): Promise<void> => {
       for (let next = names.next(); next.done !== true; next = names.next()) {
-        const debt = this.#debts.get(next.value);
-        await (debt && this.#pay(debt, isAnew));
+        await (this.#has(next.value) && this.#pay(next.value, isAnew));
       }
     };
-    const workers = Array.from({ length: Math.min(CALLS_MAX, this.#debts.size) }, work);
-    await Promise.all(
-      workers.map((worker) => worker.catch((error: unknown) => failures.push(error))),
-    );
-    return failures;
+    await Promise.allSettled(Array.from({ length: Math.min(CALLS_MAX, this.size) }, work));
   }
 
-  #covering(key: Key, markers: Iterable<string>): Debt[] {
-    return [EVERYTHING, debtName(key), ...markers].flatMap((name) => this.#debts.get(name) ?? []);
-  }
-
-  #add(removal: Removal): void {
-    const { name, clear } = removal;
-    for (const earlier of [this.#debts.get(name), ...(this.#byNamespace.get(name) ?? [])]) {
-      this.#remove(earlier);
-    }
-    const debt: Debt = { ...removal };
-    this.#debts.set(name, debt);
-    if (clear !== undefined) {
-      this.#byNamespace.set(clear.name, (this.#byNamespace.get(clear.name) ?? new Set()).add(debt));
-    }
-  }
-
-  #remove(debt: Debt | undefined): void {
-    if (debt !== undefined && this.#debts.get(debt.name) === debt) {
-      this.#debts.delete(debt.name);
-      const siblings = debt.clear && this.#byNamespace.get(debt.clear.name);
-      if (siblings?.delete(debt) === true && siblings.size === 0) {
-        this.#byNamespace.delete(debt.clear!.name);
+  /** Yields the explicit debts first, even those that are added meanwhile. */
+  *#inOrder(): Generator<string, void> {
+    let seen = this.#explicitAdded;
+    yield* [...this.#explicit.keys()];
+    for (const name of [...this.#ofWrites.keys()]) {
+      if (seen !== this.#explicitAdded) {
+        seen = this.#explicitAdded;
+        yield* [...this.#explicit.keys()];
       }
+      yield name;
+    }
+  }
+
+  #has(name: string): boolean {
+    return this.#explicit.has(name) || this.#ofWrites.has(name);
+  }
+
+  #tableOf(name: string): Map<string, Namespace | undefined> {
+    return this.#explicit.has(name) ? this.#explicit : this.#ofWrites;
+  }
+
+  #covering(key: Key, markers: Iterable<string>): string[] {
+    return [EVERYTHING, debtName(key), ...markers].filter((name) => this.#has(name));
+  }
+
+  #add(name: string, marker: string | undefined, isOfWrite: boolean): void {
+    const table = isOfWrite ? this.#tableOf(name) : this.#explicit;
+    this.#remove(name);
+    const cleared = this.#namespaces.get(name);
+    for (const debts of cleared ? [this.#explicit, this.#ofWrites] : []) {
+      debts.forEach((namespace, member) => {
+        if (namespace === cleared) {
+          this.#remove(member);
+        }
+      });
+    }
+    let namespace: Namespace | undefined;
+    if (marker !== undefined) {
+      namespace = this.#namespaces.get(marker) ?? { marker, count: 0 };
+      namespace.count++;
+      this.#namespaces.set(marker, namespace);
+    }
+    // A copy, since V8 keeps the parts of a joined string, and all of a string that was sliced.
+    table.set(JSON.parse(JSON.stringify(name)) as string, namespace);
+    this.#explicitAdded += isOfWrite ? 0 : 1;
+  }
+
+  #remove(name: string): void {
+    const table = this.#tableOf(name);
+    const namespace = table.get(name);
+    table.delete(name);
+    this.#payments.delete(name);
+    if (namespace !== undefined && --namespace.count === 0) {
+      this.#namespaces.delete(namespace.marker);
     }
   }
 
   /** Replaces the debts of the namespace that has the most by its `clear`, if that makes room. */
   #mergeFullest(): void {
-    let fullest = new Set<Debt>();
-    for (const debts of this.#byNamespace.values()) {
-      fullest = debts.size > fullest.size ? debts : fullest;
+    let fullest: Namespace | undefined;
+    for (const namespace of this.#namespaces.values()) {
+      fullest = namespace.count > (fullest?.count ?? 1) ? namespace : fullest;
     }
-    const [first] = fullest;
-    if (fullest.size > 1) {
-      this.#add(first!.clear!);
+    if (fullest !== undefined) {
+      this.#add(fullest.marker, undefined, false);
     }
   }
 
-  #pay(debt: Debt, isAnew = false): Promise<void> {
-    if (debt.payment === undefined || isAnew || !this.#sharesPayments) {
-      debt.payment = debt.send().then(
-        () => {
-          this.#remove(debt);
-          this.#onPaid();
-        },
-        (error: unknown) => {
-          debt.payment = undefined;
-          // It goes to the end, so that the debts of one dead server do not hold up the others.
-          if (this.#debts.get(debt.name) === debt && this.#debts.delete(debt.name)) {
-            this.#debts.set(debt.name, debt);
-          }
-          throw error;
-        },
-      );
+  #pay(name: string, isAnew = false): Promise<void> {
+    const row = this.#payments.get(name) ?? {};
+    if (row.latest !== undefined && !isAnew && this.#sharesPayments) {
+      return row.latest;
     }
-    return debt.payment;
+    const payment: Promise<void> = this.send(name).then(
+      () => {
+        if (this.#payments.get(name) === row) {
+          this.#remove(name);
+        }
+        this.#onPaid();
+      },
+      (error: unknown) => {
+        this.failure = error;
+        if (this.#payments.get(name) === row && row.latest === payment) {
+          this.#payments.delete(name);
+          // It goes to the end, so that the debts of one dead server do not hold up the others.
+          const table = this.#tableOf(name);
+          const namespace = table.get(name);
+          table.delete(name);
+          table.set(name, namespace);
+        }
+        throw error;
+      },
+    );
+    this.#payments.set(name, row);
+    return (row.latest = payment);
   }
 }

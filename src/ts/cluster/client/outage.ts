@@ -3,7 +3,8 @@
  *
  * Such a call is sent unless the breaker is open. If it fails, it is counted and reported, and a
  * write or removal leaves a debt. One timer pays the debts and probes the backend. It keeps no
- * process alive, and its rounds do not overlap, so neither do their timeouts.
+ * process alive, and its rounds do not overlap, so neither do their timeouts. Only `waitUntil` and
+ * `close` wait for the debts, for {@link DELIVERY_MS} at most.
  */
 
 import { setIdleTimer } from '../../base/clock.js';
@@ -11,17 +12,21 @@ import type { OutageHost } from '../../base/common-cache.js';
 import { CacheSerializationError } from '../../base/errors.js';
 import type { Key } from '../../base/types.js';
 import { abortable, checkAborted, within } from '../../base/waiting.js';
+import { warnOnce } from '../../base/warning.js';
 import { PROBE_MS } from '../../wasm/numbers/links.js';
-import { closedError } from '../links/errors.js';
+import { closedError, connectionError } from '../links/errors.js';
 import type { Backend, EncodedKey } from './backend.js';
 import { Breaker, isUnavailable, refusalOf } from './breaker.js';
 import { readCall, readReading, type CheckedCall } from './call-options.js';
-import { Debts, type Removal } from './debts.js';
+import { Debts, DEBTS_MAX, EVERYTHING, keyOfDebt, type Removals } from './debts.js';
+import { RetryTimeout } from './retry-timeout.js';
 import type { Scope } from './scope.js';
 import { encodedKey, type Settings } from './settings.js';
 
 /** How many keys `connect` reads if the first gets no answer: they lie on different servers. */
 const CHECKED_KEYS = 24;
+/** How long `waitUntil` and `close` wait for the debts. Replacing a dead connection takes 4 s. */
+const DELIVERY_MS = 5000;
 
 /** What a call is about; a removal of tags or of all entries has no key. */
 export interface Subject<V> {
@@ -45,6 +50,14 @@ export class Outage<V> {
   isClosed = false;
   readonly #backend: Backend;
   readonly #settings: Settings<V>;
+  /** The functions that end the waits of {@link #untilPaid}. */
+  readonly #waits = new Set<() => void>();
+  /** The timeouts of payments on an engine: for the `clear` of all entries, and for the others. */
+  #timeouts: { readonly all: RetryTimeout; readonly others: RetryTimeout } | undefined;
+  /** The last Promise that `waitUntil` got. The calls of one millisecond share it. */
+  #delivery: { readonly at: number; readonly done: Promise<void> } | undefined;
+  /** Whether `close` has stopped waiting. */
+  #isOver = false;
   #isUsed = false;
   /** The key of a recent call, which the client is likely to be allowed to read. */
   #probeKey: EncodedKey | undefined;
@@ -59,7 +72,31 @@ export class Outage<V> {
     });
     this.debts = new Debts(!settings.isolatesRequests, () => {
       this.breaker.answered();
+      if (this.debts.size === 0) {
+        this.#timeouts = this.debts.failure = undefined;
+        this.#endWaits();
+      }
     });
+  }
+
+  /** Whether a payment may take longer than the cache's `timeout`. */
+  get hasSlowPayments(): boolean {
+    const { canCompare, timeout } = this.#settings;
+    const isRaised = (this.#timeouts?.others.ms ?? 0) > timeout;
+    return isRaised || (canCompare === true && this.debts.hasMarker(EVERYTHING));
+  }
+
+  /** Calls `send` with the timeout for the payment of a debt, which is at least `leastMs`. */
+  pay<T>(name: string, leastMs: number, send: (timeout: number) => Promise<T>): Promise<T> {
+    const { canCompare, stem, timeout } = this.#settings;
+    // Nodes reject timeouts above a limit that the client does not know.
+    if (canCompare !== true) {
+      return send(leastMs);
+    }
+    this.#timeouts ??= { all: new RetryTimeout(timeout), others: new RetryTimeout(timeout) };
+    const retry = name === EVERYTHING ? this.#timeouts.all : this.#timeouts.others;
+    retry.ms = Math.max(retry.ms, leastMs);
+    return retry.run(send, (ms) => this.#ask(encodedKey(keyOfDebt(name) ?? stem + name), ms));
   }
 
   /** To be called at the start of each call. Throws if the cache is closed. */
@@ -70,8 +107,7 @@ export class Outage<V> {
     this.#isUsed = true;
     // In edge workers a timer ends with its request, so later calls pay.
     if (this.#settings.isolatesRequests && this.debts.size > 0 && this.#isProbeDue()) {
-      const paying = this.debts.payAll();
-      this.#settings.waitUntil?.(paying);
+      this.#waitUntil(this.debts.payAll());
     }
   }
 
@@ -97,7 +133,7 @@ export class Outage<V> {
     subject: Subject<V>,
     call: CheckedCall,
     request: () => Promise<T>,
-    removals?: () => readonly Removal[],
+    removals?: () => Removals,
   ): Promise<T | undefined> {
     if (!call.loadsWhenUnavailable) {
       return abortable(request(), call.signal);
@@ -114,14 +150,14 @@ export class Outage<V> {
       // A call that rejects owes nothing: a write that was rejected unsent is never sent.
       checkAborted(call.signal);
       this.begin();
-      if (!isHidden(error) || (removals !== undefined && !this.debts.add(removals()))) {
+      if (!isHidden(error)) {
         throw error;
       }
       if (removals !== undefined) {
+        this.#owe(removals(), error as Error);
         subject.scope.count('owed');
-        this.#startTimer();
       }
-      const what = removals === undefined ? 'a call goes on as a miss' : 'a removal is owed';
+      const what = removals ? 'a delete is queued for retry' : 'a failed call counts as a miss';
       if (isOfListener) {
         subject.scope.count('failed');
       } else {
@@ -163,16 +199,81 @@ export class Outage<V> {
     }
   }
 
-  /** Refuses further calls, and tries once more to pay; `undefined` if nothing is owed. */
+  /** Rejects further calls, and waits for the debts; `undefined` if nothing is owed. */
   close(root: Scope<V>): Promise<void> | undefined {
     this.isClosed = true;
-    this.#stopTimer?.();
-    const report = (failures: unknown[]): void => {
-      if (failures.length > 0) {
-        root.reportLoss(this.debts.size, failures[0]);
+    const end = (): void => {
+      this.#isOver = true;
+      this.#stopTimer?.();
+      this.#endWaits();
+      if (this.debts.size > 0) {
+        const late = (): Error => connectionError(`no answer within ${DELIVERY_MS} ms`);
+        root.reportLoss(this.debts.size, this.debts.failure ?? late());
       }
     };
-    return this.debts.size === 0 ? undefined : this.debts.payAll(true).then(report);
+    if (this.debts.size === 0) {
+      end();
+      return undefined;
+    }
+    return this.#untilPaid(true).then(end);
+  }
+
+  /** Records the removals of a failed call, or throws if there is no room for them. */
+  #owe(removals: Removals, failure: Error): void {
+    if (!this.debts.add(removals)) {
+      throw atLimit(failure);
+    }
+    this.#startTimer();
+    if (this.#settings.waitUntil !== undefined) {
+      const at = Math.floor(performance.now());
+      if (this.#delivery?.at !== at) {
+        this.#delivery = { at, done: this.#untilPaid(false) };
+      }
+      this.#waitUntil(this.#delivery.done);
+    }
+  }
+
+  /** A platform may throw outside a request, which must not fail the call. */
+  #waitUntil(work: Promise<void>): void {
+    try {
+      this.#settings.waitUntil?.(work);
+    } catch (error) {
+      warnOnce(`waitUntil has thrown, so pending deletes may be lost: ${String(error)}`);
+    }
+  }
+
+  /**
+   * Resolves when nothing is owed, or after {@link DELIVERY_MS}, and keeps the process alive until
+   * then. With `paysNow` it does not wait for the next round.
+   */
+  #untilPaid(paysNow: boolean): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        clearInterval(rounds);
+        this.#waits.delete(end);
+        this.#delivery = undefined;
+        resolve();
+      };
+      const round = async (isDue: boolean): Promise<void> => {
+        await (isDue && !this.#isOver && this.debts.payAll(true));
+        if (this.debts.size === 0 || this.#isOver) {
+          end();
+        }
+      };
+      const timer = setTimeout(end, DELIVERY_MS);
+      // In edge workers there is no lasting timer, and no request may end the wait of another.
+      const rounds = this.#settings.isolatesRequests
+        ? setInterval(() => void round(this.#isProbeDue()), PROBE_MS)
+        : void this.#waits.add(end);
+      void round(paysNow);
+    });
+  }
+
+  #endWaits(): void {
+    for (const end of this.#waits) {
+      end();
+    }
   }
 
   #isProbeDue(): boolean {
@@ -190,9 +291,10 @@ export class Outage<V> {
   }
 
   /** Resolves if the backend answers a read, even with an error that is about this key alone. */
-  async #ask(key: EncodedKey): Promise<void> {
+  async #ask(key: EncodedKey, timeout = this.#settings.timeout): Promise<void> {
+    const reading = readReading(this.#settings, { timeout });
     try {
-      await this.#backend.get(key, readReading(this.#settings), this.#backend.hasBriefReads);
+      await this.#backend.get(key, reading, this.#backend.hasBriefReads);
     } catch (error) {
       if (this.isClosed || (isUnavailable(error) && refusalOf(error) !== 'key')) {
         throw error;
@@ -208,8 +310,20 @@ export class Outage<V> {
         this.#startTimer();
       }
     };
-    if (!this.isClosed && !this.#settings.isolatesRequests) {
+    if (!this.#isOver && !this.#settings.isolatesRequests) {
       this.#stopTimer ??= setIdleTimer(() => void round(), PROBE_MS);
     }
   }
+}
+
+/** Returns a copy of a failure, which other calls share, that names the limit of debts. */
+function atLimit(failure: Error): Error {
+  const message =
+    `${failure.message}; the delete cannot be queued for retry, because the limit of ` +
+    `${DEBTS_MAX.toLocaleString('en')} pending deletes is reached; keep entries in namespaces`;
+  const { cause, constructor } = failure;
+  return Object.assign(
+    Reflect.construct(Error, [message, { cause }], constructor),
+    failure,
+  ) as Error;
 }

@@ -202,7 +202,7 @@ export class Scope<V> {
 
   /** Reports the debts that `close` could not pay. */
   reportLoss(count: number, cause: unknown): void {
-    const what = count === 1 ? 'an owed removal is lost' : `${count} owed removals are lost`;
+    const what = count === 1 ? 'a pending delete is lost' : `${count} pending deletes are lost`;
     this.#report('loss', what, cause as CacheError);
   }
 

@@ -131,8 +131,8 @@ export interface SharedOptions extends Pick<
   /**
    * What calls do while the nodes or the engine are unavailable; namespaces, cached functions and
    * adapters inherit it. `'fail'`: they reject. `'load'`: reads are misses, loaders run, and writes
-   * and removals resolve. The client then owes a removal of the key, tag or namespace, and repeats
-   * it until it is acknowledged or the process ends. Conditional writes and `connect` still reject.
+   * and removals resolve. The client then retries a delete of the key, tag or namespace until it is
+   * acknowledged or the process ends. Conditional writes and `connect` still reject.
    * @defaultValue `'fail'`
    */
   whenUnavailable?: 'fail' | 'load';
@@ -208,7 +208,7 @@ export interface CallOptions {
   signal?: AbortSignal;
   /**
    * Whether the call rejects in an outage. With `'load'` a read is a miss, and a write or removal
-   * resolves and leaves a removal owed. @defaultValue that of the namespace or the cache
+   * resolves and queues a delete for retry. @defaultValue that of the namespace or the cache
    */
   whenUnavailable?: 'fail' | 'load';
 }
@@ -347,9 +347,9 @@ export interface DistributedStats {
    * or with a loaded value that is too large. A call for several keys counts once for each.
    */
   readonly failed: number;
-  /** Those of them that left a removal owed. */
+  /** Those of them that queued a delete for retry. */
   readonly owed: number;
-  /** Removals that are owed now; 0 for a namespace. `resetStats` does not affect it. */
+  /** Deletes waiting for retry; 0 for a namespace. `resetStats` does not affect it. */
   readonly debts: number;
   /** Repairs that were sent to replicas that were behind. */
   readonly repairs: number;
