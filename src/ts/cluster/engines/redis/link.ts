@@ -24,7 +24,7 @@ export interface RedisMaster {
    * does not show that, since silence cannot be proved then.
    */
   onData(listener: () => void): void;
-  /** Makes the client close its connection to this server and open a new one. */
+  /** Makes the client close its connection to this server. Resolves when it opens a new one. */
   reconnect(): Promise<unknown>;
   /** Makes the client of a cluster ask which masters have the slots. */
   readonly readSlots?: () => void;
@@ -33,7 +33,7 @@ export interface RedisMaster {
 /** A connection of the engine's own. */
 export interface OwnConnection {
   connect(): Promise<unknown>;
-  call(args: readonly string[]): Promise<unknown>;
+  call(args: readonly Argument[]): Promise<unknown>;
   /** Listens to the channel {@link CHANGES}. */
   subscribe(onMessage: (message: unknown) => void): Promise<unknown>;
   close(): void;
@@ -49,8 +49,15 @@ export interface RedisLink {
   readonly readsReplicas?: boolean;
   /** Whether the library's own greeting is turned off, as proxies such as twemproxy require. */
   readonly skipsGreeting?: boolean;
-  /** Connects the client if needed. Waits for the connection if it has no offline queue. */
+  /**
+   * Connects the client if needed, unless the application has closed it. Waits for the connection
+   * if it has no offline queue.
+   */
   open(): Promise<void>;
+  /** Starts to connect a client that has stopped retrying. Cheap enough for each command. */
+  revive(): void;
+  /** How often a client of one address has connected. It may lead to another server each time. */
+  readonly connections?: () => number;
   /**
    * Sends a command to the server of a key, and again to another where the slot has moved. Once
    * `signal` has aborted it is not sent, nor sent again.
@@ -115,6 +122,13 @@ export function nextEvent(client: Emitter, events: readonly string[]): () => Pro
       };
       events.forEach((event) => client.on(event, listener));
     }));
+}
+
+/** Returns a function that tells how often a client has become ready from now on. */
+export function countConnections(client: Emitter): () => number {
+  let count = 0;
+  client.on('ready', () => count++);
+  return () => count;
 }
 
 /** Returns the id of a server. */

@@ -4,8 +4,10 @@ import { buffers } from '../../../base/platform.js';
 import { onAbort, pause } from '../../../base/waiting.js';
 import type { NodeHealth } from '../../links/types.js';
 import type { Argument } from '../resp.js';
+import { adopt, type Lifecycle } from './lifecycle.js';
 import {
   CHANGES,
+  countConnections,
   nextEvent,
   serverName,
   toArguments,
@@ -70,7 +72,9 @@ export interface NodeRedisSentinel extends Connectable {
 /** Returns the link of a client of one server. */
 export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
-  const master = masterOf(serverName(client.options?.socket), client);
+  const lifecycle = adopt(client);
+  client.on('end', () => (lifecycle.isClosed ||= !client.isOpen));
+  const master = masterOf(serverName(client.options?.socket), client, lifecycle);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
   // The library merges a command's options into these, which is faster without new properties.
   const sender = client.withCommandOptions?.(commandOptions()) ?? client;
@@ -80,7 +84,11 @@ export function clientLink(client: NodeRedisClient): RedisLink {
     open: () =>
       client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
         ? endOfAttempt()
-        : openOnce(client),
+        : openOnce(client, lifecycle),
+    revive: () => {
+      revive(client, lifecycle);
+    },
+    connections: countConnections(client),
     send: (_, args, signal) => sender.sendCommand(...commandOf(client, args, signal)),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: master.id, state: stateOf(client) }],
@@ -90,6 +98,10 @@ export function clientLink(client: NodeRedisClient): RedisLink {
 /** Returns the link of a client of a cluster. */
 export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   ignoreErrors(cluster);
+  const lifecycle = adopt(cluster);
+  const hasGivenUp = ({ client }: ClusterNode): boolean => client?.isOpen === false;
+  const connectMasters = (): Promise<unknown> =>
+    Promise.all(cluster.masters.filter(hasGivenUp).map(({ client }) => client!.connect()));
   return {
     canListen: true,
     isCluster: true,
@@ -98,7 +110,13 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
       while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
         await pause(POLL_MS);
       }
-      await openOnce(cluster);
+      await openOnce(cluster, lifecycle);
+    },
+    // The cluster stays open when the client of one of its servers gives up.
+    revive: () => {
+      if (cluster.masters.some(hasGivenUp) && cluster.isOpen) {
+        lifecycle.revive(connectMasters);
+      }
     },
     send: (key, args, signal) =>
       cluster.sendCommand(toArguments([key])[0]!, false, ...commandOf(cluster, args, signal)),
@@ -107,7 +125,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
         cluster.masters.map(async (node) => {
           const client = await cluster.nodeClient(node);
           const readSlots = () => void cluster._slots?.rediscover?.(client).catch(() => undefined);
-          return { ...masterOf(node.address, client), readSlots };
+          return { ...masterOf(node.address, client, lifecycle), readSlots };
         }),
       ),
     servers: () =>
@@ -123,6 +141,7 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
 /** Returns the link of a client of Sentinel, which has no connection that reports changes. */
 export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   ignoreErrors(sentinel);
+  const lifecycle = adopt(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
     sentinel.sendCommand(false, ...commandOf(sentinel, args, signal));
   const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
@@ -140,15 +159,18 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
         onData(client, listener);
       }),
     // Only this connection: `destroy` of the whole client would end the program's subscriptions.
-    reconnect: () =>
-      withMaster((client) => {
+    reconnect: async () =>
+      void withMaster((client) => {
         client.destroy();
         client.connect().catch(() => undefined);
       }),
   };
   return {
     canListen: false,
-    open: () => openOnce(sentinel),
+    open: () => openOnce(sentinel, lifecycle),
+    revive: () => {
+      revive(sentinel, lifecycle);
+    },
     send: (_, args, signal) => send(args, signal),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: 'master', state: stateOf(sentinel) }],
@@ -160,9 +182,16 @@ function ignoreErrors(client: Emitter): void {
   client.on('error', () => undefined);
 }
 
-async function openOnce(client: Connectable): Promise<void> {
+async function openOnce(client: Connectable, lifecycle: Lifecycle): Promise<void> {
   if (!client.isOpen) {
+    lifecycle.checkOpen();
     await client.connect();
+  }
+}
+
+function revive(client: Connectable, lifecycle: Lifecycle): void {
+  if (!client.isOpen) {
+    lifecycle.revive(() => client.connect());
   }
 }
 
@@ -231,7 +260,7 @@ function stateOf(client: Connectable): NodeHealth['state'] {
 /** Whether the last attempt of a client to connect has failed, so that it will make another. */
 const retries = new WeakMap<Connectable, boolean>();
 
-function masterOf(id: string, client: NodeRedisClient): RedisMaster {
+function masterOf(id: string, client: NodeRedisClient, lifecycle: Lifecycle): RedisMaster {
   if (!retries.has(client)) {
     retries.set(client, false);
     client.on('error', () => retries.set(client, !client.isReady));
@@ -260,7 +289,7 @@ function masterOf(id: string, client: NodeRedisClient): RedisMaster {
     onData: (listener) => {
       onData(client, listener);
     },
-    reconnect: () => reconnect(client),
+    reconnect: () => reconnect(client, lifecycle),
   };
 }
 
@@ -288,11 +317,13 @@ function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnec
 }
 
 /** Closes the connection and reconnects. This also rejects the program's pending commands. */
-async function reconnect(client: Connectable): Promise<void> {
+async function reconnect(client: Connectable, lifecycle: Lifecycle): Promise<void> {
   if (client.isOpen && retries.get(client) !== true) {
-    await client.destroy();
+    client.destroy();
+    // It was not the application that closed it.
+    lifecycle.isClosed = false;
     // Lets a running attempt to connect notice that the client was destroyed.
     await pause(0);
-    openOnce(client).catch(() => undefined);
+    openOnce(client, lifecycle).catch(() => undefined);
   }
 }

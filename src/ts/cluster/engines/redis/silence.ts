@@ -11,11 +11,13 @@ import { outsideRequest } from '../../../base/platform.js';
 import { within } from '../../../base/waiting.js';
 import { startTimeout } from '../../links/timeout.js';
 import { SILENT_MS } from '../opening.js';
-import type { RedisLink, RedisMaster } from './link.js';
+import type { Argument } from '../resp.js';
+import { toArguments, type RedisLink, type RedisMaster } from './link.js';
 
-/** The minimum interval between checks. `PROBE_MS` is the timeout of the new connection. */
+/** The minimum interval between checks. */
 const CHECK_MS = 750;
-const PROBE_MS = 4000;
+/** The timeout of a new connection. */
+export const PROBE_MS = 4000;
 /** The extra time that the old connection gets after the new connection has answered. */
 const LAG_MS = 1000;
 /** Changes nothing, but waits while writes are paused, as any script without flags does. */
@@ -25,12 +27,14 @@ const LIKE_A_WRITE = ['EVAL', 'return 1', '0'];
 export class SilenceCheck {
   isClosed = false;
   readonly #link: RedisLink;
+  readonly #reconnect: (master: RedisMaster) => Promise<void>;
   /** By master, a request that has no answer yet. It resolves after {@link SILENT_MS} at most. */
   readonly #unanswered = new Map<string, Promise<unknown>>();
   #checkedAt = -Infinity;
 
-  constructor(link: RedisLink) {
+  constructor(link: RedisLink, reconnect: (master: RedisMaster) => Promise<void>) {
     this.#link = link;
+    this.#reconnect = reconnect;
   }
 
   /** Begins a check. Checks overlap, since a new connection may be as dead as the old one. */
@@ -54,7 +58,7 @@ export class SilenceCheck {
     const replace = async (master: RedisMaster): Promise<void> => {
       if ((await answersOnNewConnection(master)) && isSilent(master)) {
         this.#unanswered.delete(master.id);
-        await master.reconnect();
+        await this.#reconnect(master);
       }
     };
     await Promise.all(masters.filter(isSilent).map(replace));
@@ -72,13 +76,21 @@ export class SilenceCheck {
 
 /** Resolves with whether a master answers on a new connection, {@link LAG_MS} after it has. */
 async function answersOnNewConnection(master: RedisMaster): Promise<boolean> {
-  const probe = master.duplicate();
-  const asked = probe.connect().then(() => probe.call(LIKE_A_WRITE));
-  const answer = await within(PROBE_MS, asked).catch(() => undefined);
-  probe.close();
-  if (answer === undefined) {
+  if (!(await askOnNewConnection(master, LIKE_A_WRITE))) {
     return false;
   }
   await new Promise<void>((resolve) => startTimeout(LAG_MS, resolve));
   return true;
+}
+
+/** Resolves with whether a command succeeds on a new connection to the address of a master. */
+export async function askOnNewConnection(
+  master: RedisMaster,
+  command: readonly Argument[],
+): Promise<boolean> {
+  const probe = master.duplicate();
+  const asked = probe.connect().then(() => probe.call(toArguments(command)));
+  const answer = await within(PROBE_MS, asked).catch(() => undefined);
+  probe.close();
+  return answer !== undefined;
 }

@@ -3,7 +3,7 @@
  *
  * Each server reports over a connection of its own. While one of them is missing, any key may have
  * changed, and that is reported until all are connected. A connection that does not answer a `PING`
- * is closed.
+ * is closed. When the client reconnects, so does this connection: its address may have moved.
  */
 
 import { unref } from '../../../base/clock.js';
@@ -32,6 +32,8 @@ export class RedisWatch {
   #onChange: ChangeListener = () => undefined;
   #onRefusal: RefusalListener | undefined;
   #timers: ReturnType<typeof setInterval>[] = [];
+  /** How often the client had connected at the last refresh. */
+  #connections: number | undefined;
   #isRefreshing = false;
   #isSubscribing = false;
   #isOver = false;
@@ -118,8 +120,10 @@ export class RedisWatch {
   async #subscribeAll(): Promise<void> {
     const masters = await this.#link.masters();
     const ids = new Set(masters.map(({ id }) => id));
+    const before = this.#connections;
+    this.#connections = this.#link.connections?.();
     for (const [id, subscription] of this.#subscriptions) {
-      if (!ids.has(id)) {
+      if (!ids.has(id) || before !== this.#connections) {
         subscription.close();
         this.#subscriptions.delete(id);
       }
