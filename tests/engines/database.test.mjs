@@ -6,14 +6,17 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import process from 'node:process';
 import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 
+import { transform } from 'esbuild';
 import { Redis } from 'ioredis';
 
 import { load, loadFresh } from '../js/lib/package.mjs';
 import { reservePorts } from '../lib/ports.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { typeCheck } from '../package/lib/example-modules.mjs';
 import { unrunExamples } from '../package/lib/manual.mjs';
-import { inRoot, unpack } from '../package/lib/project.mjs';
+import { inRoot, unpack, write } from '../package/lib/project.mjs';
 import { Postgres, project, requireApp } from './lib/postgres.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
@@ -115,6 +118,27 @@ test('without types, the error names the class of pg and its place', async (t) =
   await assert.rejects(cache.set('k', result.rows), /of PostgresInterval at "\[0\].length"/);
 });
 
+await unpack(path.join(project, 'node_modules/tidecache'));
+
+test('the recipes for types compile under strict TypeScript and keep values', async (t) => {
+  const [{ code }] = await unrunExamples('details/cluster.md');
+  const use = `import { DistributedCache } from 'tidecache/cluster';
+    export const open = () => new DistributedCache({ nodes: [], types });`;
+  const compiled = (await transform(`${code}export { Decimal, User };`, { loader: 'ts' })).code;
+  await write(project, { 'recipes.mts': code + use, 'recipes.mjs': compiled });
+  assert.equal(await typeCheck(project, ['recipes.mts']), undefined);
+
+  const { types, Decimal, User } = await import(pathToFileURL(path.join(project, 'recipes.mjs')));
+  const user = new User({ name: 'Ada', roles: ['admin'] });
+  const { cache } = open(t, { types });
+  await cache.set('order', { price: new Decimal('4.990000000000000000001'), id: user._id, user });
+  const hit = await cache.get('order');
+  assert.equal(hit.price.plus(1).toFixed(2), '5.99');
+  assert.ok(hit.price.equals('4.990000000000000000001') && hit.id.equals(user._id));
+  assert.ok(hit.user instanceof User && !hit.user.isNew && !hit.user.isModified());
+  assert.deepEqual(hit.user.toObject(), user.toObject());
+});
+
 const guide = (await unrunExamples('guides/redis.md')).map(({ code }) => code);
 
 test('the guide has fewer than 700 words, and the README its first lines', async () => {
@@ -124,10 +148,11 @@ test('the guide has fewer than 700 words, and the README its first lines', async
 });
 
 /** Starts the application of the guide with a route for its sessions; resolves when it listens. */
-async function startApp(t, redis, port) {
+async function startApp(t, redis, port, library = 'redis') {
   const code = [
     // Calls fail at once without a connection, so the timeout need not pass.
     guide[0]
+      .replace("'redis'", `'${library}'`)
       .replace('{ url:', '{ disableOfflineQueue: true, url:')
       .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`),
     ...guide.slice(1).map((part) => part.replace('env.PORT', "$&, '127.0.0.1'")),
@@ -157,7 +182,6 @@ async function startApp(t, redis, port) {
 }
 
 test("the guide's application shares entries, outlasts an outage and shuts down", async (t) => {
-  await unpack(path.join(project, 'node_modules/tidecache'));
   const own = await RedisServers.start(PROGRAMS.redis);
   t.after(() => own.stop());
   const [redis] = own.servers;
@@ -188,4 +212,11 @@ test("the guide's application shares entries, outlasts an outage and shuts down"
   assert.deepEqual(await names(), ['Alan', 'Alan']);
   assert.equal(await one.get('/session'), 'false');
   for (const app of apps) assert.deepEqual(await app.stop(), [0, null]);
+});
+
+test("the guide's application shuts down although it has made no call", async (t) => {
+  const [port] = await reservePorts(1);
+  // This version throws if a client that was never connected is destroyed.
+  const app = await startApp(t, servers, port, 'redis-oldest');
+  assert.deepEqual(await app.stop(), [0, null]);
 });
