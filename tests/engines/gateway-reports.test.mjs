@@ -20,6 +20,7 @@ test('the log says why Redis is down, also when the reason changes', async (t) =
   const at = `127.0.0.1:${redis.port}`;
   const env = { TIDECACHE_ENGINE: `redis://:wrong-s3cret@${at}` };
   const [wrong, none] = [await gateway(t, undefined, { env }), await gateway(t, `redis://${at}`)];
+  await logs(await gateway(t, `rediss://${at}`), /TLS/);
   await logs(wrong, /Password authentication failed/);
   await logs(none, /Authentication required/);
   await redis.servers[0].stop();

@@ -191,6 +191,9 @@ impl Connector {
             return Err(RedisFailure::of(PROXY));
         }
         let error = match self.connect(server, login, config).await {
+            Err(error) if error.is_timeout() && self.address.is_tls => {
+                return Err(RedisFailure::lost(&format!("{error}; check that the port uses TLS")));
+            }
             Err(error) if error.is_connection_dropped() && !error.is_connection_refusal() => error,
             opened => return Ok(opened?),
         };
@@ -198,7 +201,8 @@ impl Connector {
         let twice =
             async { self.closes_at_info(server).await && self.closes_at_info(server).await };
         if timeout(PING_TIMEOUT, Box::pin(twice)).await != Ok(true) {
-            return Err(error.into());
+            let hint = if self.address.is_tls { "" } else { "; use rediss:// if it requires TLS" };
+            return Err(RedisFailure::lost(&format!("{error}{hint}")));
         }
         self.proxy.set(Some((server.clone(), Instant::now() + PROXY_RETRY)));
         Err(RedisFailure::of(PROXY))
