@@ -6,15 +6,13 @@ import http from 'node:http';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { casesOf, figureOf, printHead, printTable } from './report.mjs';
+import { casesOf, figureOf, printHead, printTable, quotient } from './report.mjs';
 import { chosen, NODE_24 } from './rounds.mjs';
-import { compare } from './statistics.mjs';
 
 const inRoot = (file) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
 const versionIn = (folder) => JSON.parse(readFileSync(path.join(folder, 'package.json'))).version;
 
-const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.
-The ratio is the time with the cache divided by that without it in the same round.`;
+const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.`;
 
 const CONNECTIONS = 16;
 const WARM_UP_ROUNDS = 5;
@@ -69,13 +67,12 @@ export async function runApps(options) {
   const heads = contestants.map((who) =>
     who === 'before' ? `cache of ${versionIn(before)}` : who,
   );
-  const rows = cells.map(({ name, rounds }) => [
-    name,
-    ...contestants.map((who) => figureOf(rounds, who, 'cpuNs', 1e3)),
-    compare(rounds, 'no cache', 'cache', 'cpuNs')?.median.toFixed(2) ?? '',
-  ]);
+  const rows = cells.map(({ name, rounds }) => {
+    const timeOf = (who) => figureOf(rounds, who, 'cpuNs', 1e3);
+    return [name, ...contestants.map(timeOf), quotient(timeOf('cache'), timeOf('no cache'))];
+  });
   return {
-    tables: [printTable(['µs of CPU', ...heads, 'ratio'], rows)],
+    tables: [printTable(['µs of CPU', ...heads, 'cache / no cache'], rows)],
     cases: casesOf(
       cells,
       cells.map(({ rounds }) => rounds),

@@ -107,7 +107,7 @@ export async function runWorker({ folder, rounds, extent, onProgress }) {
   versions.Chromium = await measure(apps, visited, rounds * TURNS_A_ROUND, onProgress);
   onProgress('');
   console.log(Object.entries(versions).flat().join(' '));
-  return { tables: [printFigures(apps), printVisits(visited)], versions };
+  return { tables: [printFigures(apps)], details: [printVisits(visited)], versions };
 }
 
 /** Installs the newest vite-plugin-pwa, and the package in `folder`. */

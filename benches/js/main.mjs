@@ -9,14 +9,15 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 shared, outages, apps, routes
+ *                                                 stampede, shared, outages, apps, routes
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
- *         --rounds N          5 by default; fewer give times and no ratios
+ *         --rounds N          5 by default; with fewer, `native` and `peers` print no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
  *         --sizes A,B         other numbers of entries in `peers`
  *         --policies A,B      ours in `peers`: lru, sieve and adaptive unless given
  *         --against A,B       libraries in `peers`: all unless given
- *         --json FILE         keeps every single measurement; an interrupted run goes on from there
+ *         --json FILE         keeps every single measurement; an interrupted run goes on from there,
+ *                             and `--only PART --docs` with the same file repeats a part that failed
  *         --docs              with the other options: writes the tables of the parts that ran
  *         --before PATH       `loading`, `sync`, `browser`, `shared` and `apps` also measure this
  *                             build: a folder or a tarball, such as those in packaging/releases; by
@@ -56,6 +57,7 @@ import { runRoutes } from './routes.mjs';
 import { runRustClient } from './rust-client.mjs';
 import { runShared } from './shared.mjs';
 import { runSize } from './size.mjs';
+import { runStampede } from './stampede.mjs';
 import { runStartup } from './startup.mjs';
 import { ROUNDS_MIN } from './statistics.mjs';
 import { SYNC } from './sync-contestants.mjs';
@@ -77,6 +79,7 @@ const PARTS = {
   node: runServer,
   'rust-client': runRustClient,
   'client-cost': runClientCost,
+  stampede: runStampede,
   shared: runShared,
   outages: runOutages,
   http: runHttp,
@@ -95,6 +98,7 @@ const ASKED_FOR = [
   'node',
   'rust-client',
   'client-cost',
+  'stampede',
   'shared',
   'outages',
   'http',
@@ -208,16 +212,24 @@ async function main(args) {
       TIDECACHE_BENCH_ENTRY: url('index.js'),
       TIDECACHE_BENCH_CLUSTER: url('cluster.js'),
     };
+    const failed = [];
     for (const part of parts) {
       const began = performance.now();
-      const report = await PARTS[part]({ ...options, folder, environment, onProgress, journal });
-      journal.report(part, report, os.loadavg()[0]);
-      console.log(`\n${part} took ${Math.round((performance.now() - began) / 1000)} s`);
-      // After each part, so that a later one that fails loses nothing.
-      if (docs) await writeDocs(journal);
+      try {
+        const report = await PARTS[part]({ ...options, folder, environment, onProgress, journal });
+        journal.report(part, report, os.loadavg()[0]);
+        console.log(`\n${part} took ${Math.round((performance.now() - began) / 1000)} s`);
+        // After each part, so that an interruption loses nothing.
+        if (docs) await writeDocs(journal);
+      } catch (error) {
+        // A whole run is too long to be given up for one part.
+        console.error(`\n${part} failed:`, error);
+        failed.push(part);
+      }
     }
     const load = os.loadavg()[0].toFixed(1);
     console.log(`\nload ${load} at the end; what runs here counts as one`);
+    if (failed.length > 0) throw new Error(`these parts failed: ${failed.join(', ')}`);
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

@@ -1,11 +1,18 @@
 /** The caches of the crate beside other crates. */
 import { buildNative, buildProgram, crateVersions } from './native-program.mjs';
-import { printComparison, printHead, printTable, printTotals } from './report.mjs';
+import {
+  figure,
+  printComparison,
+  printHead,
+  printTable,
+  printTotals,
+  quotient,
+} from './report.mjs';
 import { runRounds } from './rounds.mjs';
 import { geometricMean, median } from './statistics.mjs';
 import { short } from './sync-cells.mjs';
 
-const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A ratio is the
+const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A figure is the
 median of the rounds; above 1 tidecache is faster. quick_cache has no TTL, also where the others have one.`;
 const WEIGHTS = `Hit ratios of sync::Cache with a weigher, on generated requests; in brackets the part of the
 requested weight that hit. The room is a part of the weight of all keys.`;
@@ -45,7 +52,8 @@ export async function runNative(options) {
   parts.push(...(await runOneThread(options, compared, measure)));
   if (extent === 'full') await runSweep(options, measure);
   return {
-    tables: parts.map(({ table }) => table),
+    tables: parts.flatMap(({ table }) => table ?? []),
+    details: parts.flatMap(({ detail }) => detail ?? []),
     cases: { heads: ['case', 'unit', ...CACHES], rows: parts.flatMap(({ cases }) => cases) },
     versions: await crateVersions([...new Set([...CACHES.slice(1), ...compared.peers])]),
   };
@@ -54,9 +62,9 @@ export async function runNative(options) {
 function speeds(measured) {
   const nameOf = ({ call, requests, key, threads, hasTtl }) =>
     `${call}, ${requests}, ${key}, threads ${threads}${hasTtl ? ', TTL' : ''}`;
-  const ratio = ({ rounds }, peer) => median(rounds.map((round) => round[0] / round[peer]));
   const millions = ({ rounds }) =>
-    CACHES.map((_, who) => (median(rounds.map((round) => round[who])) / 1e6).toFixed(1));
+    CACHES.map((_, who) => figure(median(rounds.map((round) => round[who])) / 1e6));
+  const ratio = (one, peer) => Number(quotient(millions(one)[0], millions(one)[peer]));
   printHead('native: shared', SHARED);
   printTable(
     ['million calls a second', ...CACHES, 'to quick_cache', 'to moka'],
@@ -103,7 +111,7 @@ function hitRatios(measured) {
       ...one.ratios.map((ratios) => percent(ratios[at])),
     ]),
   );
-  return { table: printTable(heads, rows), cases };
+  return { detail: printTable(heads, rows), cases };
 }
 
 function groups(all, field) {
@@ -138,7 +146,7 @@ async function runOneThread(options, { policies, peers, sizes }, measure) {
   if (shown.some(({ total }) => total === undefined)) return [];
   const heads = ['times as fast as', ...shown.map(({ peer }) => peer)];
   const means = shown.map(({ total }) => total.geometricMean.toFixed(2));
-  return [{ table: { heads, rows: [['`tidecache::Cache`', ...means]] }, cases: [] }];
+  return [{ detail: { heads, rows: [['`tidecache::Cache`', ...means]] }, cases: [] }];
 }
 
 /** One `advance` after the other while a million entries die. */

@@ -8,14 +8,14 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { openChromium } from './chromium.mjs';
 import { versionsOf } from './machine.mjs';
-import { printHead, printTable } from './report.mjs';
+import { figure, printHead, printTable, quotient } from './report.mjs';
 import { runNode, runRounds } from './rounds.mjs';
 import { geometricMean, median } from './statistics.mjs';
 import { short } from './sync-cells.mjs';
 
 const ABOUT = `Reads with a set after each miss, by Zipf's law (0.9) over three times as many keys as fit. Keys are
-new strings out of parsed input. A figure is the time of lru-cache with a TTL divided by Tidecache's
-in the same round, the median of the rounds: above 1 Tidecache is faster.`;
+new strings out of parsed input. A figure is the time of lru-cache with a TTL divided by Tidecache's,
+each the median of the rounds: above 1 Tidecache is faster.`;
 
 const RIVAL = 'lru-cache';
 /** The file in the package, and the policy of a `TTLCache`. */
@@ -137,14 +137,19 @@ function checkHits(measured) {
 /** Prints each case and the table of the rows, and returns them. */
 function report(rows, roundsOf, ours) {
   const medianOf = (name, read) => median(roundsOf.get(name).map(read));
-  const ratioOf = (name, who) => medianOf(name, (round) => round[RIVAL].ns / round[who].ns);
+  const timeOf = (name, who) => figure(medianOf(name, (round) => round[who].ns));
+  const ratioOf = (name, who) => Number(quotient(timeOf(name, RIVAL), timeOf(name, who)));
   const caseOf = (name) => [
     name,
-    medianOf(name, (round) => round[RIVAL].ns).toFixed(0),
-    ...ours.map((who) => ratioOf(name, who).toFixed(2)),
+    ...[RIVAL, ...ours].map((who) => timeOf(name, who).replaceAll(',', '')),
     ...[RIVAL, 'adaptive'].map((who) => medianOf(name, (round) => round[who].hitRatio).toFixed(3)),
   ];
-  const heads = ['case', `${RIVAL}, ns`, ...ours, 'hit ratio of lru', 'of adaptive'];
+  const heads = [
+    'case',
+    ...[RIVAL, ...ours].map((who) => `${who}, ns`),
+    'hit ratio of lru',
+    'of adaptive',
+  ];
   const cases = printTable(heads, [...roundsOf.keys()].map(caseOf));
   const ratiosOf = (of, who) => of.map(({ name }) => ratioOf(name, who));
   const line = (title, figureOf) => [title, ...ours.map((who) => figureOf(who).toFixed(2))];
@@ -156,12 +161,13 @@ function report(rows, roundsOf, ours) {
   ]);
   console.log();
   const tables = [printTable([`times as fast as ${RIVAL}`, ...ours], lines)];
+  const details = [];
   if (roundsOf.has('start')) {
     const more = (who) => medianOf('start', (round) => round[who].bytes - round[RIVAL].bytes) / 1e6;
     console.log();
-    tables.push(
+    details.push(
       printTable([`MB more than ${RIVAL}`, ...ours], [line('after the first use', more)]),
     );
   }
-  return { tables, cases, versions: versionsOf([RIVAL]) };
+  return { tables, details, cases, versions: versionsOf([RIVAL]) };
 }

@@ -18,6 +18,18 @@ export function printTable(heads, rows) {
 /** Returns a number as tables show it: with three significant digits. */
 export const figure = (value) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
 
+/** Returns the number that a printed figure begins with. */
+export const numberIn = (text) => parseFloat(text.replaceAll(',', ''));
+
+/**
+ * Returns the quotient of two printed figures, so that a reader who divides them gets the same. Its
+ * column is headed `A / B`, where A and B are the heads of their columns.
+ */
+export function quotient(dividend, divisor) {
+  const ratio = numberIn(dividend) / numberIn(divisor);
+  return ratio < 0.1 ? ratio.toPrecision(2) : ratio.toFixed(2);
+}
+
 /** Returns the median of a contestant's `field` over the rounds of a cell, divided by `unit`. */
 export const figureOf = (rounds, who, field, unit = 1) =>
   figure(median(rounds.map((round) => round[who][field])) / unit);
@@ -127,10 +139,12 @@ export function printComparison({
 
 function summarise(name, rounds, ours, peer) {
   const of = (who, what) => median(rounds.map((round) => round[who][what]));
+  const [oursNs, peerNs] = [ours, peer].map((who) => Number(nanoseconds(of(who, 'cpuNs'))));
   return {
     name,
-    oursNs: of(ours, 'cpuNs'),
-    peerNs: of(peer, 'cpuNs'),
+    oursNs,
+    peerNs,
+    ratio: peerNs / oursNs,
     oursHitRatio: of(ours, 'hitRatio'),
     peerHitRatio: of(peer, 'hitRatio'),
     cpu: compare(rounds, ours, peer, 'cpuNs'),
@@ -138,14 +152,14 @@ function summarise(name, rounds, ours, peer) {
   };
 }
 
-function line({ name, oursNs, peerNs, oursHitRatio, peerHitRatio, cpu, wall }) {
+function line({ name, oursNs, peerNs, ratio, oursHitRatio, peerHitRatio, cpu, wall }) {
   const isTie = cpu !== undefined && cpu.least <= 1 && cpu.greatest >= 1;
   const hits = name.startsWith('set') ? '' : hitRatios(oursHitRatio, peerHitRatio);
   return [
     name.padEnd(26),
     nanoseconds(oursNs).padStart(9),
     nanoseconds(peerNs).padStart(9),
-    (cpu === undefined ? '-' : `${isTie ? '~' : ''}${cpu.median.toFixed(2)}`).padStart(8),
+    (cpu === undefined ? '-' : `${isTie ? '~' : ''}${ratio.toFixed(2)}`).padStart(8),
     (cpu === undefined ? '' : interval(cpu)).padStart(13),
     (wall === undefined ? '' : wall.median.toFixed(2)).padStart(9),
     hits.padStart(hits.length > 8 ? hits.length + 1 : 9),
@@ -159,15 +173,15 @@ function hitRatios(ours, peer) {
 
 /** Returns what the cells come to: also the mean of each round, whose spread is the machine's. */
 function sum(cells) {
-  const medians = cells.map(({ cpu }) => cpu.median);
+  const medians = cells.map(({ ratio }) => ratio);
   const means = cells[0].cpu.ratios.map((_, round) =>
     geometricMean(cells.map(({ cpu }) => cpu.ratios[round])),
   );
-  const least = cells.reduce((a, b) => (b.cpu.median < a.cpu.median ? b : a));
+  const least = cells.reduce((a, b) => (b.ratio < a.ratio ? b : a));
   return {
     geometricMean: geometricMean(medians),
     ofRounds: spread(means),
-    least: { name: least.name, ratio: least.cpu.median },
+    least: { name: least.name, ratio: least.ratio },
     cells: cells.length,
     atLeastOne: medians.filter((ratio) => ratio >= 1).length,
     whollyAbove: cells.filter(({ cpu }) => cpu.least > 1).length,

@@ -17,7 +17,7 @@ const GROUPS = {
   'Edge cases':
     'details/local details/cluster details/engines details/server details/http details/*',
   Reference: 'api reference/local reference/http reference/cluster reference/*',
-  Background: 'errors runtimes benchmarks conformance compatibility design *',
+  Background: 'errors runtimes benchmarks data/* conformance compatibility design *',
   'The project': 'changelog contributing tests examples security',
 };
 

@@ -1,0 +1,77 @@
+/**
+ * The table at the top of docs/benchmarks.md. Its figures are copied from the tables of the parts,
+ * and lower is better in every row.
+ */
+import { numberIn, quotient } from './report.mjs';
+
+/** The parts whose reports the summary needs. */
+export const SUMMED_UP = ['stampede', 'loading', 'shared', 'outages', 'routes', 'worker'];
+
+/** Returns the summary, given the reports by part. */
+export function summaryOf({ stampede, loading, shared, outages, routes, worker }) {
+  const [hand, bento] = ['GET and SET', 'BentoCache'];
+  const down = (report, head) => (who) => cellOf(report, who, head);
+  const across = (report, row) => (who) => cellOf(report, row, who);
+  const [withLimits, workbox] = cellOf(worker, 'generated with limits, route', 'kB after gzip')
+    .replace(')', '')
+    .split(' (');
+  const rows = [
+    rowOf(
+      '[Hot keys expire](#hot-keys-that-expire) in 8 processes: database queries',
+      versus(down(stampede, 'queries'), 'Tidecache', [hand, bento]),
+    ),
+    rowOf(
+      'The same, with stale values: p99 latency, ms',
+      versus(down(stampede, 'p99, ms'), 'Tidecache, stale', [hand, `${bento}, stale`]),
+    ),
+    ...loadingRows(loading),
+    rowOf(
+      '[A miss on Redis](#tags-and-stale-values-on-redis), one call at a time: µs of CPU',
+      versus(across(shared, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
+    ),
+    rowOf(
+      '[A shop](#an-application-through-outages) with two tiers: µs of CPU per request',
+      versus(down(outages, 'µs of CPU, application'), 'Tidecache, near', [`${bento}, memory`]),
+    ),
+    rowOf(
+      '[A hit of an Express route](#cached-routes) whose handler takes 5 ms: µs of CPU',
+      versus(across(routes, 'Express: hit, handler of 5 ms'), 'routeCache', ['apicache']),
+    ),
+    rowOf('[A service worker](#service-workers) with a runtime cache: kB after gzip', {
+      ours: withLimits,
+      theirs: workbox,
+      rival: 'Workbox',
+    }),
+  ];
+  return { heads: ['Job', 'Tidecache', 'best rival', 'Tidecache / best rival'], rows };
+}
+
+function rowOf(job, { ours, theirs, rival }) {
+  return [job, ours, `${theirs} (${rival})`, quotient(ours, theirs)];
+}
+
+/** Returns our figure, and the figure and name of the rival that has the lowest. */
+function versus(figureOf, ours, rivals) {
+  const [rival] = rivals.toSorted((a, b) => numberIn(figureOf(a)) - numberIn(figureOf(b)));
+  return { ours: figureOf(ours), theirs: figureOf(rival), rival: rival.split(',')[0] };
+}
+
+/** Returns the usual call in the first runtime, and the case in which Tidecache does worst in any. */
+function loadingRows({ compared }) {
+  const ratioOf = ({ ours, theirs }) => numberIn(ours) / numberIn(theirs);
+  const usual = compared.find(({ job, workload }) => job === 'getOrSet' && workload === 'mixed');
+  const worst = compared.reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
+  const where = [worst.job, worst.workload, worst.runtime].join('; ');
+  return [
+    rowOf('[In-memory loading](#loading) with `getOrSet`, hits and misses: ns per key', usual),
+    rowOf(`Its worst case (${where}): ns per key`, worst),
+  ];
+}
+
+function cellOf({ tables }, name, head) {
+  for (const { heads, rows } of tables) {
+    const cell = rows.find(([first]) => first === name)?.[heads.indexOf(head)];
+    if (cell) return cell;
+  }
+  throw new Error(`the summary needs the row '${name}' and the column '${head}'`);
+}
