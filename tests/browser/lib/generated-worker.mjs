@@ -94,5 +94,16 @@ export async function checkAnswers(t, tab, project, base) {
     await tab.goto(host.url + base + url);
     assert.equal(await tab.evaluate(() => document.title), title);
   }
+  const textAt = async (status, url) => {
+    host.status = status;
+    await tab.goto(host.url + base + url);
+    return tab.evaluate(() => document.title || document.body.textContent);
+  };
+  for (const status of [521, 524, 530]) {
+    assert.equal(await textAt(status, 'about?utm_source=a&gclid=b'), 'about.html', `${status}`);
+  }
+  assert.equal(await textAt(503, 'docs?fbclid=a'), 'docs/index.html');
+  assert.equal(await textAt(503, 'about?utm_source=a&page=2'), 'failed');
+  assert.equal(await textAt(525, 'about'), 'failed');
   return unanswered;
 }

@@ -2,7 +2,7 @@
 
 import { within } from '../../base/waiting.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
-import { folderOf, type PrecacheList } from '../storage/precache-list.js';
+import { folderOf, hasQuery, type PrecacheList } from '../storage/precache-list.js';
 import { withoutRedirectFlag } from './responses.js';
 
 /** The precached files of a handler, and which of them answer navigations. */
@@ -19,6 +19,8 @@ export interface PageOptions {
 const FOLLOW_MS = 10_000;
 /** How long a navigation waits for the host if its page is precached under a similar URL. */
 const SILENCE_MS = 3_000;
+/** The statuses with which a proxy reports that its host is down; from 521 on, Cloudflare's. */
+const HOST_DOWN = [502, 503, 504, 521, 522, 523, 524, 530];
 
 /** The pages of one handler. */
 export class Pages {
@@ -89,10 +91,10 @@ export class Pages {
    */
   async #unlessDown(call: RouteCall, asking: Promise<Response>, mayReplace: () => boolean) {
     const { request, url } = call;
-    if (request.mode !== 'navigate' || url.search || this.#options.list.find(url.href)) {
+    if (request.mode !== 'navigate' || hasQuery(url) || this.#options.list.find(url.href)) {
       return asking;
     }
-    const isUp = ({ status }: Response): boolean => status < 502 || status > 504;
+    const isUp = ({ status }: Response): boolean => !HOST_DOWN.includes(status);
     if ((await within(SILENCE_MS, asking.then(isUp))) || !mayReplace()) {
       return asking;
     }

@@ -72,6 +72,10 @@ export function keyUrl({ url, revision }: ListedFile): string {
   return keyed.href;
 }
 
+/** Whether a URL has parameters other than those for tracking. */
+export const hasQuery = ({ search }: URL): boolean =>
+  search.split(/^\?|&/).some((pair) => pair !== '' && !TRACKING.test(pair.split('=')[0]!));
+
 /** Returns the URL of the folder that has `url`. */
 export const folderOf = (url: string): string => new URL('.', url).href;
 
