@@ -1,4 +1,4 @@
-/** The hook of the guide for pages, with React in jsdom. */
+/** The manual's hook without a loader, with React in jsdom. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import path from 'node:path';
@@ -19,7 +19,8 @@ const { act, createElement } = require('react');
 const { createRoot, hydrateRoot } = require('react-dom/client');
 const { renderToString } = require('react-dom/server');
 
-const [{ code }] = await unrunExamples('guides/browser.md');
+const examples = await unrunExamples('details/local.md');
+const { code } = examples.find(({ reason }) => reason === 'needs React');
 await write(project, { 'use-cached.mjs': code });
 const { useCached } = await import(pathToFileURL(path.join(project, 'use-cached.mjs')).href);
 

@@ -1,8 +1,9 @@
 /** Several tabs that share one name in IndexedDB, and a channel. */
 import assert from 'node:assert/strict';
+import { mkdir } from 'node:fs/promises';
 import { after, test } from 'node:test';
 
-import { makeProject } from '../package/lib/project.mjs';
+import { inRoot, makeProject, run } from '../package/lib/project.mjs';
 import { startChromium } from './lib/browsers.mjs';
 import { serve } from './lib/server.mjs';
 
@@ -27,6 +28,28 @@ globalThis.kept = async (name) => {
   await cache.close();
   return found;
 };
+/** A tab with stale windows, of today's package or of 0.4.0. */
+globalThis.staleTab = async (name, from = '${FROM}') => {
+  const [{ TTLCache }, { broadcast }, { indexedDb }] = await Promise.all(
+    ['index', 'channel', 'persist'].map((entry) => import(from + '/' + entry + '.js')),
+  );
+  const persist = indexedDb(name, { delay: '1h', loadTimeout: '1h' });
+  const cache = new TTLCache({ staleIfError: '1h', persist, channel: broadcast(name) });
+  await cache.start();
+  return cache;
+};
+/** Resolves with the state and the value of a key, also if it is stale. */
+globalThis.stateOf = async (cache, key) => {
+  const entry = await cache.getEntry(key, { allowStale: true });
+  return entry ? entry.state + ' ' + entry.value : 'missing';
+};
+/** Resolves when \`to\` has received all that \`from\` has sent, and has stored its changes. */
+globalThis.heard = async (from, to) => {
+  await to.getOrSet('signal', () => 1);
+  await from.delete('signal');
+  await until(() => !to.sync.has('signal'));
+  await to.flush();
+};
 globalThis.until = async (holds) => {
   while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 5));
 };
@@ -42,6 +65,9 @@ const folder = await makeProject('persist-tabs', {
 `,
   'page.js': SCRIPT,
 });
+await mkdir(`${folder}/0.4.0`);
+const released = inRoot('packaging/releases/tidecache-0.4.0.tgz');
+await run('tar', ['-xzf', released, '-C', `${folder}/0.4.0`, '--strip-components=1']);
 const site = await serve(folder);
 const browser = await startChromium();
 after(async () => {
@@ -113,7 +139,7 @@ test('a tab that opens before a removal is written hears of it', async () => {
   assert.deepEqual(found, [['other', 1]]);
 });
 
-test('a page that comes back from the back-forward cache forgets, and what is kept stays', async () => {
+test('a page that returns from the back-forward cache reads what is stored', async () => {
   const found = await inPage(async () => {
     const a = await tab('back');
     await a.set('k', 1);
@@ -121,10 +147,99 @@ test('a page that comes back from the back-forward cache forgets, and what is ke
     dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true }));
     const sizes = [a.size];
     await a.set('l', 2);
+    sizes.push(a.size);
     await a.close();
     return [sizes, await kept('back')];
   });
-  assert.deepEqual(found, [[0], { k: 1, l: 2 }]);
+  assert.deepEqual(found, [[0, 2], { k: 1, l: 2 }]);
+});
+
+test('a page that returns restores nothing that a failed write should have removed', async () => {
+  const found = await inPage(async () => {
+    const a = await tab('failed', '1h');
+    a.on('error', () => {});
+    await a.setMany({ deleted: 1, replaced: 1, stays: 1 });
+    await a.set('tagged', 1, { tags: ['t'] });
+    await a.flush();
+    IDBObjectStore.prototype.put = () => {
+      throw new DOMException('full', 'QuotaExceededError');
+    };
+    await Promise.all([a.delete('deleted'), a.set('replaced', 2), a.invalidateTags('t')]);
+    dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true }));
+    return a.items();
+  });
+  assert.deepEqual(found, [['stays', 1]]);
+});
+
+test('expire keeps the stored value, whichever tab has loaded or expires it', async () => {
+  const found = await inPage(async () => {
+    const load = async (cache, value) => {
+      const then = Date.now();
+      await until(() => Date.now() > then);
+      await cache.getOrSet('k', () => value);
+    };
+    const orders = {
+      'both have it': async (a, b) => [await load(b, 1), await b.flush(), await load(a, 2)],
+      'the other has a newer one': async (a, b) => [await load(a, 1), await load(b, 2)],
+      'only the other has it': (a, b) => load(b, 2),
+      twice: async (a) => [await load(a, 2), await a.flush(), await a.expire('k')],
+      'in both': async (a, b) => [await load(b, 2), await b.expire('k'), await heard(b, a)],
+    };
+    const found = {};
+    for (const [name, before] of Object.entries(orders)) {
+      const [a, b] = [await staleTab(name), await staleTab(name)];
+      await before(a, b);
+      await a.expire('k');
+      await heard(a, b);
+      const copy = await stateOf(b, 'k');
+      // A new tab also hears of the others' removals.
+      const c = await staleTab(name);
+      await heard(a, c);
+      await heard(b, c);
+      const stale = await stateOf(c, 'k');
+      await c.getOrSet('k', () => 3);
+      await c.flush();
+      found[name] = [copy, stale, (await kept(name)).k];
+    }
+    return found;
+  });
+  for (const [name, states] of Object.entries(found)) {
+    assert.deepEqual(states, ['missing', 'stale 2', 3], name);
+  }
+});
+
+test('expire brings back nothing that is removed in the same turn or by a listener', async () => {
+  const found = await inPage(async () => {
+    const [a, b] = [await staleTab('turn'), await staleTab('turn')];
+    for (const key of 'klm') await b.getOrSet(key, () => key);
+    await b.flush();
+    b.subscribe('k', () => b.sync.delete('m'));
+    await Promise.all([a.delete('k'), a.expire('k'), a.expire('l'), a.delete('l')]);
+    await heard(a, b);
+    await Promise.all([a.close(), b.close()]);
+    const c = await staleTab('turn');
+    return Promise.all(['k', 'l', 'm'].map((key) => stateOf(c, key)));
+  });
+  assert.deepEqual(found, ['missing', 'missing', 'missing']);
+});
+
+test('a tab of 0.4.0 drops its copy at an expire, and obeys a clear in the same turn', async () => {
+  const found = await inPage(async () => {
+    const [a, old] = [await staleTab('mixed'), await staleTab('mixed', '/0.4.0')];
+    for (const key of 'klm') await old.getOrSet(key, () => key);
+    await old.flush();
+    await a.expire('k');
+    await heard(a, old);
+    const states = [await stateOf(old, 'k'), await stateOf(old, 'l')];
+    await Promise.all([a.expire('l'), a.clear()]);
+    await heard(a, old);
+    states.push(await stateOf(old, 'l'), await stateOf(old, 'm'));
+    await a.getOrSet('k', () => 'new');
+    await old.expire('k');
+    await heard(old, a);
+    return [...states, await stateOf(a, 'k'), await kept('mixed')];
+  });
+  assert.deepEqual(found, ['missing', 'fresh l', 'missing', 'missing', 'missing', {}]);
 });
 
 test('what was removed while a tab was closed does not return', async () => {

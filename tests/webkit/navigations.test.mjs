@@ -10,8 +10,9 @@ import { openTab } from './lib/driver.mjs';
 
 const PAGE = `${GLOBALS}
 self.errors = [];
-self.cacheOf = (options = { delay: '1h' }) => {
-  const cache = new TTLCache({ persist: indexedDb('app', { loadTimeout: '1h', ...options }) });
+self.cacheOf = (options = { delay: '1h' }, channel) => {
+  const persist = indexedDb('app', { loadTimeout: '1h', ...options });
+  const cache = new TTLCache({ persist, channel });
   cache.on('error', ({ error }) => errors.push(error.message));
   return cache;
 };
@@ -30,6 +31,7 @@ self.holdWrite = () => new Promise((resolve) => {
 });
 // These come before the listeners of the package.
 addEventListener('pagehide', () => self.atPageHide?.());
+addEventListener('pageshow', () => (self.atPageShow = self.cache?.items().catch(String)));
 addEventListener('pageshow', () => setTimeout(() => fetch('/shown', { cache: 'reload' })));`;
 
 const WORKER = `import { createCache, NetworkFirst } from 'tidecache/http';
@@ -133,6 +135,49 @@ function persistTests() {
   });
 }
 
+/** What the next page does, and what the first page has after Back. */
+const MEANWHILE = [
+  ['nothing', () => {}, { user: 'ada', cart: 1 }],
+  ['a sign-out', () => cacheOf().clear(), {}],
+  ['a delete', () => cacheOf().delete('cart'), { user: 'ada' }],
+  [
+    'a sign-in of another user',
+    async () => {
+      const cache = cacheOf();
+      await Promise.all([cache.clear(), cache.set('user', 'alan'), cache.flush()]);
+    },
+    { user: 'alan' },
+  ],
+];
+
+/** The next page has no channel, because Chromium discards a frozen page that gets a message. */
+function returnTests(browser) {
+  for (const [what, meanwhile, wanted] of MEANWHILE) {
+    test(`channel: after Back a page has what is stored, with ${what} meanwhile`, async (t) => {
+      const { leave } = await visit(t);
+      await tab.evaluate(async () => {
+        globalThis.cache = cacheOf(undefined, broadcast('app'));
+        await cache.set('user', 'ada');
+        await cache.flush();
+      });
+      await leave(`cache.set('cart', 1); ${LINK}`);
+      await tab.evaluate(meanwhile);
+      await leave(BACK);
+      // Chromium may drop a page that is still writing, and load it again.
+      assert.ok(browser === 'Chromium' || (await tab.evaluate(() => 'cache' in globalThis)));
+      // This is what the page's own listener has seen, which was added before the package's.
+      const seen = await tab.evaluate(async () =>
+        atPageShow ? Object.fromEntries(await atPageShow) : kept(),
+      );
+      await tab.evaluate(() => globalThis.cache?.flush());
+      assert.deepEqual(
+        [seen, await stored(), await tab.evaluate(() => errors)],
+        [wanted, wanted, []],
+      );
+    });
+  }
+}
+
 function responseTests() {
   const url = '/data?cache-control=max-age=600';
   const get = async (url) => {
@@ -199,6 +244,7 @@ for (const browser of BROWSERS) {
     if (browser === 'Chromium') lastWriteTests();
     if (!longer([BROWSERS[0]], BROWSERS).includes(browser)) return;
     persistTests();
+    returnTests(browser);
     responseTests();
   });
 }

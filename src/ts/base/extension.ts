@@ -25,12 +25,26 @@ export interface SavedEntry<V = unknown> {
 }
 
 /** A change of a key, of all keys with a prefix, or of all entries with a tag. */
-export type ChangeKind = 'set' | 'delete' | 'clear' | 'tag';
+export type ChangeKind = 'set' | 'delete' | 'expire' | 'clear' | 'tag';
 
-/** A change in another cache, and its time in milliseconds since the epoch. */
+/**
+ * A change in another cache, and its time in milliseconds since the epoch. With `restore` this
+ * cache is emptied or filled from its store, so there is nothing to send or to persist.
+ */
 export interface RemoteChange {
-  readonly kind: ChangeKind;
+  readonly kind: ChangeKind | 'restore';
   readonly at: number;
+}
+
+/** What `persist` offers to `channel`. */
+export interface Persisted {
+  /** Starts to write the pending change of a key, because its entry is about to be dropped. */
+  save(path: Path): void;
+  /**
+   * Saves the unfinished writes before it returns, so that the cache may be emptied. Then reads the
+   * store again, and loads the entries that `select` returns. Never rejects.
+   */
+  reload(select: (entries: SavedEntry[]) => SavedEntry[]): Promise<void>;
 }
 
 /**
@@ -47,6 +61,8 @@ export interface ExtensionHost<V = unknown> {
    * reads it.
    */
   elsewhere?: RemoteChange | undefined;
+  /** Set by `persist` when it has started. */
+  persisted?: Persisted;
   /** Returns the current time in milliseconds since the epoch. */
   now(): number;
   /**
@@ -69,10 +85,13 @@ export interface ExtensionHost<V = unknown> {
   /**
    * Stores entries in the order of eviction, except those whose stale windows have ended. Returns
    * how many were stored; some may have been evicted again. If it throws, nothing has changed.
+   * During a `restore`, listeners are called later.
    */
   load(entries: readonly SavedEntry<V>[]): number;
   /** Removes a key, every key that begins with a prefix, or every entry with a tag. */
   drop(kind: ChangeKind, path: Path): void;
+  /** Empties the cache but not its store. Asynchronous calls wait until `refilled` resolves. */
+  restart(refilled?: Promise<void>): void;
   /** Adds a listener; returns a function that removes it. */
   tap(tap: ChangeListener): () => void;
   /**

@@ -233,6 +233,11 @@ export interface CacheEvents<V = unknown> {
   set: { readonly key: Key; readonly version: Version };
   /** An entry was removed or refused. */
   remove: { readonly key: Key; readonly value: V; readonly reason: RemovalReason };
+  /**
+   * A key was deleted or expired, or changed in another tab, whether or not it had an entry.
+   * Without a `key`, the cache or this namespace was cleared or closed.
+   */
+  invalidate: { readonly key?: Key };
   /** A load replaced an entry. */
   refresh: { readonly key: Key; readonly durationMs: number };
   /** A callback threw or rejected, or a load in the background failed; `cause` has the error. */

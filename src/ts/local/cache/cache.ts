@@ -107,7 +107,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
       if (this.#scope.namespace.prefix !== '') {
         throw wrongType('the cache is a namespace; give its root cache');
       }
-      return hostOf(await this.#root.ready());
+      return hostOf(this.#root, await this.#root.ready());
     };
     // For adapters: the TTL for an entry without a framework TTL; `undefined`: `defaultTtl`.
     const forEver = function (this: object): number | undefined {
@@ -751,7 +751,9 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   /** Returns the store if it can be created at once, and keeps it for further reads. */
   #openView(): StoreView<V> | undefined {
     const store = this.#root.atOnce();
-    return (this.#view = store && this.#scope.view(store));
+    const view = store && this.#scope.view(store);
+    // Extensions may load again, and then reads have to wait.
+    return this.#root.isExtended() ? view : (this.#view = view);
   }
 
   /** A read that has to wait for a hook or for the module. */

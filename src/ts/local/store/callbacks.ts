@@ -5,6 +5,7 @@
 
 import { setLastingTimer } from '../../base/clock.js';
 import { CacheError, describe, wrongType } from '../../base/errors.js';
+import type { ChangeKind } from '../../base/extension.js';
 import { needFunction, type Config } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
 import type { CacheEvents, Key, RemovalReason } from '../../base/types.js';
@@ -16,9 +17,10 @@ import type { Observer } from './observer.js';
 /** The limit on consecutive calls, so callbacks that trigger callbacks cannot block the program. */
 const CALLS_MAX = 1000;
 
-const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
+const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error', 'invalidate'] as const;
 type EventName = (typeof EVENTS)[number];
-type Payload = { readonly key?: Key; readonly error?: CacheError };
+/** `cleared` is the prefix of a `clear`, which concerns that namespace; `''`: all of them. */
+type Payload = { readonly key?: Key; readonly error?: CacheError; readonly cleared?: string };
 
 /** A listener for all events of a kind, or for those of keys that begin with `prefix`. */
 interface Listener {
@@ -30,6 +32,7 @@ interface Listener {
 interface Subscribed {
   add(key: string, listener: () => unknown): () => void;
   note(key: string | undefined): void;
+  noteRestored(): void;
   notify(): void;
 }
 
@@ -54,6 +57,8 @@ export class Callbacks<V> {
   #reportedReasons: Pick<ReadonlySet<RemovalReason>, 'has'> | undefined;
   readonly #config: Config<V>;
   readonly #listeners = new Map<EventName, Set<Listener>>();
+  /** Set while there are listeners for `invalidate`. */
+  #untap: (() => void) | undefined;
   #running = false;
   #loadLog: LogLimiter | undefined;
   readonly #warn = (error: unknown): void => {
@@ -200,9 +205,13 @@ export class Callbacks<V> {
   }
 
   #dispatch(event: EventName, payload: Payload, failed: (cause: unknown) => void): void {
-    const { key } = payload;
+    const { key, cleared } = payload;
     for (const { prefix, call } of this.#listeners.get(event) ?? []) {
-      if (key === undefined ? prefix === '' : key.startsWith(prefix)) {
+      if (cleared !== undefined) {
+        if (cleared === '' || cleared === prefix) {
+          this.#call(() => call({} as never), failed);
+        }
+      } else if (key === undefined ? prefix === '' : key.startsWith(prefix)) {
         const shown = key && (prefix === '' ? this.displayKey(key) : key.slice(prefix.length));
         const own = key === undefined ? payload : { ...payload, key: shown };
         this.#call(() => call(own as never), failed);
@@ -228,5 +237,13 @@ export class Callbacks<V> {
     this.#reportedReasons = has('remove') ? { has: () => true } : onEvicted && notifyOn;
     this.hasListeners = has('hit') || has('miss') || has('set');
     this.onListenersChange?.();
+    this.#untap?.();
+    this.#untap = has('invalidate') ? this.watches.tap(this.#invalidated.bind(this)) : undefined;
+  }
+
+  #invalidated(kind: ChangeKind, text: string): void {
+    if (kind !== 'set' && kind !== 'tag') {
+      this.queue.push(['invalidate', kind === 'clear' ? { cleared: text } : { key: text }]);
+    }
   }
 }

@@ -141,10 +141,10 @@ export class KeyWatches {
     }
   }
 
-  /** Notes that `key` was deleted, whether or not it was held. */
-  noteDelete(key: string): void {
+  /** Notes that `key` was deleted or expired, whether or not it was held. */
+  noteDelete(key: string, kind: 'delete' | 'expire' = 'delete'): void {
     this.noteInvalidated(key);
-    this.#notify('delete', key);
+    this.#notify(kind, key);
   }
 
   /** Notes that `key` was removed by a tag. Taps get the tag from {@link noteTags} instead. */

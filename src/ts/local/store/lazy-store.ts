@@ -1,6 +1,7 @@
 /**
  * Creates the store of a cache at its first use, because that compiles the WebAssembly module, and
- * starts and ends its extensions. Until these have loaded, calls wait and keep their order.
+ * starts and ends its extensions. Until these have loaded, calls wait and keep their order. They
+ * wait in the same way while a page that has returned from the back-forward cache loads again.
  */
 
 import { CacheError, named } from '../../base/errors.js';
@@ -30,6 +31,8 @@ async function afterWaitingCalls(): Promise<void> {
 export class LazyStore<V> {
   /** The store, from its creation until it is closed. */
   store: Store<V> | undefined;
+  /** The same, except while the extensions load again. Only `sync` may use the store then. */
+  loaded: Store<V> | undefined;
   closed = false;
   readonly config: Config<V>;
   readonly callbacks: Callbacks<V>;
@@ -51,7 +54,7 @@ export class LazyStore<V> {
       throw closedError();
     }
     if (this.store === undefined) {
-      if (this.#isExtended()) {
+      if (this.isExtended()) {
         throw new CacheError(
           'ERR_CACHE_UNSUPPORTED',
           'sync cannot be used until the cache is loaded; await cache.start() first',
@@ -69,11 +72,11 @@ export class LazyStore<V> {
    * asynchronously: then use {@link ready}.
    */
   atOnce(): Store<V> | undefined {
-    if (this.store !== undefined) {
-      return this.store;
+    if (this.loaded !== undefined) {
+      return this.loaded;
     }
     if (!this.closed) {
-      if (this.#isExtended()) {
+      if (this.isExtended()) {
         return undefined;
       }
       try {
@@ -91,8 +94,8 @@ export class LazyStore<V> {
    */
   async ready(): Promise<Store<V>> {
     if (!this.closed) {
-      if (this.#isExtended()) {
-        return this.store ?? (await (this.#starting ??= this.#extend()));
+      if (this.isExtended()) {
+        return this.loaded ?? (await (this.#starting ??= this.#extend()));
       }
       await this.#compileAsync();
     }
@@ -104,7 +107,7 @@ export class LazyStore<V> {
     try {
       await this.#compileAsync();
       const store = new Store(this.config, this.callbacks);
-      const host = hostOf(store as Store<unknown>);
+      const host = hostOf(this as LazyStore<unknown>, store as Store<unknown>);
       for (const extension of this.config.extensions) {
         await extension.start(host);
       }
@@ -122,12 +125,29 @@ export class LazyStore<V> {
     }
   }
 
-  #isExtended(): boolean {
+  /** Makes asynchronous calls wait for `refilled`, unless they are already waiting. */
+  pause(refilled: Promise<void>): void {
+    const store = this.loaded;
+    if (store !== undefined) {
+      this.loaded = undefined;
+      this.#starting = refilled.then(() => {
+        // Subscribers come first, so that their calls queue behind the calls that are waiting.
+        this.callbacks.subscriptions?.noteRestored();
+        this.callbacks.run();
+        this.#starting = undefined;
+        this.loaded = this.store;
+        return store;
+      });
+    }
+  }
+
+  /** Whether the cache has `persist` or `channel`. */
+  isExtended(): boolean {
     return this.config.extensions.length !== 0;
   }
 
   #publish(store: Store<V>): void {
-    this.store = store;
+    this.store = this.loaded = store;
     this.callbacks.observer?.start();
     if (this.#stopped) {
       store.table.stopSweeping();
@@ -188,7 +208,7 @@ export class LazyStore<V> {
   async #end(): Promise<void> {
     let { store } = this;
     this.callbacks.observer?.stop();
-    this.store = undefined;
+    this.store = this.loaded = undefined;
     if (this.#starting !== undefined) {
       store = await this.#starting.catch(() => undefined);
       await afterWaitingCalls();
@@ -210,15 +230,27 @@ export class LazyStore<V> {
 }
 
 /** Returns the interface of a store for extensions. */
-export function hostOf(store: Store<unknown>): ExtensionHost {
+export function hostOf(root: LazyStore<unknown>, store: Store<unknown>): ExtensionHost {
   const { callbacks, slots, table } = store;
   const find = (path: Path): number | undefined => slots.index.find(callbacks.keyOf(path));
-  return {
+  const host: ExtensionHost = {
     now: () => table.exactNow() - table.offset(),
     entries: (paths) =>
       savedEntries(store, paths?.flatMap((path) => find(path) ?? []) ?? table.created.keys()),
     mark: (path) => slots.markOf(find(path)),
-    load: (entries) => load(store, entries),
+    load(entries) {
+      const count = load(store, entries);
+      return host.elsewhere?.kind === 'restore' ? count : store.finish(count);
+    },
+    restart(refilled) {
+      if (refilled !== undefined) {
+        root.pause(refilled);
+      }
+      host.elsewhere = { kind: 'restore', at: 0 };
+      table.clear();
+      host.elsewhere = undefined;
+      callbacks.run();
+    },
     drop(kind, path) {
       const text = path.length === 1 ? path[0] : callbacks.namespaces?.keyOf(path);
       if (text === undefined) {
@@ -227,6 +259,8 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
         store.invalidateTags([text]);
       } else if (kind !== 'clear') {
         store.discard(text, 'invalidated');
+        // What a listener removes is a removal, even if it reacts to a `set` or an `expire`.
+        host.elsewhere &&= { kind: 'delete', at: Infinity };
         callbacks.run();
       } else {
         store.clearNamespace(text);
@@ -251,6 +285,7 @@ export function hostOf(store: Store<unknown>): ExtensionHost {
       callbacks.report(what, cause, path && callbacks.keyOf(path));
     },
   };
+  return host;
 }
 
 /** Returns the fresh and stale entries in the `wanted` slots, in the order of eviction. */
@@ -300,5 +335,5 @@ function load<V>(store: Store<V>, entries: readonly SavedEntry<V>[]): number {
       count++;
     }
   }
-  return store.finish(count);
+  return count;
 }

@@ -297,7 +297,7 @@ export class Store<V> implements SyncCache<V> {
   /** Ends the TTL of an entry, so that its stale windows begin. Returns whether it was fresh. */
   expire(key: string): boolean {
     const slot = this.table.findFresh(key);
-    this.table.watches.noteDelete(key);
+    this.table.watches.noteDelete(key, 'expire');
     if (slot !== undefined) {
       this.table.expire(slot);
     }

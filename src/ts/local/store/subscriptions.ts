@@ -68,6 +68,16 @@ export class Subscriptions<V> {
     }
   }
 
+  /** Notes that all entries were restored. Stale ones count as changes too. */
+  noteRestored(): void {
+    for (const one of this.#keys.values()) {
+      if (one.value === undefined && this.#root.store?.table.findHeld(one.key) !== undefined) {
+        one.until = -Infinity;
+        this.note(one.key);
+      }
+    }
+  }
+
   /** Calls the listeners of the keys that have changed. */
   notify(): void {
     const due = [...this.#due];

@@ -246,3 +246,45 @@ test('increment is heard', async () => {
   channel.deliverAll();
   assert.equal(await b.get('k'), undefined);
 });
+
+test('invalidate is emitted for removals and remote changes, even without an entry', async () => {
+  const channel = new ScheduledChannel();
+  const [a, b] = [1, 2].map(() => new TTLCache({ channel: joinBy(channel.join()) }));
+  for (const cache of [a, b]) await cache.start();
+  const [all, inner] = [[], []];
+  const stop = b.on('invalidate', (event) => all.push(event));
+  b.namespace('n').on('invalidate', (event) => inner.push(event));
+  await b.set('own', 1);
+  await b.delete('deleted');
+  await b.namespace('n').expire('expired');
+  await b.namespace('n').clear();
+  await b.namespace('m').clear();
+  await a.set('set', 1);
+  await a.clear();
+  channel.deliverAll();
+  stop();
+  await b.delete('unheard');
+  assert.deepEqual(all, [{ key: 'deleted' }, { key: 'n:expired' }, { key: 'set' }, {}]);
+  assert.deepEqual(inner, [{ key: 'expired' }, {}, {}]);
+});
+
+test('expire: a newcomer drops a fresh copy from before it, and keeps a stale one', async () => {
+  const clock = manualClock(1e12);
+  const channel = new ScheduledChannel();
+  const options = { clock, staleIfError: '1h' };
+  const a = new TTLCache({ ...options, channel: joinBy(channel.join()) });
+  await a.set('k', 'old');
+  const fresh = await dump(a);
+  clock.advance(10);
+  await a.expire('k');
+  const found = [];
+  for (const saved of [fresh, await dump(a)]) {
+    const persist = persistIn({ read: async () => saved, write: async () => {} });
+    const b = new TTLCache({ ...options, persist, channel: joinBy(channel.join()) });
+    await b.start();
+    channel.deliverAll();
+    found.push((await b.getEntry('k', { allowStale: true }))?.state);
+    await b.close();
+  }
+  assert.deepEqual(found, [undefined, 'stale']);
+});

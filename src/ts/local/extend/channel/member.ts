@@ -6,11 +6,13 @@ import {
   type ChangeKind,
   type Extension,
   type ExtensionHost,
+  type Path,
   type RemoteChange,
   type SavedEntry,
 } from '../../../base/extension.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
-import { isRemoved, noteRemoval, type Removals } from '../persist/removals.js';
+import { expiredAt, isRemoved, joinRemovals, noteRemoval } from '../persist/removals.js';
+import type { Removals } from '../persist/removals.js';
 import { readSnapshot, writeSnapshot } from '../persist/snapshot.js';
 import { readMessage, writeMessage, type Change, type Message, type State } from './messages.js';
 
@@ -27,10 +29,12 @@ const CHANGES_MAX = 1_000;
 /** Longest snapshot for a new cache, in bytes. */
 const STATE_BYTES_MAX = 16 << 20;
 
-/** The value of `elsewhere` for changes to this cache alone, so `persist` records no removals. */
+/** The value of `elsewhere` for entries that are copied from another cache. */
 const SET: RemoteChange = { kind: 'set', at: 0 };
 
-type Scope = Partial<Pick<typeof globalThis, 'addEventListener' | 'removeEventListener'>>;
+type Scope = Partial<
+  Pick<typeof globalThis, 'addEventListener' | 'removeEventListener' | 'document'>
+>;
 
 /**
  * One cache on a channel.
@@ -58,6 +62,14 @@ export class Member implements Extension {
   /** Called with the state that was requested from another cache. */
   #onState: ((message?: State) => void) | undefined;
   #offeredBy: number | undefined;
+  /** How often the page has returned from the back-forward cache. */
+  #returns = 0;
+  /** Set while the cache loads again after a return. */
+  #refilled: Promise<void> | undefined;
+  /** The changes since the return, named like removals. They win over the entries that are read. */
+  #overruled: Map<string, number> | undefined;
+  /** The removals that other caches have sent since the return. */
+  #pasts: Removals[] = [];
 
   /** `warmMs` is how long to wait for the state of another cache; 0: do not request it. */
   constructor(open: () => CacheChannel, warmMs: number) {
@@ -102,34 +114,62 @@ export class Member implements Extension {
       }
     });
     const removeTap = this.#host.tap((kind, path, isLoaded) => {
+      const { elsewhere } = this.#host;
+      const text = kind === 'tag' ? path[0]! : textOf(path);
+      if (elsewhere?.kind !== 'restore') {
+        this.#overrule(kind, text);
+      }
       // A load does not change the source data, so the copies in other caches stay valid.
-      if (!isLoaded) {
-        this.#note(kind, kind === 'tag' ? path[0]! : textOf(path));
+      if (!isLoaded && elsewhere === undefined) {
+        this.#note(kind, text);
       }
     });
-    // A page in the back-forward cache receives no messages, so it returns with an empty cache.
-    const onPageShow = (event: Event): void => {
-      const member = self.deref();
-      if (member !== undefined && (event as Partial<PageTransitionEvent>).persisted === true) {
-        member.#apply(SET, () => {
-          member.#host.drop('clear', ['']);
-        });
-      }
-    };
-    const scope = globalThis as Scope;
-    scope.addEventListener?.('pageshow', onPageShow);
+    const unwatch = watchReturn(self);
     this.#stopListening = () => {
       removeTap();
-      scope.removeEventListener?.('pageshow', onPageShow);
+      unwatch();
       this.#send();
       end();
     };
   }
 
-  #note(kind: ChangeKind, text: string): void {
-    if (this.#host.elsewhere !== undefined) {
-      return;
+  /** A page in the back-forward cache gets no messages, so it starts again as after a reload. */
+  onReturn(): void {
+    this.#returns++;
+    // A state that was requested before the page was left may be outdated.
+    this.#onState?.();
+    if (this.#host.persisted !== undefined || this.#warmMs > 0) {
+      this.#refilled ??= this.#refill();
     }
+    this.#host.restart(this.#refilled);
+  }
+
+  /** Loads what a new cache would load, except for the entries that are changed meanwhile. */
+  async #refill(): Promise<void> {
+    const overruled = (this.#overruled = new Map<string, number>());
+    // If the page was left again during a read, the result may be older than a sign-out.
+    for (let returns = 0; returns !== this.#returns;) {
+      returns = this.#returns;
+      const read = this.#host.persisted?.reload((entries) => {
+        const kept = entries.filter((entry) => !isRemoved(entry, overruled));
+        return returns === this.#returns ? this.#dropRemoved(kept, joinRemovals(this.#pasts)) : [];
+      });
+      // Other tabs answer with their removals, which they may not have stored yet.
+      this.#post({ type: 'hello', from: this.#self });
+      await read;
+      if (this.#warmMs > 0) {
+        await this.#warm();
+      }
+    }
+    this.#refilled = this.#overruled = undefined;
+    this.#pasts = [];
+  }
+
+  #overrule(kind: ChangeKind, text: string): void {
+    this.#overruled?.set((isOfKey(kind) ? 'delete' : kind) + text, Infinity);
+  }
+
+  #note(kind: ChangeKind, text: string): void {
     const version = this.#versions.next();
     this.#remember(kind, text, version);
     if (this.#unsent.size === 0) {
@@ -138,8 +178,10 @@ export class Member implements Extension {
         this.#send();
       });
     }
-    const isOfKey = kind === 'set' || kind === 'delete';
-    this.#unsent.set((isOfKey ? 'key' : kind) + text, { kind, version, text });
+    // An `expire` must not replace a `delete` of its key, nor be sent before an older change.
+    const name = (kind === 'set' || kind === 'delete' ? 'key' : kind) + text;
+    this.#unsent.delete(name);
+    this.#unsent.set(name, { kind, version, text });
   }
 
   #remember(kind: ChangeKind, text: string, version: number): void {
@@ -189,7 +231,10 @@ export class Member implements Extension {
         this.#post({ type: 'offer', from: this.#self, to: from });
       }
     } else if (message.type === 'past') {
-      this.#receiveRemovals(message.removals);
+      if (this.#overruled !== undefined) {
+        this.#pasts.push(message.removals);
+      }
+      this.#dropRemoved(this.#host.entries(), message.removals);
     } else if (message.to !== this.#self) {
       // The message is addressed to another cache.
     } else if (message.type === 'fetch') {
@@ -207,32 +252,52 @@ export class Member implements Extension {
 
   #receiveChange({ kind, version, text }: Change): void {
     const isPlausible = this.#versions.observe(version);
-    const isOfKey = kind === 'set' || kind === 'delete';
-    if (isOfKey && version < this.#versions.of(text)) {
+    if (isOfKey(kind) && version < this.#versions.of(text)) {
       return;
     }
-    this.#apply({ kind, at: momentOf(version) }, () => {
-      this.#host.drop(kind, kind === 'tag' ? [text] : pathOf(text));
-    });
+    // The host ignores a change in a namespace if it has none yet, but the store may have some.
+    this.#overrule(kind, text);
+    this.#drop(kind, kind === 'tag' ? [text] : pathOf(text), momentOf(version));
     // A version from a wrong clock must not make later changes look old.
     if (isPlausible) {
       this.#remember(kind, text, version);
     }
   }
 
-  #receiveRemovals(removals: Removals): void {
-    for (const entry of this.#host.entries()) {
+  /** Drops the entries that another cache has removed or expired, and returns the others. */
+  #dropRemoved(entries: SavedEntry[], removals: Removals): SavedEntry[] {
+    const now = this.#host.now();
+    return entries.filter((entry) => {
+      const { path, createdAt, expiresAt } = entry;
+      const at = expiredAt(entry, removals);
       if (isRemoved(entry, removals)) {
-        this.#apply({ kind: 'delete', at: entry.createdAt }, () => {
-          this.#host.drop('delete', entry.path);
-        });
+        this.#drop('delete', path, createdAt);
+      } else if (at >= createdAt && expiresAt > now) {
+        this.#drop('expire', path, at);
+      } else {
+        return true;
       }
+      return false;
+    });
+  }
+
+  /** Applies a change of another cache. */
+  #drop(kind: ChangeKind, path: Path, at: number): void {
+    const host = this.#host;
+    // An entry that was loaded while the `expire` was on its way is outdated too.
+    const [expired] = kind === 'expire' ? host.entries([path]) : [];
+    if (expired !== undefined) {
+      host.persisted?.save(path);
     }
+    this.#apply({ kind, at: Math.max(at, expired?.createdAt ?? at) }, () => {
+      host.drop(kind, path);
+    });
   }
 
   /** Waits for the entries of another cache. On failure this cache starts empty. */
   async #warm(): Promise<void> {
     const state = new Promise<State | undefined>((resolve) => (this.#onState = resolve));
+    this.#offeredBy = undefined;
     this.#post({ type: 'hello', from: this.#self });
     const message = await within(Math.min(this.#warmMs, DELAY_MAX_MS), state);
     this.#onState = undefined;
@@ -285,6 +350,43 @@ export class Member implements Extension {
       this.#host.elsewhere = undefined;
     }
   }
+}
+
+function isOfKey(kind: ChangeKind): boolean {
+  return kind !== 'clear' && kind !== 'tag';
+}
+
+/**
+ * Calls `onReturn` when the page returns from the back-forward cache. Returns a function to stop.
+ *
+ * The page's own listeners must not see the old entries. A listener for `pageshow` cannot get ahead
+ * of those, so the first event of the return counts, and is captured on its way to the document.
+ */
+function watchReturn(member: WeakRef<Member>): () => void {
+  const scope = globalThis as Scope;
+  const types = ['pagehide', 'resume', 'visibilitychange', 'pageshow'];
+  let phase: 'shown' | 'away' | 'returning' = 'shown';
+  const listener = ({ type, persisted }: Event & { readonly persisted?: boolean }): void => {
+    const isHiding = type === 'visibilitychange' && scope.document?.visibilityState === 'hidden';
+    const before = phase;
+    if (type === 'pagehide') {
+      phase = persisted === true ? 'away' : 'shown';
+    } else if (type === 'pageshow') {
+      phase = 'shown';
+      if (persisted === true && before !== 'returning') {
+        member.deref()?.onReturn();
+      }
+    } else if (before === 'away' && !isHiding) {
+      phase = 'returning';
+      member.deref()?.onReturn();
+    }
+  };
+  // workerd rejects `capture`.
+  const options = { capture: scope.document !== undefined };
+  types.forEach((type) => scope.addEventListener?.(type, listener, options));
+  return () => {
+    types.forEach((type) => scope.removeEventListener?.(type, listener, options));
+  };
 }
 
 /** Versions per millisecond. */

@@ -1,6 +1,10 @@
 /**
  * The messages between caches in binary form. Each is decoded completely before it is used, with
  * all lengths checked, because a sender may run another version or not be a cache at all.
+ *
+ * Older versions discard a whole message that has an unknown kind of change. So an `expire` is
+ * written as the same `set` twice, for which they drop their entry. No two changes of a cache have
+ * the same version otherwise.
  */
 
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
@@ -47,8 +51,11 @@ export function writeMessage(message: Message): Uint8Array {
   writer.u8(TYPES.indexOf(message.type));
   writer.f64(message.from);
   if (message.type === 'changes') {
-    writer.u32(message.changes.length);
-    for (const { kind, version, text } of message.changes) {
+    const changes = message.changes.flatMap((change) =>
+      change.kind === 'expire' ? Array<Change>(2).fill({ ...change, kind: 'set' }) : change,
+    );
+    writer.u32(changes.length);
+    for (const { kind, version, text } of changes) {
       writer.u8(KINDS.indexOf(kind));
       writer.f64(version);
       writer.text(text);
@@ -93,7 +100,7 @@ function readBody(reader: Reader, type: Message['type'], from: number): Message 
     case 'hello':
       return { type, from };
     case 'changes':
-      return { type, from, changes: reader.list(() => readChange(reader)) };
+      return { type, from, changes: withExpires(reader.list(() => readChange(reader))) };
     case 'past':
       return { type, from, removals: new Map(reader.list(() => [reader.text(), reader.f64()])) };
     case 'offer':
@@ -104,6 +111,21 @@ function readBody(reader: Reader, type: Message['type'], from: number): Message 
       return { type, from, to, snapshot, versions: reader.list(() => readVersion(reader)) };
     }
   }
+}
+
+/** Replaces each `set` that is listed twice by an `expire`. */
+function withExpires(listed: readonly Change[]): Change[] {
+  const changes: Change[] = [];
+  for (const change of listed) {
+    const last = changes.at(-1);
+    const isSame = last?.version === change.version && last.text === change.text;
+    if (isSame && last.kind === 'set' && change.kind === 'set') {
+      changes[changes.length - 1] = { ...change, kind: 'expire' };
+    } else {
+      changes.push(change);
+    }
+  }
+  return changes;
 }
 
 function readChange(reader: Reader): Change {

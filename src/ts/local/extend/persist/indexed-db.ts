@@ -8,14 +8,16 @@
  * Every version of the package joins parts by the same rule. For each key, the entry with the
  * highest `createdAt` wins (on a tie, the later part), unless another part records a removal at
  * that time or later. So `createdAt` in a part is a version. It is the time of the `set`, raised
- * above earlier writes if the clock has stood still or gone back.
+ * above earlier writes if the clock has stood still or gone back. An `expire` in any part ends the
+ * TTL of the versions up to its time, and keeps them for their stale windows.
  */
 
 import { beforePageHide, Database, resultOf } from '../../../base/database.js';
 import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
 import { within } from '../../../base/waiting.js';
-import { isRemoved, joinRemovals, recentRemovals, removedAt, type Removals } from './removals.js';
+import { expiredAt, isRemoved, joinRemovals, recentRemovals, removedAt } from './removals.js';
+import type { Removals } from './removals.js';
 import { isAlive, isTombstone, readSnapshot, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
 
@@ -294,6 +296,8 @@ class PartVersions {
       removals.forEach((at) => (this.#floor = Math.max(this.#floor, after(at))));
     }
     if (load(entries)) {
+      // The store may be read again after another tab has replaced an entry.
+      entries.forEach(({ path }) => this.#raised.delete(textOf(path)));
       raised.forEach((version, text) => this.#raised.set(text, version));
     }
   }
@@ -301,7 +305,7 @@ class PartVersions {
   /** Returns the part for a write, its highest version, and a callback for when it is stored. */
   make(batch: Batch): [part: Part, highest: number, onStored: () => void] {
     const { keys, remoteRemovals, removals: own } = batch.changes;
-    const floor = this.#floor;
+    const [floor, now] = [this.#floor, batch.now()];
     const raisedOwn = new Map([...own].map(([name, at]) => [name, Math.max(at, floor)]));
     const removals = joinRemovals([raisedOwn, remoteRemovals]);
     const times = new Map<string, number>();
@@ -318,6 +322,7 @@ class PartVersions {
             entry.createdAt,
             floor,
             isTombstone(entry) ? 0 : after(removedAt(entry, removals)),
+            entry.expiresAt > now ? after(expiredAt(entry, removals)) : 0,
           )
         : (this.#raised.get(text) ?? entry.createdAt);
       highest = Math.max(highest, version);
@@ -384,6 +389,7 @@ function join(
       joinRemovals(parts.flatMap((one) => (one === part ? [] : [one[1]]))),
     ]),
   );
+  const all = joinRemovals(parts.map(([, own]) => own));
   for (const part of parts) {
     try {
       for (const entry of readSnapshot(part[0], isCopied)) {
@@ -400,7 +406,7 @@ function join(
             text,
             isRemoved(entry, others.get(origin)!)
               ? { entry: tombstone(path, createdAt), time: undefined, origin, isUpdate }
-              : { entry: latest, time: part[2]?.get(text), origin, isUpdate },
+              : { entry: afterExpire(latest, all), time: part[2]?.get(text), origin, isUpdate },
           );
         }
       }
@@ -412,6 +418,12 @@ function join(
     }
   }
   return newest;
+}
+
+/** Returns an entry with the deadline that a later `expire` of its key has given it. */
+function afterExpire(entry: SavedEntry, removals: Removals): SavedEntry {
+  const at = expiredAt(entry, removals);
+  return at >= entry.createdAt && at < entry.expiresAt ? { ...entry, expiresAt: at } : entry;
 }
 
 /** Returns the update of an entry, unless another tab has let the entry slide further. */

@@ -22,7 +22,8 @@ export type { Duration } from '../../../base/types.js';
 export interface PersistentStore {
   /**
    * Resolves with the bytes of the last write, `undefined` if there was none. Called at the start,
-   * and before a last write of deadlines that have only slid.
+   * when a page with a `channel` returns from the back-forward cache, and before a last write of
+   * deadlines that have only slid.
    */
   read(): Promise<Uint8Array | undefined>;
   /** Resolves when the bytes are stored. The next call comes after this one has settled. */
@@ -83,6 +84,7 @@ export function persistIn(store: PersistentStore, options?: PersistOptions): Att
     throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
   }
   let known: string | undefined;
+  const isUnchanged = async (): Promise<boolean> => sumOf(await store.read()) === known;
   const target: Target = {
     writes: 'snapshots',
     async read(onEntries) {
@@ -92,10 +94,11 @@ export function persistIn(store: PersistentStore, options?: PersistOptions): Att
         known = sumOf(snapshot);
       }
     },
+    isUnchanged,
     async write(batch) {
       const snapshot = batch.snapshot();
       // A cache that has only read must not overwrite the data of another process.
-      if (batch.changes.isDue || sumOf(await store.read()) === known) {
+      if (batch.changes.isDue || (await isUnchanged())) {
         known = sumOf(snapshot);
         await store.write(snapshot);
       }

@@ -16,6 +16,8 @@
  *    of the package read. Other writes cost what has changed, amortised, except in `persistIn`.
  * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, and
  *    nothing over data of a newer version or another program.
+ * 6. When a page reads the store again, its own earlier changes count as older than that read. In
+ *    IndexedDB they are written first, so that they cannot undo a removal that the read finds.
  */
 
 import { setLastingTimer } from '../../../base/clock.js';
@@ -28,10 +30,12 @@ import {
   type Extension,
   type ExtensionHost,
   type Path,
+  type Persisted,
   type SavedEntry,
 } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
+import { isRemoved, joinRemovals } from './removals.js';
 import { isAlive, tombstone, writeSnapshot } from './snapshot.js';
 import { Changes, type Batch, type Target } from './target.js';
 
@@ -47,14 +51,14 @@ const FAILED = 'the cache cannot be persisted';
 type Failure = { readonly cause: unknown } | undefined;
 
 /** The extension for the option `persist`. */
-export class Persistence implements Extension {
+export class Persistence implements Extension, Persisted {
   readonly #target: Target;
   readonly #delayMs: number;
   /** The delay if no write has begun for `#delayMs`. */
   readonly #firstDelayMs: number;
   readonly #loadTimeoutMs: number;
   #host!: ExtensionHost;
-  /** Settles when a store that was too slow has answered, or after a second timeout. */
+  /** Set while writes have to wait for a read of the store. */
   #answered: Promise<void> | undefined;
   /** Why the store must not be overwritten. */
   #refusal: Failure;
@@ -100,24 +104,8 @@ export class Persistence implements Extension {
 
   async start(host: ExtensionHost): Promise<void> {
     this.#host = host;
-    const refuse = (cause: unknown): void => {
-      host.report(`${this.#target.path ?? 'persisted data'} cannot be loaded`, cause);
-    };
-    const loaded = this.#target
-      .read((entries) => this.#load(entries), refuse)
-      .catch((cause: unknown) => {
-        this.#noteRefusal(cause);
-        refuse(cause);
-      });
-    const limit = Math.min(this.#loadTimeoutMs, DELAY_MAX_MS);
-    await within(limit, loaded, () => {
-      refuse(this.#timeoutError());
-      this.#answered = within(limit, loaded).then(() => {
-        if (this.#pending.isDue) {
-          void this.#writeSoon();
-        }
-      });
-    });
+    await this.#readInTime((load, refuse) => this.#target.read(load, refuse));
+    host.persisted = this;
     const removeTap = host.tap((kind, path) => {
       this.#noteChange(kind, path);
     });
@@ -194,20 +182,94 @@ export class Persistence implements Extension {
     }
   }
 
+  save(path?: Path): void {
+    const changes = this.#pending;
+    const isChanged = path ? changes.keys.has(textOf(path)) : changes.isDue || changes.hasMore;
+    if (isChanged && this.#target.writes === 'parts') {
+      changes.isDue = true;
+      void this.#writeNow(true);
+    }
+  }
+
+  reload(select: (entries: SavedEntry[]) => SavedEntry[]): Promise<void> {
+    const target = this.#target;
+    const isShared = target.writes === 'parts';
+    this.save();
+    // A whole snapshot cannot be written from an empty cache, so its entries are kept for later.
+    const isUnsaved = !isShared && (this.#pending.isDue || this.#running.length > 0);
+    const unsaved = isUnsaved ? this.#host.entries() : undefined;
+    const done = this.#readInTime(async (load, refuse) => {
+      do {
+        await this.#written;
+      } while (this.#running.length > 0);
+      if (unsaved === undefined) {
+        // After a failed write the store still has the entries that were replaced or removed.
+        const { keys, removals, remoteRemovals } = this.#pending;
+        const removed = joinRemovals([removals, remoteRemovals]);
+        const isValid = (entry: SavedEntry): boolean =>
+          !isShared || !(keys.has(textOf(entry.path)) || isRemoved(entry, removed));
+        await target.read((entries) => load(select(entries.filter(isValid))), refuse);
+      } else if ((await target.isUnchanged?.()) !== false) {
+        load(select(unsaved));
+      }
+    });
+    if (!isShared) {
+      this.#holdWrites(done);
+    }
+    return done;
+  }
+
   #needsLastWrite(hasDeadlines: boolean): boolean {
     const hasWork = this.#pending.isDue || this.#running.length > 0 || this.#target.hasJournal;
     return (hasWork === true || hasDeadlines) && this.#refusal === undefined;
   }
 
-  /** Loads entries into the cache. Returns false, and loads none, if it is already in use. */
-  #load(entries: SavedEntry[]): boolean {
+  /** Loads what `read` finds within `loadTimeout`. Later, the cache is in use and loads nothing. */
+  async #readInTime(read: Target['read']): Promise<void> {
+    const refuse = (cause: unknown): void => {
+      this.#host.report(`${this.#target.path ?? 'persisted data'} cannot be loaded`, cause);
+    };
+    let isLate = false;
+    const load = (entries: SavedEntry[]): boolean => {
+      if (!isLate) {
+        this.#load(entries);
+      }
+      return !isLate;
+    };
+    const loaded = read(load, refuse).catch((cause: unknown) => {
+      this.#noteRefusal(cause);
+      refuse(cause);
+    });
+    const limit = Math.min(this.#loadTimeoutMs, DELAY_MAX_MS);
+    await within(limit, loaded, () => {
+      isLate = true;
+      refuse(this.#timeoutError());
+      this.#holdWrites(within(limit, loaded));
+    });
+  }
+
+  /** Starts no write until `answered` resolves, and then the write that is due. */
+  #holdWrites(answered: Promise<unknown>): void {
+    const held = (this.#answered = answered.then(() => {
+      if (this.#answered === held) {
+        this.#answered = undefined;
+        if (this.#pending.isDue) {
+          void this.#writeSoon();
+        }
+      }
+    }));
+  }
+
+  /** Loads entries into the cache. They displace no entry that `sync` has set during the read. */
+  #load(entries: SavedEntry[]): void {
     const host = this.#host;
-    if (this.#answered !== undefined) {
-      return false;
-    }
+    const newer = host.entries();
     try {
+      host.elsewhere = { kind: 'restore', at: 0 };
       host.load(entries);
+      host.load(newer.filter(({ path }) => !this.#isHeld(path)));
     } finally {
+      host.elsewhere = undefined;
       // Evicted or refused entries must be deleted from the store: tags cannot reach them there.
       const now = this.#host.now();
       for (const entry of entries) {
@@ -216,18 +278,17 @@ export class Persistence implements Extension {
         }
       }
     }
-    return true;
   }
 
   /** Notes a set or removal, before it takes effect. */
   #noteChange(kind: ChangeKind, path: Path): void {
     const { elsewhere } = this.#host;
-    if (elsewhere?.kind === 'set' && kind === 'clear') {
-      // Only this cache was cleared: persisted entries stay for others.
+    if (elsewhere?.kind === 'restore') {
       return;
     }
     const changes = this.#pending;
-    const isHeld = kind === 'delete' && this.#isHeld(path);
+    const isOfKey = kind === 'delete' || kind === 'expire';
+    const isHeld = isOfKey && this.#isHeld(path);
     changes.isDue = true;
     if (kind === 'clear') {
       changes.isCleared = true;
@@ -237,7 +298,7 @@ export class Persistence implements Extension {
       if (kind === 'set') {
         // If the key has an entry, `#noteEntry` has just recorded it, so it is not marked new.
         changes.of(path, true).isSet = true;
-      } else if (isHeld) {
+      } else if (isHeld && !this.#isExpiredElsewhere()) {
         changes.of(path);
       } else if (kind === 'clear' && path.length === 1 && elsewhere === undefined) {
         changes.keys.clear();
@@ -245,13 +306,14 @@ export class Persistence implements Extension {
       // After a `set` in another tab the persisted entry there is newer than the one removed here.
       if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
         const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
-        const name = kind + (kind === 'tag' ? path[0]! : textOf(path));
+        const text = kind === 'tag' ? path[0]! : textOf(path);
+        const name = (this.#isExpiredElsewhere() ? 'expire' : kind) + text;
         const at = Math.min(this.#host.now(), elsewhere?.at ?? Infinity);
         removals.set(name, Math.max(at, removals.get(name) ?? at));
       }
     }
     // If another cache removes a key that is not held, no write is needed for this alone.
-    if (elsewhere === undefined || kind !== 'delete' || isHeld || changes.hasManyRemote) {
+    if (elsewhere === undefined || !isOfKey || isHeld || changes.hasManyRemote) {
       this.#arm();
     }
   }
@@ -259,6 +321,9 @@ export class Persistence implements Extension {
   /** The listener of {@link ExtensionHost.follow}. */
   #follow(path: Path, createdAt: number, change: string | undefined): void {
     const changes = this.#pending;
+    if (this.#isExpiredElsewhere()) {
+      return;
+    }
     if (change === 'touched') {
       changes.isDue = true;
       this.#arm();
@@ -279,6 +344,11 @@ export class Persistence implements Extension {
     if (this.#tracksKeys()) {
       this.#pending.of(path, false, isSlid).createdAt = createdAt;
     }
+  }
+
+  /** Whether an entry is dropped because another tab has expired it. The stored entry stays. */
+  #isExpiredElsewhere(): boolean {
+    return this.#host.elsewhere?.kind === 'expire' && this.#target.writes === 'parts';
   }
 
   #tracksKeys(): boolean {
@@ -320,10 +390,10 @@ export class Persistence implements Extension {
   /** Resolves after a write that begins after this call, in a microtask at the earliest. */
   #writeSoon(): Promise<Failure> {
     return (this.#queued ??= (async () => {
-      await this.#answered;
       do {
+        await this.#answered;
         await this.#written;
-      } while (this.#running.length > 0);
+      } while (this.#running.length > 0 || this.#answered !== undefined);
       this.#queued = this.#queuedWithLimit = undefined;
       return (this.#written = this.#write());
     })());

@@ -7,7 +7,8 @@ import { textOf, type ChangeKind, type SavedEntry } from '../../../base/extensio
 
 /**
  * The time of the last removal of each key, prefix or tag, in milliseconds since the epoch. The
- * names are the kind and the text of the change.
+ * names are the kind and the text of the change. An `expire` is listed too, but it only ends the
+ * TTL of older entries. Versions before 0.5.0 ignore it.
  */
 export type Removals = ReadonlyMap<string, number>;
 
@@ -57,6 +58,11 @@ export function removedAt({ path, tags }: SavedEntry, removals: Removals): numbe
   const space = textOf([...path.slice(0, -1), '']);
   const ofKey = Math.max(at('clear', ''), at('clear', space), at('delete', textOf(path)));
   return tags.reduce((last, tag) => Math.max(last, at('tag', tag)), ofKey);
+}
+
+/** Returns when `expire` was last called for an entry's key, or `-Infinity`. */
+export function expiredAt({ path }: SavedEntry, removals: Removals): number {
+  return removals.get(`expire${textOf(path)}`) ?? -Infinity;
 }
 
 /** Merges the maps in `all`, keeping the latest time of each removal. */

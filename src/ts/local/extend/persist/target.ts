@@ -38,6 +38,8 @@ export interface Target {
    * comes after this one has settled, except for `parts` when the page is hidden.
    */
   write(batch: Batch): Promise<void>;
+  /** Resolves with false if the store no longer has what this cache read or wrote last. */
+  isUnchanged?(): Promise<boolean>;
   /** Releases what it holds, after the last write. */
   close?(): void;
 }
