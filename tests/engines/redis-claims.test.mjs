@@ -132,3 +132,12 @@ test("with 'load', the time of a claim that fails is not taken from the loader",
     ['loaded', ['ERR_CACHE_CONNECTION']],
   );
 });
+
+test('getOrSet stores a tagged value without a TTL', async (t) => {
+  const redis = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => redis.stop());
+  const cache = open(t, LIBRARIES.ioredis.single(redis.port));
+  await cache.getOrSet('k', () => 1, { ttl: Infinity, tags: ['t'], staleIfError: '1m' });
+  const { value, expiresAt } = await cache.getEntry('k');
+  assert.deepEqual([value, expiresAt], [1, Infinity]);
+});

@@ -207,3 +207,10 @@ test('callers join a running loader if the nodes are not asked by requests', asy
   await elapse(50);
   assert.deepEqual(await Promise.all([first, cache.getOrSet('k', load)]), [1, 1]);
 });
+
+test('invalidateTags keeps a running load from being stored', async (t) => {
+  const cache = await connect(t, [startNode(t, 'a')]);
+  const loader = () => cache.invalidateTags('t').then(() => 'outdated');
+  assert.equal(await cache.getOrSet('k', loader, { tags: ['t'] }), 'outdated');
+  assert.equal(await cache.get('k'), undefined);
+});

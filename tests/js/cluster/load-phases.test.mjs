@@ -1,16 +1,17 @@
 /** What callers get when something happens in one phase of a load, such as during its write. */
 import assert from 'node:assert/strict';
 
+import { until } from '../../lib/wait.mjs';
 import { test } from '../lib/outages.mjs';
 import { load } from '../lib/package.mjs';
-import { reservedEntry } from '../lib/reserved.mjs';
 import { loadSource } from '../lib/source.mjs';
 import { deferred } from '../lib/tools.mjs';
 import { slow } from '../lib/two-clients.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
 
+const { TTLCache } = await load();
 const { jsonCodec } = await load('tidecache/cluster');
-const { refreshKey } = await loadSource('cluster/client/settings.ts');
+const { LoaderRuns } = await loadSource('cluster/client/loader-runs.ts');
 
 const DOWN = new Error('down');
 const STALE = { ttl: 10, staleIfError: '1m' };
@@ -105,17 +106,110 @@ test('getOrSet loads once if an entry is invalidated between two of its calls', 
   }
 });
 
-test('getOrSet adds up the times of short loads for at most 1,024 keys', async ({
-  cluster,
+/** Calls `work` once for each of the first frames of a client, after which its network pauses. */
+async function atEachFrame(open, options, work) {
+  for (let frames = 0; frames < 12; frames++) {
+    const network = await open(options);
+    const pauseSoon = () => (network.pauseAt = network.frames + frames);
+    const resume = () => ((network.pauseAt = Infinity), network.resume());
+    await work({ cache: network.cache, key: `k${frames}`, pauseSoon, resume });
+  }
+}
+
+test("getOrSet with 'load' survives an outage in any phase of a refresh", async ({
+  open,
   other,
 }) => {
-  const hasNoteAfter = async (key, between) => {
-    await other.getOrSet(key, slow(15));
-    await other.getOrSetMany(between, () => ({}));
-    await other.getOrSet(key, slow(15));
+  await atEachFrame(open, {}, async ({ cache, key, pauseSoon }) => {
+    await other.set(key, 'old', { ...STALE, tags: ['t'] });
+    await elapse(20);
+    pauseSoon();
+    const calls = [0, 1500].map((ms) => elapse(ms).then(() => cache.getOrSet(key, () => 'new')));
+    assert.deepEqual(await Promise.all(calls), ['new', 'new'], key);
+  });
+});
+
+test("getOrSet with 'fail' serves a stale value in an outage only after reading it", async ({
+  open,
+  other,
+}) => {
+  const results = new Set();
+  await atEachFrame(open, { whenUnavailable: 'fail' }, async ({ cache, key, pauseSoon }) => {
+    await other.set(key, 'old', { ...STALE, tags: ['t'] });
+    await elapse(20);
+    pauseSoon();
+    results.add(await cache.getOrSet(key, slow(1, DOWN)).catch(({ code }) => code));
+  });
+  assert.deepEqual([...results], ['ERR_CACHE_QUORUM', 'old']);
+});
+
+test("consistency 'one' gets a value that is stored between its read and its claim", async ({
+  open,
+  other,
+}) => {
+  const results = new Set();
+  await atEachFrame(open, { consistency: 'one' }, async ({ cache, key, pauseSoon, resume }) => {
+    pauseSoon();
+    const call = cache.getOrSet(key, slow(5, 'loaded'));
+    await elapse(1).then(() => other.set(key, 'set'));
+    resume();
+    results.add(await call);
+    assert.equal(await other.get(key), 'set');
+  });
+  assert.deepEqual([...results], ['set', 'loaded']);
+});
+
+test("staleIfError answers a waiter whenever another client's refresh fails", async ({
+  open,
+  other,
+}) => {
+  await atEachFrame(open, {}, async ({ cache, key, pauseSoon, resume }) => {
+    await other.set(key, 'old', STALE);
+    await elapse(20);
+    const calls = [other.getOrSet(key, slow(200, DOWN))];
     await elapse(1);
-    return (await reservedEntry(cluster, refreshKey('', 'e', { key }).key)) !== undefined;
-  };
-  const keys = Array.from({ length: 1024 }, (_, at) => `other ${at}`);
-  assert.deepEqual([await hasNoteAfter('a', []), await hasNoteAfter('b', keys)], [true, false]);
+    calls.push(cache.getOrSet(key, slow(1, DOWN)));
+    await elapse(1).then(pauseSoon);
+    await calls[0].then(resume);
+    assert.deepEqual(await Promise.all(calls), ['old', 'old'], key);
+  });
+});
+
+test('staleWhileRevalidate replaces a refresh whose entry has been overwritten', async ({
+  open,
+  other,
+}) => {
+  const { cache } = await open();
+  const how = { ttl: 10, staleWhileRevalidate: '1m' };
+  for (const [stale, loader] of [
+    ['first', slow(1000, 'outdated')],
+    ['second', () => 'new'],
+  ]) {
+    await other.set('k', stale, how);
+    await elapse(20);
+    assert.equal(await cache.getOrSet('k', loader, { ...how, ttl: '1m' }), stale);
+    await elapse(1);
+  }
+  await elapse(1000);
+  assert.equal(await other.get('k'), 'new');
+});
+
+test('refreshAhead uses no near copy of an entry whose age is unknown', async ({ open }) => {
+  const { cache } = await open({ near: new TTLCache(), consistency: 'one' });
+  await cache.set('k', 1);
+  await until('it has a copy', () => cache.get('k').then(() => cache.getStats().nearHits > 0));
+  cache.resetStats();
+  assert.equal(await cache.getOrSet('k', assert.fail, { refreshAhead: 0.9 }), 1);
+  assert.equal(cache.getStats().nearHits, 0);
+});
+
+test('getOrSet remembers loads that stored nothing for at most 1,024 keys', () => {
+  const runs = new LoaderRuns({}, {});
+  assert.deepEqual([runs.recordLoad('a', 15), runs.recordLoad('a', 15)], [false, true]);
+  for (let key = 0; key <= 1024; key++) {
+    runs.recordLoad(`${key}`, 15);
+    runs.recordUnstored(`${key}`, []);
+  }
+  assert.equal(runs.recordLoad('0', 15), false);
+  assert.deepEqual([runs.unstored.size, runs.unstored.has('0')], [1024, false]);
 });
