@@ -17,6 +17,20 @@ const PRIVATE = { 'cache-control': 'private' };
 /** Above the number of connections. More runs of a cached handler show that nothing hits. */
 const RUNS_MAX = 100;
 
+/** The CPU time of the slow route's handler, in microseconds. */
+const WORK_US = 5_000;
+
+/** Computes for `WORK_US`, as rendering a page does. Other processes do not shorten that. */
+function render(items) {
+  const began = process.cpuUsage();
+  for (let used = 0; used < WORK_US;) {
+    for (let round = 0; round < 10; round++) JSON.stringify(items);
+    const { user, system } = process.cpuUsage(began);
+    used = user + system;
+  }
+  return items;
+}
+
 let runs = 0;
 const stored = () => (who !== 'no cache' && ++runs > RUNS_MAX ? process.exit(1) : ITEMS);
 
@@ -32,6 +46,7 @@ const START = {
   async Express() {
     const [app, cached] = [require('express')(), await cacheFor('express.js')];
     app.get('/stored', ...cached, (_, response) => response.set(STORED).json(stored()));
+    app.get('/slow', ...cached, (_, response) => response.set(STORED).json(render(stored())));
     app.get('/plain', ...cached, (_, response) => response.set(PRIVATE).json(ITEMS));
     return app.listen(0, '127.0.0.1');
   },
@@ -39,6 +54,7 @@ const START = {
   async Hono() {
     const [app, cached] = [new (require('hono').Hono)(), await cacheFor('hono.js')];
     app.get('/stored', ...cached, (context) => context.json(stored(), 200, STORED));
+    app.get('/slow', ...cached, (context) => context.json(render(stored()), 200, STORED));
     app.get('/plain', ...cached, (context) => context.json(ITEMS, 200, PRIVATE));
     return require('@hono/node-server').serve({ fetch: app.fetch, hostname: '127.0.0.1', port: 0 });
   },
@@ -46,6 +62,7 @@ const START = {
   async Fastify() {
     const [app, preHandler] = [require('fastify')(), await cacheFor('fastify.js')];
     app.get('/stored', { preHandler }, async (_, reply) => (reply.headers(STORED), stored()));
+    app.get('/slow', { preHandler }, async (_, reply) => (reply.headers(STORED), render(stored())));
     app.get('/plain', { preHandler }, async (_, reply) => (reply.headers(PRIVATE), ITEMS));
     await app.listen({ host: '127.0.0.1', port: 0 });
     return app.server;

@@ -8,11 +8,14 @@ const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 1
 A ratio is the time with routeCache divided by that of the other in the same round.`;
 
 const [NONE, PEER, OURS] = ['no cache', 'apicache', 'routeCache'];
+/** The build of `--before`. */
+const EARLIER = 'earlier build';
 const REQUESTS = 1_000;
 
 let urls = 0;
 const CASES = [
   { name: 'hit', target: () => '/stored', isHit: true },
+  { name: 'hit, handler of 5 ms', target: () => '/slow', isHit: true, requests: 400 },
   { name: 'not stored', target: () => '/plain' },
   { name: 'not stored, new URL, browser', target: () => `/plain?${urls++}`, headers: BROWSER },
 ];
@@ -21,17 +24,27 @@ const CASES = [
 export async function runRoutes(options) {
   const versions = versionsOf(['express', 'apicache', 'hono', '@hono/node-server', 'fastify']);
   const cells = [];
+  const earlier = options.before ? [EARLIER] : [];
   for (const framework of ['Express', 'Hono', 'Fastify']) {
     const cellOf = (one) => ({
-      ...one,
       requests: REQUESTS,
+      ...one,
       name: `${framework}: ${one.name}`,
       // apicache is for Express, and stores private responses too.
-      contestants: framework === 'Express' && one.isHit ? [NONE, PEER, OURS] : [NONE, OURS],
+      contestants: [
+        NONE,
+        ...(framework === 'Express' && one.isHit ? [PEER] : []),
+        ...earlier,
+        OURS,
+      ],
     });
     const own = chosen(CASES.map(cellOf), options);
     const servers = [...new Set(own.flatMap(({ contestants }) => contestants))].map((who) => {
-      const parameters = { framework, who, folder: options.folder };
+      const parameters = {
+        framework,
+        who,
+        folder: who === EARLIER ? options.before : options.folder,
+      };
       return new Server(who, process.execPath, parameters, 'routes-server.mjs');
     });
     const results = await measure(own, servers, options);
@@ -40,13 +53,15 @@ export async function runRoutes(options) {
     );
   }
   printHead('routes', ABOUT);
+  const others = [NONE, PEER, ...earlier];
   const rows = cells.map(({ name, contestants, rounds }) => {
     const ifIn = (make) => (who) => (contestants.includes(who) ? make(who) : '');
     const ratioTo = (who) => compare(rounds, who, OURS, 'cpuNs')?.median.toFixed(2) ?? '';
     const timeOf = (who) => figureOf(rounds, who, 'cpuNs', 1e3);
-    return [name, ...[NONE, PEER, OURS].map(ifIn(timeOf)), ...[NONE, PEER].map(ifIn(ratioTo))];
+    return [name, ...[...others, OURS].map(ifIn(timeOf)), ...others.map(ifIn(ratioTo))];
   });
-  const heads = ['µs of CPU', NONE, PEER, OURS, `ratio to ${NONE}`, `to ${PEER}`];
+  const ratios = others.map((who, at) => `${at === 0 ? 'ratio ' : ''}to ${who}`);
+  const heads = ['µs of CPU', ...others, OURS, ...ratios];
   const rounds = cells.map((cell) => cell.rounds);
   return { tables: [printTable(heads, rows)], cases: casesOf(cells, rounds), versions };
 }
