@@ -77,6 +77,9 @@ test('wrong arguments are refused at once', () => {
     for (const options of [{ ttl: 0 }, { ttl: 'soon' }, { tags: 'a' }, { tag: [] }, 60]) {
       assert.throws(() => routeCache(new TTLCache(), options), { code });
     }
+    for (const options of [{ isAnonymous: true }, { varyBy: ['page'] }]) {
+      assert.throws(() => routeCache(new TTLCache(), options), { code, message: /a function/ });
+    }
   }
 });
 
@@ -243,6 +246,53 @@ test('Fastify: a request that skips the hook is neither answered nor stored', as
     [...bodies, await get('/a')],
     ['guest 1', 'ada 2', 'ada 3', 'guest 4', 'guest 1'],
   );
+});
+
+test('Fastify 4: routeCache and responseCache have hits, for each host and port', async () => {
+  const { createCache } = await load('tidecache/http');
+  for (const add of [
+    (app) => app.addHook('preHandler', forFastify.routeCache(new TTLCache())),
+    (app) => app.register(forFastify.responseCache, { cache: createCache({ storage: 'memory' }) }),
+  ]) {
+    const app = need('fastify4')();
+    let [runs, bodies] = [0, ''];
+    await add(app);
+    app.get('/', async (_, reply) => (reply.headers(PUBLIC), ++runs));
+    for (const host of ['a.test', 'a.test:81', 'a.test', 'a.test:81']) {
+      bodies += (await app.inject({ url: '/', headers: { host } })).body;
+    }
+    assert.equal(bodies, '1212');
+  }
+});
+
+test('Hono: a wrapper with its own next turns the cache off, unlike hono/combine', async () => {
+  const { every, except, some } = await load('hono/combine');
+  for (const [wrap, second] of [
+    [(cached) => (context, next) => cached(context, async () => void (await next())), '2'],
+    [(cached) => except('/admin', cached), '1'],
+    [every, '1'],
+    [some, '1'],
+  ]) {
+    let runs = 0;
+    const cached = wrap(forHono.routeCache(new TTLCache(), { ttl: '1m' }));
+    const app = new Hono().get('/', cached, (context) => context.text(`${++runs}`));
+    const get = async () => (await app.request('/')).text();
+    assert.deepEqual([await get(), await get()], ['1', second]);
+  }
+});
+
+test('Hono: a nonce that etag() drops from its 304 still rules storing out', async () => {
+  const cache = new TTLCache();
+  const addNonce = async (context, next) => {
+    await next();
+    context.header('content-security-policy', "script-src 'nonce-a'");
+  };
+  const { etag } = await load('hono/etag');
+  const app = new Hono().use(etag(), addNonce, forHono.routeCache(cache, { ttl: '1m' }));
+  app.get('/', (context) => context.html('a', 200, { etag: '"a"' }));
+  const { status } = await app.request('/', { headers: { 'if-none-match': '"a"' } });
+  const { headers } = await app.request('/');
+  assert.deepEqual([status, headers.get('cache-status')], [304, null]);
 });
 
 test('Hono: a hit does not have the framing of a streamed response', async (t) => {

@@ -155,6 +155,8 @@ const SERVERS = {
 };
 
 for (const { reason, line, code } of await exampleModules('guides/routes.md')) {
+  // routes-guide.test.mjs has the others.
+  if (/koa|authentication/.test(reason)) continue;
   test(`the example of the guide that ${reason} caches a page under its tag`, async (t) => {
     const file = `routes-${line}.mjs`;
     const exported = `export { cache };\nexport const server = ${SERVERS[reason]};`;

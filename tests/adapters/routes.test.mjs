@@ -30,8 +30,8 @@ class Site {
   });
   #urls = 0;
 
-  async start(start, hasStack = true) {
-    const options = { ttl: '1m', tags: (url) => [`url:${url}`] };
+  async start(start, hasStack = true, more = {}) {
+    const options = { ttl: '1m', tags: (url) => [`url:${url}`], ...more };
     const handler = (request) => this.handler(request, ++this.runs);
     this.cache.on('error', () => {});
     this.cached = await start({ cache: this.cache, options, handler, hasStack });
@@ -94,9 +94,9 @@ function comparable({ status, fields, bytes, isHit }, other = { isHit }) {
   return { status, fields: all, body: bytes.toString('latin1') };
 }
 
-async function assertSame(site, headers, method) {
+async function assertSame(site, headers, method, query = '') {
   const [ours, theirs] = await Promise.all(
-    [site.cached, site.plain].map((app) => ask(app, site.url, headers(app), method)),
+    [site.cached, site.plain].map((app) => ask(app, site.url + query, headers(app), method)),
   );
   assert.deepEqual(comparable(ours), comparable(theirs, ours), site.url);
   return ours;
@@ -122,32 +122,43 @@ const PAGES = [
   [() => Promise.reject(new Error('no database')), false],
 ];
 
-function testComparison(site) {
-  test('members and guests get what they get without the cache', async () => {
-    const cookies = new Map();
-    site.serve(() => ({ fields: control('private'), body: '' }));
-    for (const app of [site.cached, site.plain]) {
-      const login = async (user) =>
-        (await ask(app, '/login', { 'x-login': user })).fields['set-cookie'][0].split(';')[0];
-      cookies.set(app, { ada: await login('ada'), bob: await login('bob') });
-    }
-    let ids = 0;
-    const visit = (user, more, method) => {
-      const own = { 'x-id': `${++ids}`, 'x-client': `${ids}`, ...more };
-      const cookie = (app) => user && { cookie: cookies.get(app)[user] };
-      return assertSame(site, (app) => ({ ...own, ...cookie(app) }), method);
+const OPTIONS = { isAnonymous: (user) => !user, varyBy: () => '' };
+
+/** With `isTracked`, each request has an analytics cookie and a click id. */
+async function compareVisits(site, isTracked) {
+  const cookies = new Map();
+  site.serve(() => ({ fields: control('private'), body: '' }));
+  for (const app of [site.cached, site.plain]) {
+    const login = async (user) =>
+      (await ask(app, '/login', { 'x-login': user })).fields['set-cookie'][0].split(';')[0];
+    cookies.set(app, { ada: await login('ada'), bob: await login('bob') });
+  }
+  let ids = 0;
+  const visit = (user, more, method) => {
+    const own = { 'x-id': `${++ids}`, 'x-client': `${ids}`, ...more };
+    const headers = (app) => {
+      const cookie = [isTracked && '_ga=1', cookies.get(app)[user]].filter(Boolean).join('; ');
+      return { ...own, ...(cookie && { cookie }) };
     };
-    const browser = { 'accept-encoding': 'gzip', origin: 'https://a.test' };
-    for (const [page, isStored] of PAGES) {
-      site.serve(async (request) => (await new Promise(setImmediate), page(request)));
-      await Promise.all([visit('ada'), visit(), visit('bob', browser), visit(undefined, browser)]);
-      await visit('bob');
-      await visit();
-      await visit();
-      assert.equal((await visit()).isHit, isStored, String(page));
-      await Promise.all([visit('ada', browser), visit(undefined, {}, 'HEAD')]);
-    }
-  });
+    return assertSame(site, headers, method, isTracked ? `?gclid=${ids}` : '');
+  };
+  const browser = { 'accept-encoding': 'gzip', origin: 'https://a.test' };
+  for (const [page, isStored] of PAGES) {
+    site.serve(async (request) => (await new Promise(setImmediate), page(request)));
+    await Promise.all([visit('ada'), visit(), visit('bob', browser), visit(undefined, browser)]);
+    await visit('bob');
+    await visit();
+    await visit();
+    assert.equal((await visit()).isHit, isStored, String(page));
+    await Promise.all([visit('ada', browser), visit(undefined, {}, 'HEAD')]);
+  }
+}
+
+function testComparison(site) {
+  test('members and guests get what they get without the cache', () => compareVisits(site, false));
+
+  test('isAnonymous and varyBy: tracked visitors get what they get without the cache', () =>
+    compareVisits(site.withOptions, true));
 
   test('a miss has the head and framing of the app, also without other middleware', async () => {
     for (const [page] of PAGES) {
@@ -347,15 +358,15 @@ function testJoining(site) {
     assert.equal(await site.bodies({}, {}), '3 3');
   });
 
-  test('if the first client leaves, another request takes its place', async () => {
+  test('if the first client leaves, those who waited run their own handlers', async () => {
     const end = serveHeld(site, () => ({ fields: PUBLIC }));
     const first = open(site.cached, site.url).on('error', () => {});
     await site.untilRuns(1);
-    const others = await site.join(A);
+    const others = await site.join(A, B);
     first.destroy();
-    assert.deepEqual(await bodiesOf(others), ['2a']);
+    assert.match((await bodiesOf(others)).join(), /^[23]a,[23]b$/);
     end.open();
-    assert.equal(await site.bodies({}), '2a');
+    await until('a new request has loaded', async () => (await site.ask()).isHit);
   });
 
   test('a handler that never ends holds others for ten seconds', async (t) => {
@@ -374,6 +385,7 @@ function testJoining(site) {
     assert.equal((await second).body, '2a');
     end.open();
     assert.equal((await first).body, '1');
+    assert.equal(await site.bodies({}), '1');
   });
 }
 
@@ -488,6 +500,7 @@ function testStale(site) {
 for (const [name, start] of Object.entries(ROUTE_APPS)) {
   const site = await new Site().start(start);
   site.bare = await new Site().start(start, false);
+  site.withOptions = await new Site().start(start, true, OPTIONS);
   describe(name, () => {
     [testComparison, testStoring, testJoining, testStreams, testStale].forEach((it) => it(site));
   });

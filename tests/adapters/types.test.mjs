@@ -13,6 +13,7 @@ import { Hono, type Context } from 'hono';
 import { Keyv, type KeyvStoreAdapter } from 'keyv';
 import { Keyv as Keyv6 } from 'keyv6';
 import type { CacheHandler } from 'next/dist/server/lib/cache-handlers/types.js';
+import fastify4 from 'fastify4';
 import { TTLCache } from 'tidecache';
 import { apolloCache } from 'tidecache/apollo';
 import { routeCache } from 'tidecache/express';
@@ -51,7 +52,13 @@ express().get(
 app.get('/:id', honoRoute(pages, { tags: (context) => [\`product:\${context.req.param('id')}\`] }), (context) =>
   context.text(context.req.param('id')),
 );
+app.use(honoRoute(pages, { isAnonymous: (context: Context) => !context.get('user') }));
+express().use(routeCache(pages, { isAnonymous: ({ query }) => !query.key, varyBy: (it) => it.path }));
 fastify().addHook('preHandler', fastifyRoute(pages));
+fastify().addHook('preHandler', fastifyRoute(pages, { varyBy: ({ host }) => host }));
+fastify4().addHook('preHandler', fastifyRoute(pages));
+fastify4().get('/', { preHandler: fastifyRoute(pages, { varyBy: (it) => it.url }) }, () => 'a');
+await fastify4().register(fastifyCache, { cache: http });
 fastify().get<{ Params: { id: string } }>(
   '/:id',
   { preHandler: fastifyRoute(pages, { tags: (request) => [request.params.id] }) },

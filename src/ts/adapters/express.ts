@@ -6,7 +6,7 @@
  * `writeHead` returns.
  */
 
-import { FieldMap } from './field-map.js';
+import { FieldMap, type NodeFields } from './field-map.js';
 import type { Head } from './own-fields.js';
 import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, type Page, type PageRequest } from './pages.js';
@@ -19,7 +19,7 @@ export interface NodeRequestLike {
   readonly socket: { readonly destroyed: boolean };
 }
 
-/** What `tags` may read of a request of Express, unless its parameter has another type. */
+/** What the options' functions may read of a request, unless their parameter has another type. */
 export interface ExpressRequestLike extends NodeRequestLike {
   readonly originalUrl: string;
   readonly path: string;
@@ -50,7 +50,11 @@ interface Request extends NodeRequestLike {
 
 type Method = 'writeHead' | 'write' | 'end';
 type Methods = Record<Method, (...given: unknown[]) => unknown>;
-type Response = NodeResponseLike & Methods & { statusMessage?: string; destroyed?: boolean };
+interface Response extends NodeResponseLike, Methods {
+  statusMessage?: string;
+  readonly destroyed?: boolean;
+  getHeader?(name: string): NodeFields[string];
+}
 
 /**
  * Returns a middleware that keeps the responses of a route in `cache`, and answers GET and HEAD
@@ -77,7 +81,7 @@ export function routeCache<R extends NodeRequestLike = ExpressRequestLike>(
   const pages = new PageCache(cache, options);
   return (request, given, next) => {
     const response = given as Response;
-    const asked = requestOf(request as Request);
+    const asked = requestOf(request as Request, response);
     const finding = pages.find(request as R, asked);
     if (finding === undefined) {
       next();
@@ -107,25 +111,32 @@ export function routeCache<R extends NodeRequestLike = ExpressRequestLike>(
   };
 }
 
-function requestOf(request: Request): PageRequest {
+function requestOf(request: Request, response: Response): PageRequest {
+  const controlSoFar = (): string =>
+    String(
+      (response.getHeader === undefined
+        ? response.getHeaders()['cache-control']
+        : response.getHeader('cache-control')) ?? '',
+    );
   const { method, headers, protocol } = request;
   const target = request.originalUrl ?? request.url;
   if (protocol === undefined) {
     const scheme = (request.socket as { encrypted?: boolean }).encrypted ? 'https' : 'http';
     const host = (headers['host'] ?? headers[':authority']) as string | undefined;
-    return { method, scheme, host, target, headers };
+    return { method, scheme, host, target, headers, controlSoFar };
   }
   // Only Express 4 has `param`. Its `host` is `hostname` with a warning.
   const host = typeof request.param === 'function' ? request.hostname : request.host;
-  return { method, scheme: protocol, host, target, headers };
+  return { method, scheme: protocol, host, target, headers, controlSoFar };
 }
 
 /** Lets a run see the response. */
 function watch(request: NodeRequestLike, response: Response, run: Run): void {
   const isGone = (): boolean => request.socket.destroyed || response.destroyed === true;
   if (response.headersSent || isGone()) {
-    run.abandon();
+    run.disconnect();
   } else if (run.isLoading || run.hasFallback) {
+    run.hideValidators(request.headers);
     new Recording(response, run, isGone).start();
   } else {
     response.writeHead = judging(response.writeHead, run);
@@ -171,7 +182,7 @@ class Recording {
       this.#response[method] = this.#call.bind(this, method);
     }
     this.#ownWriteHead = this.#response.writeHead;
-    this.#response.once('close', this.#run.abandon);
+    this.#response.once('close', this.#run.disconnect);
   }
 
   #call(method: Method, ...given: unknown[]): unknown {
@@ -229,7 +240,7 @@ class Recording {
     const [run, [chunk, encoding]] = [this.#run, given];
     if (this.#isGone()) {
       // The handler may cut its body short.
-      run.abandon();
+      run.disconnect();
     }
     if (run.isLoading && chunk && typeof chunk !== 'function') {
       const isEncoded = typeof chunk === 'string' && typeof encoding === 'string';

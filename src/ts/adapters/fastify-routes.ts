@@ -10,11 +10,13 @@ import {
   afterCall,
   headOf,
   hookOf,
+  hostOf,
   ignoringSend,
   isResponse,
   payloadOf,
   setHead,
   targetOf,
+  type AnyFastifyRequest,
   type FastifyReplyLike,
   type FastifyRequestLike,
   type NodeStream,
@@ -36,8 +38,10 @@ const ON_SEND = /* @__PURE__ */ Symbol('tidecache.onSend');
 const CACHES = /* @__PURE__ */ Symbol('tidecache.caches');
 type Request = FastifyRequestLike & {
   [ON_SEND]?: ((payload: unknown) => unknown) | undefined;
-  [CACHES]?: Pick<PageCache<FastifyRequestLike>, 'find'>[];
+  [CACHES]?: Pick<PageCache<object>, 'find'>[];
 };
+
+type Reply = FastifyReplyLike & { getHeader(name: string): NodeFields[string] };
 
 const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
   const work = request[ON_SEND];
@@ -66,15 +70,15 @@ const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
  * stored. If the cache fails, the handler runs.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: no cache, or a wrong option.
  */
-export function routeCache<R extends FastifyRequestLike = FastifyRequestLike>(
+export function routeCache<R extends AnyFastifyRequest = FastifyRequestLike>(
   cache: RouteStore,
   options?: RouteCacheOptions<R>,
-): (request: R, reply: FastifyReplyLike, done: () => void) => void {
+): (request: R | AnyFastifyRequest, reply: FastifyReplyLike, done: () => void) => void {
   const pages = new PageCache(cache, options);
   let key: symbol | undefined;
   return (request, _, done) => {
     // The added hook stays with the route, but a program may call this one for some requests only.
-    ((request as Request)[CACHES] ??= []).push(pages);
+    ((request as Partial<Request>)[CACHES] ??= []).push(pages);
     key ??= Object.getOwnPropertySymbols(request).find(
       (it) => it.description === 'fastify.context',
     );
@@ -97,8 +101,10 @@ function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): vo
     done();
     return;
   }
-  const { method, protocol: scheme, host, headers } = request;
-  const asked = { method, scheme, host, target: targetOf(request), headers };
+  const { method, protocol: scheme, headers } = request;
+  const controlSoFar = (): string => String((reply as Reply).getHeader('cache-control') ?? '');
+  const [host, target] = [hostOf(request), targetOf(request)];
+  const asked = { method, scheme, host, target, headers, controlSoFar };
   // Express middleware in Fastify gets `raw`.
   const finding = pages.find(request, asked, request.raw);
   if (finding === undefined) {
@@ -132,7 +138,7 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
   const raw = reply.raw as FastifyReplyLike['raw'] & { getHeaders?(): NodeFields };
   const { socket } = request.raw;
   if (isSent || socket.destroyed) {
-    run.abandon();
+    run.disconnect();
     return;
   }
   let made: HandlerResponse | undefined;
@@ -146,7 +152,8 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
     return;
   }
   const before = FieldMap.ofNode(reply.getHeaders());
-  raw.once('close', run.abandon);
+  run.hideValidators(request.raw.headers);
+  raw.once('close', run.disconnect);
   request[ON_SEND] = (payload) => {
     const head = headOf(reply, payload);
     if (run.isReplaceable(head.status)) {
@@ -164,7 +171,7 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
     // A handler whose client has left may cut its body short.
     const end = (): void => {
       if (socket.destroyed) {
-        run.abandon();
+        run.disconnect();
       }
       run.end();
     };

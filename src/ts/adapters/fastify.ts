@@ -50,6 +50,11 @@ export interface FastifyRequestLike {
   };
 }
 
+/** The same in any version of Fastify. Version 4 has no `host`. */
+export interface AnyFastifyRequest extends Omit<FastifyRequestLike, 'host'> {
+  readonly host?: string;
+}
+
 /** The part of a Fastify reply that the plugin uses. */
 export interface FastifyReplyLike {
   readonly statusCode: number;
@@ -64,11 +69,11 @@ export interface FastifyReplyLike {
 /** The part of a Fastify app that the plugin uses. */
 export interface FastifyLike {
   addHook(name: 'onRoute', hook: (route: { preHandler?: unknown }) => void): unknown;
-  addHook(name: 'onRequest', hook: (request: FastifyRequestLike) => Promise<unknown>): unknown;
+  addHook(name: 'onRequest', hook: (request: AnyFastifyRequest) => Promise<unknown>): unknown;
   addHook(
     name: 'onSend',
     hook: (
-      request: FastifyRequestLike,
+      request: AnyFastifyRequest,
       reply: FastifyReplyLike,
       payload: unknown,
     ) => Promise<unknown>,
@@ -265,7 +270,7 @@ class FastifyClient implements ClientRequest {
   send(own: Request): PromiseLike<unknown> {
     const headers: Record<string, string> = {};
     own.headers.forEach((value, name) => (headers[name] = value));
-    headers['host'] = this.request.host;
+    headers['host'] = hostOf(this.request);
     const url = targetOf(this.request);
     return this.#app.inject({ method: 'GET', url, headers, remoteAddress: this.#remoteAddress });
   }
@@ -539,6 +544,12 @@ function restore({ raw }: FastifyRequestLike, { run, conditions }: MissedRequest
   }
 }
 
+/** Returns the host with its port. Fastify 4 has it in `hostname`, which may be unset. */
+export function hostOf(request: FastifyRequestLike): string {
+  const given = request as { host?: string; hostname?: string };
+  return given.host ?? given.hostname ?? '';
+}
+
 /** Returns the path and query that the client has sent, before `rewriteUrl`. */
 export function targetOf(request: FastifyRequestLike): string {
   return (request as { originalUrl?: string }).originalUrl ?? request.url;
@@ -548,7 +559,7 @@ export function targetOf(request: FastifyRequestLike): string {
  * Returns the URL of a request. With `isExact`, `undefined` if normalising would change the path.
  */
 function urlOf(request: FastifyRequestLike, isExact = true): string | undefined {
-  const { protocol, host } = request;
+  const [{ protocol }, host] = [request, hostOf(request)];
   const target = targetOf(request);
   const whole = `${protocol}://${host}${target}`;
   if (host === valid.host && protocol === valid.protocol && PLAIN_TARGET.test(target)) {

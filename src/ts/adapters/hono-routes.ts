@@ -12,9 +12,9 @@ import {
 } from './hono.js';
 import type { HandlerResponse, Head } from './own-fields.js';
 import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
-import { headOfHit, isEventStream, type Page, type PageRequest } from './pages.js';
+import { headOfHit, isEventStream, VALIDATORS, type Page, type PageRequest } from './pages.js';
 
-/** What `tags` may read of a context, unless its parameter has another type. */
+/** What the options' functions may read of a context, unless their parameter has another type. */
 export interface HonoRouteContext extends HonoContext {
   readonly req: {
     readonly raw: Request;
@@ -63,31 +63,34 @@ export function routeCache<C extends HonoContext = HonoRouteContext>(
   const pages = new PageCache(cache, options);
   const outer: Outer = {};
   return async (context: Context, next) => {
-    const asked = requestOf(context);
+    let known: FieldMap | undefined;
+    const before = (): FieldMap => (known ??= FieldMap.of(context.body?.(null).headers));
+    const asked = requestOf(context, before);
     const finding = pages.find(context as C, asked);
     const found = finding && (await finding);
     if (found instanceof Run) {
-      await runHandler(context, next, found, outer);
+      await runHandler(context, next, found, before(), outer);
     } else if (found === undefined || context.finalized === true) {
       await next();
     } else {
-      serve(context, found, headOfHit(found, asked, fieldsOf(context)));
+      serve(context, found, headOfHit(found, asked, before()));
     }
   };
 }
 
-function requestOf({ req: { raw }, env }: Context): PageRequest {
-  const [, scheme = '', host, path = ''] = URL_PARTS.exec(raw.url) ?? [];
+/** `before` returns the fields that earlier middleware has set. */
+function requestOf(context: Context, before: () => FieldMap): PageRequest {
+  const { raw } = context.req;
+  const [, scheme = '', host, target = ''] = URL_PARTS.exec(raw.url) ?? [];
   const headers: Record<string, string | undefined> = { host };
   raw.headers.forEach((value, name) => (headers[name] = value));
   // `app.mount` removes its prefix. A request that the app sends to itself has the client's `env`.
-  const first = (env as { incoming?: { url?: string } } | undefined)?.incoming?.url ?? path;
-  const target = first === path ? path : `${first} ${path}`;
-  return { method: raw.method, scheme, host, target, headers };
+  const first = (context.env as { incoming?: { url?: string } } | undefined)?.incoming?.url;
+  const outerTarget = first === target ? undefined : first;
+  const controlSoFar = (): string =>
+    [before().get('cache-control'), outgoingOf(context)?.getHeader?.('cache-control')].join('');
+  return { method: raw.method, scheme, host, target, outerTarget, headers, controlSoFar };
 }
-
-/** Returns the fields that were set so far. */
-const fieldsOf = (context: Context): FieldMap => FieldMap.of(context.body?.(null).headers);
 
 function serve(context: Context, { body, kind }: Page, { status, headers }: Head): void {
   const isEmpty = kind === 'none' || status === 204 || status === 304;
@@ -99,17 +102,19 @@ async function runHandler(
   context: Context,
   next: () => Promise<unknown>,
   run: Run,
+  before: FieldMap,
   outer: Outer,
 ): Promise<void> {
-  const before = run.isLoading || run.hasFallback ? fieldsOf(context) : undefined;
   const isAnswered = Boolean(context.finalized);
   if (run.isLoading) {
     watchClient(context, run);
   }
-  const result = await next().catch((error: unknown) => {
-    run.fail('has thrown');
-    throw error;
-  });
+  const result = await (run.isRefill ? withoutValidators(context, next) : next()).catch(
+    (error: unknown) => {
+      run.fail('has thrown');
+      throw error;
+    },
+  );
   // Without other middleware or a handler, `next` gives nothing.
   if (isAnswered || result !== context || context.finalized !== true || !canCopy(context.res)) {
     run.abandon();
@@ -120,21 +125,32 @@ async function runHandler(
     const page = await run.fallback(status);
     if (page !== undefined) {
       context.res.body?.cancel().catch(() => undefined);
-      serve(context, page, headOfHit(page, run.request, before!, status));
+      serve(context, page, headOfHit(page, run.request, before, status));
     }
   } else if (status >= 500) {
     run.judge(headOf(context.res));
   } else if (run.isLoading) {
-    record(
-      context,
-      run,
-      { status, headers: FieldMap.of(context.res.headers), before: before! },
-      outer,
-    );
+    record(context, run, { status, headers: FieldMap.of(context.res.headers), before }, outer);
   } else {
     whenFinal(context, () => {
       run.judge(sentHead(context));
     });
+  }
+}
+
+/** Calls `next` with a request that has no validators. Outer middleware does not see that one. */
+async function withoutValidators(context: Context, next: () => Promise<unknown>): Promise<unknown> {
+  const req: { raw: Request } = context.req;
+  const { raw } = req;
+  const headers = new Headers(raw.headers);
+  VALIDATORS.forEach((name) => {
+    headers.delete(name);
+  });
+  req.raw = new Request(raw, { headers });
+  try {
+    return await next();
+  } finally {
+    req.raw = raw;
   }
 }
 
@@ -143,17 +159,17 @@ function watchClient(context: Context, run: Run): void {
   const outgoing = outgoingOf(context) as
     { destroyed?: boolean; once?(event: 'close', listener: () => void): void } | undefined;
   if (outgoing?.once !== undefined) {
-    outgoing.once('close', run.abandon);
+    outgoing.once('close', run.disconnect);
   } else {
-    context.req.raw.signal.addEventListener('abort', run.abandon);
+    context.req.raw.signal.addEventListener('abort', run.disconnect);
   }
   if (outgoing?.destroyed ?? context.req.raw.signal.aborted) {
-    run.abandon();
+    run.disconnect();
   }
 }
 
 /**
- * Copies the body before outer middleware reads it, and passes it to the run when that has ended.
+ * Copies the body before outer middleware reads it, and completes the run when that has ended.
  * A copy costs more than a small handler, so none is made of a response that will not be stored.
  */
 function record(context: Context, run: Run, made: HandlerResponse, outer: Outer): void {
@@ -162,20 +178,21 @@ function record(context: Context, run: Run, made: HandlerResponse, outer: Outer)
   const isWanted = isAllowed || (outer.addsLifetime !== false && !isEventStream(made.headers));
   const copy =
     isWanted && !res.bodyUsed && res.body?.locked !== true ? res.clone().body : undefined;
+  // Reading starts now: `etag()` cancels the body, and waits until the copy has ended too.
+  const reading = copy === undefined ? undefined : read(copy, run).catch(run.abandon);
+  const headOfWhole = run.hasValidators ? watchFor304(context) : () => sentHead(context);
   whenFinal(context, () => {
     const isOwn = outgoingOf(context)?.headersSent !== true;
     const kind = copy === null ? 'none' : 'bytes';
-    run.judge(sentHead(context), isOwn ? Object.assign(made, { kind }) : undefined);
+    run.judge(headOfWhole(), isOwn ? Object.assign(made, { kind }) : undefined);
     if (!isAllowed) {
       outer.addsLifetime ||= run.isLoading;
     }
-    if (copy === undefined) {
+    if (reading === undefined) {
       run.abandon();
     } else {
-      const reading = read(copy, run).catch(run.abandon);
-      (outgoingOf(context) ? undefined : executionOf(context))?.waitUntil?.(
-        reading.then(() => run.done),
-      );
+      const storing = reading.then(() => (run.end(), run.done));
+      (outgoingOf(context) ? undefined : executionOf(context))?.waitUntil?.(storing);
     }
   });
 }
@@ -187,7 +204,38 @@ async function read(body: ReadableStream<Uint8Array> | null, run: Run): Promise<
   for (let part = await reader?.read(); part?.done === false; part = await reader!.read()) {
     run.add(part.value);
   }
-  run.end();
+}
+
+/**
+ * Returns a function like {@link sentHead}, for a request with validators. Outer middleware such as
+ * `etag()` has read them already. If it replaces a 200 with a 304, which drops cookies and most
+ * other fields, the function returns that 200 with the fields of both.
+ */
+function watchFor304(context: Context): () => Head {
+  const shared = Object.getPrototypeOf(context) as object;
+  let whole: FieldMap | undefined;
+  let isUnset = false;
+  Object.defineProperty(context, 'res', {
+    configurable: true,
+    get: (): unknown => Reflect.get(shared, 'res', context),
+    set(response: Response | undefined) {
+      if (!isUnset && context.res.status !== 304) {
+        whole = context.res.status === 200 ? FieldMap.of(context.res.headers) : undefined;
+      }
+      isUnset = response === undefined;
+      Reflect.set(shared, 'res', response, context);
+    },
+  });
+  return () => {
+    const sent = sentHead(context);
+    if (sent.status !== 304 || whole === undefined) {
+      return sent;
+    }
+    const { values, cookies } = sent.headers;
+    values.forEach((value, name) => whole!.values.set(name, value));
+    whole.cookies = [...whole.cookies, ...cookies];
+    return { status: 200, headers: whole };
+  };
 }
 
 /** Returns the head that the client gets, with the fields that were set on Node's response. */

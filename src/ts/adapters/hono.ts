@@ -61,6 +61,7 @@ interface NodeBindings {
   readonly outgoing?: {
     readonly headersSent: boolean;
     getHeaders?(): NodeFields;
+    getHeader?(name: string): NodeFields[string];
   };
 }
 

@@ -13,37 +13,52 @@
  *   stores its response, under a key that no earlier one reads.
  * - After a response that was not stored, this process starts and joins no load for its key, so
  *   that nobody waits in vain. Such requests only read, and watch for a response that is storable.
+ * - A 304 has no body to store. So the next load is a *refill*, which runs without validators.
+ * - If the client of a load disconnects, those who waited run their own handlers. Their clients
+ *   have less time left than that one, so a load that one of them took over would end likewise.
  */
 
+import { setTimer } from '../base/clock.js';
 import { IN_REQUEST, WRAP_HOST, type CommonCache, type WrapHost } from '../base/common-cache.js';
 import { describe, kindOf, wrongType } from '../base/errors.js';
-import { milliseconds } from '../base/inputs.js';
-import { readTags } from '../base/lifetime.js';
 import type { Loaded, LoaderContext } from '../base/load-types.js';
-import { checkNames } from '../base/options.js';
 import { isError } from '../base/platform.js';
-import type { Duration } from '../base/types.js';
-import { LogLimiter, say } from '../base/warning.js';
+import { LogLimiter, say, warnOnce } from '../base/warning.js';
 import { members } from '../http/rules/fields.js';
+import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
 import { hasNonce, isFailure, type HandlerResponse, type Head } from './own-fields.js';
+import { PageNotes } from './page-notes.js';
 import {
   BODY_BYTES_MAX,
   changesOf,
+  excludes,
   fits,
   hasCredentials,
-  keyOf,
+  isCacheable,
   readPage,
   termsOf,
+  VALIDATORS,
   variantKey,
   variantOf,
   varyOf,
+  warnOfCookies,
   writePage,
   type Page,
   type PageHead,
   type PageRequest,
-  type RequestFields,
   type Variant,
 } from './pages.js';
+import {
+  isStillAccepted,
+  readOptions,
+  visitOf,
+  type RouteCacheOptions,
+  type Rules,
+  type RulesOf,
+  type Visit,
+} from './route-options.js';
+
+export type { RouteCacheOptions };
 
 /** A `TTLCache`, a `DistributedCache`, or a namespace of one. Pages are `Uint8Array`s in it. */
 export interface RouteStore {
@@ -52,23 +67,12 @@ export interface RouteStore {
   delete(key: string): Promise<boolean>;
 }
 
-/** Options of `routeCache`. `R` is the framework's request, or the context of Hono. */
-export interface RouteCacheOptions<R> {
-  /** The tags of a request's page. The handler can add more in the header `Cache-Tag`. */
-  tags?: readonly string[] | ((request: R) => readonly string[]);
-  /**
-   * The lifetime of a 200 without `Cache-Control` and `Expires`. Such a page is stored for, and
-   * answers, only requests without `Cookie` and `Authorization`. @defaultValue it is not stored
-   */
-  ttl?: Duration;
-}
-
-/** How long a request waits for others at most. A handler that takes longer is not stored. */
+/** How long a request waits for others at most. */
 const WAIT_MS = 10_000;
 /** How many loads of others a request waits for. */
 const JOINS_MAX = 2;
-/** For how long, and for how many keys, a response that was not stored is remembered. */
-const [UNSTORED_MS, UNSTORED_MAX] = [10_000, 4096];
+/** For how long a request counts as new, and so may load after a client has disconnected. */
+const NEW_MS = 250;
 
 /** The property for {@link Passed}. It is global, since an app may load both ESM and CommonJS. */
 const PASSED = /* @__PURE__ */ Symbol.for('tidecache.passedRouteCache');
@@ -79,12 +83,18 @@ interface Passed {
   /** How many it had passed before. */
   readonly depth: number;
   /** Unset if the request could not be looked up. Then later ones lack its tags, and pass it on. */
-  visit?: Visit;
-  run?: Run;
+  rules: Rules | undefined;
+  run: Run | undefined;
 }
 
-/** The result of a lookup: with `'again'` a load has brought nothing, with `'failed'` an error. */
-type Step = Run | Page | Variant | 'again' | 'failed';
+/**
+ * The result of a lookup. With `'again'` a load has brought nothing, with `'failed'` the request
+ * must not wait for another, and with `'late'` it has waited for too long.
+ */
+type Step = Run | Page | Variant | 'again' | 'failed' | 'late';
+
+/** The value of a load whose client has disconnected. */
+const LEFT = null;
 
 /** A loader may also return the variant of a stale page that it does not renew. */
 const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
@@ -92,21 +102,10 @@ const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
 /** The failure of a handler, for which the cache may serve a stale page. */
 class HandlerError extends Error {}
 
-/** A request while it is looked up. */
-interface Visit {
-  readonly method: string;
-  headers: RequestFields;
-  readonly tags: readonly string[];
-  readonly routeTtl: number | undefined;
-  /** The key of its URL, and then that of its variant. */
-  key: string;
-}
-
 /** The cache of one middleware. */
 export class PageCache<R extends object> {
   readonly #entries: PageEntries;
-  readonly #tagsOf: (request: R) => readonly string[];
-  readonly #ttl: number | undefined;
+  readonly #rulesOf: RulesOf<R>;
 
   constructor(cache: RouteStore, options: RouteCacheOptions<R> = {}) {
     if (typeof (cache as Partial<RouteStore> | undefined)?.getOrSetEntry !== 'function') {
@@ -115,12 +114,8 @@ export class PageCache<R extends object> {
           'with a TTLCache, a DistributedCache or a namespace',
       );
     }
-    checkNames(options, ['tags', 'ttl']);
-    const { tags = [], ttl } = options;
-    const fixed = typeof tags === 'function' ? [] : readTags(tags);
+    this.#rulesOf = readOptions(options);
     this.#entries = new PageEntries(cache as CommonCache);
-    this.#tagsOf = typeof tags === 'function' ? (request) => readTags(tags(request)) : () => fixed;
-    this.#ttl = ttl === undefined ? undefined : milliseconds(ttl, 'ttl');
   }
 
   /**
@@ -134,20 +129,17 @@ export class PageCache<R extends object> {
     owner: object = source,
   ): Promise<Page | Run | undefined> | undefined {
     const outer = (owner as Passing)[PASSED];
-    const passed: Passed = { depth: outer === undefined ? 0 : outer.depth + 1 };
+    const depth = outer === undefined ? 0 : outer.depth + 1;
+    const passed: Passed = { depth, rules: undefined, run: undefined };
     (owner as Passing)[PASSED] = passed;
     outer?.run?.leaveToInner();
-    const key = keyOf(request, passed.depth);
-    if (key === undefined || (outer !== undefined && outer.visit === undefined)) {
+    if (!isCacheable(request) || (outer !== undefined && outer.rules === undefined)) {
       return undefined;
     }
     try {
-      const own = this.#tagsOf(source);
-      const tags = outer === undefined ? own : [...new Set([...outer.visit!.tags, ...own])];
-      const { method, headers } = request;
-      const routeTtl = this.#ttl ?? outer?.visit!.routeTtl;
-      passed.visit = { method, headers, tags, routeTtl, key };
-      return this.#find(passed, passed.visit);
+      passed.rules = this.#rulesOf(source, request.headers, outer?.rules);
+      const visit = visitOf(request, passed.rules, depth);
+      return visit && this.#find(passed, visit);
     } catch (error) {
       this.#entries.report(error);
       return undefined;
@@ -156,29 +148,34 @@ export class PageCache<R extends object> {
 
   async #find(passed: Passed, visit: Visit): Promise<Page | Run | undefined> {
     const { method, headers, key } = visit;
+    const { notes } = this.#entries;
     const mayStore = method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
-    const deadline = Date.now() + WAIT_MS;
+    const began = Date.now();
     try {
-      for (let joins = mayStore ? 0 : JOINS_MAX, leftMs = WAIT_MS; ;) {
-        const mayLoad = joins < JOINS_MAX && leftMs > 0 && !this.#entries.isUnstored(visit);
-        const step = await (mayLoad ? this.#load(visit, leftMs) : this.#read(visit));
+      for (let joins = mayStore ? 0 : JOINS_MAX, waitedMs = 0, isLate = false; ;) {
+        const mayLoad = joins < JOINS_MAX && waitedMs < WAIT_MS && !notes.isUnstored(visit);
+        const step: Step = await (mayLoad ? this.#load(visit, began) : this.#read(visit, isLate));
         if (step instanceof Run) {
           return (passed.run = step);
         }
         if (typeof step === 'string') {
           joins += step === 'again' ? 1 : JOINS_MAX;
-        } else if ('body' in step && fits(step, headers)) {
-          this.#entries.noteStorable(visit);
+          isLate = step === 'late';
+        } else if ('body' in step && fits(step, visit)) {
+          notes.recordStorable(visit);
           return step;
-        } else if (visit.key !== key || (step.isForGuests && hasCredentials(headers))) {
+        } else if (excludes(step, visit)) {
+          // The run stores nothing, but warns if only a cookie has kept the page from its request.
+          return (passed.run = new Run(this.#entries, visit, undefined));
+        } else if (visit.key !== key) {
           return undefined;
-        } else if (fits(step, headers)) {
+        } else if (fits(step, visit)) {
           // It has joined a request for another variant, which did not renew this one.
           joins++;
         } else {
           visit.key = variantKey(key, step, headers);
         }
-        leftMs = deadline - Date.now();
+        waitedMs = Date.now() - began;
       }
     } catch (error) {
       this.#entries.report(error);
@@ -186,47 +183,57 @@ export class PageCache<R extends object> {
     }
   }
 
-  /** Looks a key up without waiting for a load, and without starting one. */
-  async #read(visit: Visit): Promise<Step> {
+  /** Looks a key up without a load. After too long a wait, `stale-if-error` applies. */
+  async #read(visit: Visit, isLate: boolean): Promise<Step> {
     const entry = await this.#entries.cache.getEntry(visit.key, { allowStale: true });
     const page = readPage(entry?.value);
-    return page !== undefined && (entry!.state === 'fresh' || !fits(page, visit.headers))
-      ? page
-      : new Run(this.#entries, visit, page);
+    const isAnswer =
+      page !== undefined &&
+      (entry!.state === 'fresh' || !fits(page, visit) || (isLate && replacesFailure(page)));
+    return isAnswer ? page : new Run(this.#entries, visit, page);
   }
 
   /** Looks a key up by `getOrSet`. Resolves with a run as soon as the cache calls the loader. */
-  #load(visit: Visit, timeout: number): Promise<Step> {
+  #load(visit: Visit, began: number): Promise<Step> {
     const entries = this.#entries;
     return new Promise((resolve, reject) => {
       let [isWaiting, isBackground] = [true, false];
       let run: Run | undefined;
+      let clearTimer: (() => void) | undefined;
+      const endWait = (next: () => Step | Promise<Step>): void => {
+        if (isWaiting) {
+          isWaiting = false;
+          clearTimer?.();
+          resolve(next());
+        }
+      };
       const loader = (context: LoaderContext<unknown>): unknown => {
         const stale = readPage(context.stale?.value);
-        if (!isWaiting || run !== undefined) {
+        if (!isWaiting) {
           return undefined;
         }
-        if (stale !== undefined && !fits(stale, visit.headers)) {
-          const { vary, variant, isForGuests } = stale;
-          return { vary, variant, isForGuests } satisfies Variant;
+        if (stale !== undefined && !fits(stale, visit)) {
+          const { vary, variant, isForGuests, fields } = stale;
+          return { vary, variant, isForGuests, fields } satisfies Variant;
+        }
+        // Processes would otherwise pass the lease among the requests that have waited longest.
+        if (entries.notes.wasLeft(visit) && Date.now() - began > NEW_MS) {
+          return LEFT;
         }
         isBackground = context.background;
         return new Promise((fulfil, fail) => {
-          run = new Run(entries, visit, stale, { context, fulfil, fail });
-          run.done = done;
-          resolve(run);
+          endWait(() => (run = new Run(entries, visit, stale, { context, fulfil, fail, done })));
         });
       };
       const settle = (next: () => Step | Promise<Step>): void => {
-        isWaiting = false;
-        if (run === undefined) {
-          resolve(next());
-        } else if (!isBackground) {
+        endWait(next);
+        if (!isBackground) {
           // No effect unless the timeout has ended the call.
-          run.fail(`has not finished within ${WAIT_MS} ms`);
+          run?.fail(`has not finished within ${LOAD_MS_MAX} ms`);
         }
       };
-      const options = { tags: visit.tags as string[], timeout, ttl: () => run?.ttl, shouldCache };
+      const tags = visit.rules.tags as string[];
+      const options = { tags, timeout: LOAD_MS_MAX, ttl: () => run?.ttl, shouldCache };
       (loader as { [IN_REQUEST]?: true })[IN_REQUEST] = true;
       const done = entries.cache.getOrSetEntry(visit.key, loader as never, options).then(
         (loaded) => {
@@ -235,11 +242,20 @@ export class PageCache<R extends object> {
         (error: unknown) => {
           const isLate = (error as { code?: unknown } | null)?.code === 'ERR_CACHE_LOAD_TIMEOUT';
           if (!(isLate || error instanceof HandlerError)) {
-            (run === undefined ? reject : entries.report)(error);
+            (isWaiting ? reject : entries.report)(error);
           }
           settle(() => 'failed');
         },
       );
+      // By then a local cache has answered or called the loader, so a hit needs no timer.
+      void Promise.resolve().then(() => {
+        if (isWaiting) {
+          const leftMs = Math.min(WAIT_MS, began + WAIT_MS - Date.now());
+          clearTimer = setTimer(() => {
+            endWait(() => 'late');
+          }, leftMs);
+        }
+      });
     });
   }
 
@@ -250,6 +266,9 @@ export class PageCache<R extends object> {
     if (status === 'hit' || status === 'stale') {
       // A damaged entry would keep every loader from running.
       return page ?? cache.delete(key).then(() => 'again');
+    }
+    if (value === LEFT) {
+      return 'failed';
     }
     if (page === undefined) {
       return 'vary' in Object(value) ? (value as Variant) : 'again';
@@ -267,8 +286,7 @@ class PageEntries {
   readonly maxTtl: number;
   /** Options that keep the defaults of a local cache from prolonging a page. */
   readonly fixedTtl: object;
-  /** A note is firm if the head of the next response cannot refute it, as for a large body. */
-  readonly #unstored = [0, 1].map(() => new Map<string, { until: number; isFirm: boolean }>());
+  readonly notes = new PageNotes();
   readonly #log = new LogLimiter();
 
   constructor(cache: CommonCache) {
@@ -276,26 +294,6 @@ class PageEntries {
     this.cache = cache;
     this.maxTtl = host?.maxTtl ?? Infinity;
     this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
-  }
-
-  /** Whether the last response for the key was not stored. Guests and members count separately. */
-  isUnstored(visit: Visit): boolean {
-    return (this.#notesOf(visit).get(visit.key)?.until ?? 0) > Date.now();
-  }
-
-  noteUnstored(visit: Visit, isFirm: boolean): void {
-    const notes = this.#notesOf(visit);
-    if (notes.size >= UNSTORED_MAX) {
-      notes.clear();
-    }
-    notes.set(visit.key, { until: Date.now() + UNSTORED_MS, isFirm });
-  }
-
-  noteStorable(visit: Visit): void {
-    const notes = this.#notesOf(visit);
-    if (notes.get(visit.key)?.isFirm === false) {
-      notes.delete(visit.key);
-    }
   }
 
   /** Logs a failure that no request gets, at most once a minute. */
@@ -306,28 +304,27 @@ class PageEntries {
       say('error', `tidecache: routeCache lets a request pass through: ${cause}${more}`);
     }
   };
-
-  #notesOf({ headers }: Visit): Map<string, { until: number; isFirm: boolean }> {
-    return this.#unstored[Number(hasCredentials(headers))]!;
-  }
 }
 
 /** The loader that waits for a run. */
 interface Load {
   readonly context: LoaderContext<unknown>;
-  readonly fulfil: (bytes: Uint8Array | undefined) => void;
+  readonly fulfil: (bytes: Uint8Array | typeof LEFT | undefined) => void;
   readonly fail: (error: HandlerError) => void;
+  readonly done: Promise<unknown>;
 }
 
 /**
  * A request whose handler runs. Its adapter calls {@link judge} with the head, and {@link add} and
- * {@link end} with the body, in any order; or {@link abandon} if the response is not completed.
+ * {@link end} with the body, in any order; or {@link abandon} or {@link disconnect} if that fails.
  */
 export class Run {
   /** The TTL of the page, once it is whole. */
   ttl: number | undefined;
   /** Resolves when the cache has stored the page, unless the run renews one in the background. */
-  done: Promise<unknown> | undefined;
+  readonly done: Promise<unknown> | undefined;
+  /** Whether the handler must not see the validators of the request. */
+  readonly isRefill: boolean;
   readonly #entries: PageEntries;
   readonly #visit: Visit;
   #stale: Page | undefined;
@@ -350,6 +347,13 @@ export class Run {
     this.#visit = visit;
     this.#stale = stale;
     this.#load = load;
+    this.done = load?.done;
+    this.isRefill = load !== undefined && entries.notes.takeRefill(visit) && this.hasValidators;
+  }
+
+  /** Whether the request may be answered with a 304. */
+  get hasValidators(): boolean {
+    return VALIDATORS.some((name) => this.#visit.headers[name] !== undefined);
   }
 
   /** The request as it came. */
@@ -375,6 +379,15 @@ export class Run {
     }
   }
 
+  /** For a refill, removes the validators from the fields of Node's request until the load ends. */
+  hideValidators(headers: Record<string, unknown>): void {
+    if (this.isRefill) {
+      const hidden = Object.entries(headers).filter(([name]) => VALIDATORS.includes(name));
+      hidden.forEach(([name]) => Reflect.deleteProperty(headers, name));
+      this.onEnd(() => Object.assign(headers, Object.fromEntries(hidden)));
+    }
+  }
+
   /** Ends the run, because its request has reached a further `routeCache`. */
   leaveToInner(): void {
     this.refuse(false);
@@ -383,7 +396,7 @@ export class Run {
 
   /** Whether a response with this head could be stored. */
   allows(head: Head): boolean {
-    return termsOf(this.#visit.headers, head, this.#visit.routeTtl) !== undefined;
+    return termsOf(this.#visit, head, this.#visit.rules.ttl) !== undefined;
   }
 
   /** Takes the head that the client gets, and the handler's response if that is known. */
@@ -393,27 +406,29 @@ export class Run {
     }
     this.#isJudged = true;
     const { status } = sent;
-    const { headers } = this.#visit;
-    const terms = termsOf(
-      headers,
-      status === 304 ? { ...sent, status: 200 } : sent,
-      this.#visit.routeTtl,
-    );
+    const [visit, { notes }] = [this.#visit, this.#entries];
+    const whole = status === 304 ? { ...sent, status: 200 } : sent;
+    const terms = termsOf(visit, whole, visit.rules.ttl);
     if (status >= 500) {
       this.fail(`has responded with status ${status}`);
     } else if (terms === undefined) {
-      this.refuse(false);
-    } else if (Date.now() - this.#began >= WAIT_MS) {
-      this.#entries.noteUnstored(this.#visit, false);
+      warnOfCookies(visit, whole, visit.rules.ttl);
+      this.refuse(false, status === 304);
+    } else if (Date.now() - this.#began >= LOAD_MS_MAX) {
+      notes.recordUnstored(visit, false, false);
       this.abandon();
-    } else if (status === 304 || this.#load === undefined) {
-      this.#entries.noteStorable(this.#visit);
+    } else if (status === 304) {
+      if (this.#confirmAnonymous()) {
+        notes.recordUnchanged(visit);
+      }
       this.abandon();
+    } else if (this.#load === undefined) {
+      notes.recordStorable(visit);
     } else if (made?.status !== status || hasNonce(made, sent)) {
       this.refuse(true);
     } else {
       const vary = varyOf(made, sent);
-      const [variant, fields] = [variantOf(vary, headers), changesOf(made)];
+      const [variant, fields] = [variantOf(vary, visit.headers), changesOf(made)];
       this.#head = { status, fields, kind: made.kind ?? 'bytes', vary, variant, ...terms };
       for (const head of [made, sent]) {
         this.#lateTags.push(...members(head.headers.get('cache-tag') ?? ''));
@@ -450,16 +465,24 @@ export class Run {
     this.#endLoad()?.fulfil(undefined);
   };
 
+  /** Ends the load because its client has left. Requests that wait run their own handlers. */
+  readonly disconnect = (): void => {
+    if (this.#load !== undefined) {
+      this.#entries.notes.recordLeft(this.#visit);
+      this.#endLoad()!.fulfil(LEFT);
+    }
+  };
+
   /** Ends the load with an error. Requests that wait get a stale page, or run their handlers. */
   fail(what: string): void {
     this.#endLoad()?.fail(new HandlerError(`the handler of a cached route ${what}`));
   }
 
   /** Ends the load because the response may not be stored, and removes the page that it renews. */
-  refuse(isFirm: boolean): void {
+  refuse(isFirm: boolean, is304 = false): void {
     const { key, headers } = this.#visit;
     this.#isJudged = true;
-    this.#entries.noteUnstored(this.#visit, isFirm);
+    this.#entries.notes.recordUnstored(this.#visit, isFirm, is304);
     if (this.#stale !== undefined && !hasCredentials(headers)) {
       this.#entries.cache.delete(key).catch(this.#entries.report);
     }
@@ -475,17 +498,35 @@ export class Run {
   async fallback(status: number): Promise<Page | undefined> {
     this.#isJudged = true;
     this.fail(`has responded with status ${status}`);
-    const { key, headers } = this.#visit;
     const { cache, report } = this.#entries;
-    const entry = await cache.getEntry(key, { allowStale: true }).catch(report);
+    const entry = await cache.getEntry(this.#visit.key, { allowStale: true }).catch(report);
     const page = readPage(entry?.value);
-    const isUsable = page && Date.now() < page.storedAt + page.ttl + page.ifError;
-    return isUsable && fits(page, headers) ? page : undefined;
+    return page && replacesFailure(page) && fits(page, this.#visit) ? page : undefined;
+  }
+
+  /** Asks `isAnonymous` again, since authentication may have run after the cache. */
+  #confirmAnonymous(): boolean {
+    try {
+      if (isStillAccepted(this.#visit)) {
+        return true;
+      }
+      warnOnce(
+        'isAnonymous of routeCache was true before a handler, and false after it. Run ' +
+          'authentication before routeCache, or signed-in users get the anonymous responses',
+      );
+    } catch (error) {
+      this.#entries.report(error);
+    }
+    return false;
   }
 
   #storeIfWhole(): void {
     const [head, load] = [this.#head, this.#load];
     if (head === undefined || load === undefined || !this.#isEnded) {
+      return;
+    }
+    if (!this.#confirmAnonymous()) {
+      this.abandon();
       return;
     }
     const chunks = this.#chunks.map((it) =>
@@ -496,7 +537,8 @@ export class Run {
       return;
     }
     this.#endLoad();
-    const tags = this.#lateTags.filter((tag) => !this.#visit.tags.includes(tag));
+    this.#entries.notes.recordStorable(this.#visit);
+    const tags = this.#lateTags.filter((tag) => !this.#visit.rules.tags.includes(tag));
     const bytes = writePage(
       { ...head, storedAt: Date.now(), hasLateTags: tags.length > 0 },
       chunks,
@@ -518,10 +560,16 @@ export class Run {
     const load = this.#load;
     this.#load = undefined;
     this.#chunks = [];
-    this.#onEnd?.();
+    if (load !== undefined) {
+      this.#onEnd?.();
+    }
     return load;
   }
 }
+
+/** Whether a page is within its `stale-if-error`. */
+const replacesFailure = ({ storedAt, ttl, ifError }: Page): boolean =>
+  Date.now() < storedAt + ttl + ifError;
 
 function copyOf(chunk: ArrayBufferView): Uint8Array {
   return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();

@@ -9,7 +9,7 @@ import { warnOnce } from '../base/warning.js';
 import { FOR_COOKIE, isForAll, whyNotShared } from '../http/rules/app-rules.js';
 import { cacheStatus, members } from '../http/rules/fields.js';
 import { FieldMap, OF_CONNECTION } from './field-map.js';
-import type { BodyKind, HandlerResponse, Head } from './own-fields.js';
+import { hasNonce, type BodyKind, type HandlerResponse, type Head } from './own-fields.js';
 
 /** The fields of a request, by their names in lower case. */
 export type RequestFields = Readonly<Record<string, string | string[] | undefined>>;
@@ -22,7 +22,20 @@ export interface PageRequest {
   readonly host: string | undefined;
   /** The path and the query, before any mounting. */
   readonly target: string;
+  /** The target that the server got, if a Hono app sees another. */
+  readonly outerTarget?: string | undefined;
   readonly headers: RequestFields;
+  /** Returns the `Cache-Control` that earlier middleware has set on the response, or `''`. */
+  controlSoFar(): string;
+}
+
+/** What decides which pages a request may get and store. */
+export interface Visitor {
+  readonly headers: RequestFields;
+  /** With `'cookie'`, only its `Cookie` keeps it from being anonymous. */
+  readonly identity: 'anonymous' | 'cookie' | 'known';
+  /** Whether earlier middleware has marked its response `private` or `no-store`. */
+  readonly isPrivate: boolean;
 }
 
 /** For how long and for whom a response may be stored. Durations are in milliseconds. */
@@ -33,7 +46,7 @@ export interface Terms {
   readonly ttl: number;
   readonly whileRevalidate: number;
   readonly ifError: number;
-  /** Whether its lifetime is the route's `ttl`, so that it answers no request with credentials. */
+  /** Whether its lifetime is the route's `ttl`, so that it answers only anonymous requests. */
   readonly isForGuests: boolean;
 }
 
@@ -42,6 +55,7 @@ export interface Variant extends Pick<Terms, 'isForGuests'> {
   /** The names of `Vary`, and the result of {@link variantOf} for them. */
   readonly vary: readonly string[];
   readonly variant: string;
+  readonly fields: readonly Change[];
 }
 
 /** A field that the handler has set, removed (`null`), or added a value to. */
@@ -50,7 +64,6 @@ type Change = readonly [name: string, value: string | null, isAppended?: true];
 /** All of a page but its body. */
 export interface PageHead extends Terms, Variant {
   readonly status: number;
-  readonly fields: readonly Change[];
   readonly kind: BodyKind;
   /** When it was stored, by `Date.now`. */
   readonly storedAt: number;
@@ -82,32 +95,47 @@ const [FIELD_NAME, FIELD_VALUE] = [/^[a-z\d!#$%&'*+.^_`|~-]+$/, /^[\t -~\x80-\xf
 /** Fields of a request that only its handler can obey. */
 const FOR_HANDLER = ['range', 'upgrade', 'if-match', 'if-unmodified-since', 'transfer-encoding'];
 
+/** The fields with which a request asks for a 304. */
+export const VALIDATORS = ['if-none-match', 'if-modified-since'];
+
 /** Fields without which a body cannot be read. They are stored also if middleware has set them. */
 const OF_THE_BYTES = ['content-type', 'content-encoding'];
 
 /** The pages that were read from a local cache, which returns the same bytes for each hit. */
 const pagesRead = /* @__PURE__ */ new WeakMap<Uint8Array, Page>();
 
-/**
- * Returns the key of a request, or `undefined` if it passes through. `depth` is the number of
- * `routeCache` middlewares that it has passed before.
- */
-export function keyOf(request: PageRequest, depth: number): string | undefined {
-  const { method, scheme, host, target, headers } = request;
-  const rawHost = headers['host'] ?? headers[':authority'];
-  const isCacheable =
+/** Whether a request is of a kind that the cache can answer. */
+export function isCacheable({ method, scheme, host, headers }: PageRequest): boolean {
+  const rawHost = rawHostOf(headers);
+  return (
     (method === 'GET' || method === 'HEAD') &&
     (scheme === 'http' || scheme === 'https') &&
     isHost(host) &&
     (rawHost === host || isHost(rawHost)) &&
     FOR_HANDLER.every((name) => headers[name] === undefined) &&
     (headers['content-length'] ?? '0') === '0' &&
-    headers['accept']?.includes('text/event-stream') !== true;
-  if (!isCacheable) {
-    return undefined;
-  }
-  const prefix = depth === 0 ? KEY_PREFIX : `${KEY_PREFIX}in${depth} `;
-  const key = `${prefix}${scheme} ${host} ${rawHost} ${target}`;
+    headers['accept']?.includes('text/event-stream') !== true
+  );
+}
+
+const rawHostOf = (headers: RequestFields): unknown => headers['host'] ?? headers[':authority'];
+
+/**
+ * Returns the key of a cacheable request that has passed `depth` other `routeCache` middlewares.
+ * `query` replaces its query, and `more` is added. Both are hashed, since they may be secrets.
+ */
+export function keyOf(
+  { scheme, host, target, outerTarget, headers }: PageRequest,
+  depth: number,
+  query: string | undefined,
+  more: readonly string[],
+): string {
+  const cut = (whole: string): string => (query === undefined ? whole : whole.split('?', 1)[0]!);
+  const url = outerTarget === undefined ? cut(target) : `${cut(outerTarget)} ${cut(target)}`;
+  const isVaried = query !== undefined || more.length > 0;
+  const prefix = `${KEY_PREFIX}${depth === 0 ? '' : `in${depth} `}${isVaried ? 'by ' : ''}`;
+  const suffix = isVaried ? ` ${hashOf([query ?? null, ...more])}` : '';
+  const key = `${prefix}${scheme} ${host!} ${rawHostOf(headers) as string} ${url}${suffix}`;
   return key.length > KEY_LENGTH_MAX ? `${prefix}#sha256:${hashOf(key)}` : key;
 }
 
@@ -135,23 +163,32 @@ export const hasCredentials = (headers: RequestFields): boolean =>
   headers['cookie'] !== undefined || headers['authorization'] !== undefined;
 
 /** Whether a page may answer a request. */
-export function fits(page: Variant, headers: RequestFields): boolean {
-  const isExcluded = page.isForGuests && hasCredentials(headers);
-  return !isExcluded && page.variant === variantOf(page.vary, headers);
+export function fits(page: Variant, visitor: Visitor): boolean {
+  return !excludes(page, visitor) && page.variant === variantOf(page.vary, visitor.headers);
 }
+
+/** Whether a page is only for other kinds of visitors, whatever its variant. */
+export function excludes({ isForGuests, fields }: Variant, visitor: Visitor): boolean {
+  return isForGuests
+    ? visitor.identity !== 'anonymous'
+    : visitor.isPrivate && !fields.some(replacesControl);
+}
+
+const replacesControl = ([name, value, isAppended]: Change): boolean =>
+  name === 'cache-control' && value !== null && isAppended !== true;
 
 /**
  * Returns the terms on which a response may be stored, or `undefined`. `sent` is the head that the
  * client gets, and `routeTtl` the option `ttl`.
  */
 export function termsOf(
-  request: RequestFields,
+  { headers: request, identity }: Visitor,
   { status, headers }: Head,
   routeTtl: number | undefined,
 ): Terms | undefined {
   const control = headers.get('cache-control');
   const isForGuests = control === null && headers.get('expires') === null;
-  if (isForGuests && (routeTtl === undefined || status !== 200 || hasCredentials(request))) {
+  if (isForGuests && (routeTtl === undefined || status !== 200 || identity !== 'anonymous')) {
     return undefined;
   }
   const directives = directivesOf(control ?? '');
@@ -179,6 +216,26 @@ export function termsOf(
     left > 0 || (whileRevalidate + ifError > 0 && (has('public') || !hasCredentials(request)));
   const ttl = Math.min(Math.max(0, left), YEAR_MS);
   return isUseful ? { age, ttl, whileRevalidate, ifError, isForGuests } : undefined;
+}
+
+/** Warns if nothing but cookies keeps a response from being stored for the option `ttl`. */
+export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | undefined): void {
+  const setsCookie = sent.headers.cookies.length > 0;
+  const isCandidate = routeTtl !== undefined && sent.headers.get('cache-control') === null;
+  if (!isCandidate || visitor.identity === 'known') {
+    return;
+  }
+  const head = { ...sent, headers: Object.assign(FieldMap.of(sent.headers), { cookies: [] }) };
+  const terms = termsOf({ ...visitor, identity: 'anonymous' }, head, routeTtl);
+  if (terms?.isForGuests === true && !hasNonce({ ...head, before: head.headers }, head)) {
+    warnOnce(
+      setsCookie
+        ? 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
+            'that sets a cookie on every response, such as a session or a CSRF token'
+        : 'routeCache has not stored a response, because its request has a Cookie, and ttl ' +
+            'applies only to anonymous requests. Pass isAnonymous to say who is anonymous',
+    );
+  }
 }
 
 /** Whether a response is a stream of server-sent events. */

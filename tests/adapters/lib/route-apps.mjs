@@ -4,7 +4,8 @@
  *
  * `start({ cache, options, handler, hasStack })` resolves with `{ port, stop }`; without a `cache`
  * the app has none. `handler({ url, headers, user })` resolves with `{ status, fields, body }`,
- * where `body` is text, bytes or an async iterable. `options.tags` gets the URL.
+ * where `body` is text, bytes or an async iterable. The options `tags` and `varyBy` get the URL,
+ * and `isAnonymous` gets the user.
  *
  * The stack has security headers, CORS, compression, sessions and a rate limit. It returns the
  * field `x-id` of a request, and after the handler adds the fields that `x-late` has as JSON.
@@ -33,9 +34,12 @@ const SECRET = 'a secret that has more than thirty-two characters';
 const isStream = (body) => body?.[Symbol.asyncIterator] !== undefined;
 const lateFields = (text = '{}') => Object.entries(JSON.parse(text));
 
-function cacheOf(entry, { cache, options = {} }, urlOf) {
-  const tags = options.tags && { tags: (request) => options.tags(urlOf(request)) };
-  return cache ? [need(`tidecache/${entry}`).routeCache(cache, { ...options, ...tags })] : [];
+function cacheOf(entry, { cache, options = {} }, urlOf, userOf = ({ session }) => session?.user) {
+  const all = { ...options };
+  for (const [name, read] of Object.entries({ tags: urlOf, varyBy: urlOf, isAnonymous: userOf })) {
+    if (options[name]) all[name] = (request) => options[name](read(request));
+  }
+  return cache ? [need(`tidecache/${entry}`).routeCache(cache, all)] : [];
 }
 
 async function listening(server) {
@@ -164,8 +168,9 @@ async function startHono(given) {
   const app = new (need(HONO).Hono)().onError((_, context) => context.text('failed', 500));
   const urlOf = ({ req }) => req.url.replace(/^http:\/\/[^/]*/, '');
   if (given.hasStack) await useHonoStack(app);
-  app.all('*', ...cacheOf('hono', given, urlOf), async (context) => {
-    const user = context.get('session')?.get('user') ?? undefined;
+  const userOf = (context) => context.get('session')?.get('user') ?? undefined;
+  app.all('*', ...cacheOf('hono', given, urlOf, userOf), async (context) => {
+    const user = userOf(context);
     const made = await given.handler({ url: urlOf(context), headers: context.req.header(), user });
     const { status = 200, fields, body = null } = made;
     const sent = isStream(body) ? Readable.toWeb(Readable.from(body, { objectMode: false })) : body;

@@ -1,15 +1,17 @@
 /**
  * An app in each framework whose middleware is a list of steps, on a real socket.
  *
- * `CHAINS[name](t, steps, handler)` resolves with a server for `ask`. A step is the options
+ * `CHAINS[name](t, steps, handler, hasEtags)` resolves with a server. A step is the options
  * and `cache` of a `routeCache`, or a function that may return a status. These functions, those
  * among the options and `handler` all get one object for a request: `{ url, headers, set(name,
  * value) }`, on which they may keep more. `handler` resolves with `{ status, fields, body }`.
+ * With `hasEtags`, the framework's usual way to add `ETag` and to answer with 304 is in use.
  */
 import { once } from 'node:events';
 
 import './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
+import { ask } from './route-client.mjs';
 
 const HOST = '127.0.0.1';
 
@@ -32,7 +34,7 @@ async function listening(t, server) {
   return server.address();
 }
 
-function startExpress(t, steps, handler) {
+function startExpress(t, steps, handler, hasEtags = false) {
   const viewOf = (request) =>
     (request.view ??= {
       url: request.url,
@@ -43,14 +45,16 @@ function startExpress(t, steps, handler) {
     const status = step(viewOf(request));
     return status ? response.status(status).send('denied') : next();
   });
-  const app = need('express')().use(...all, async (request, response) => {
-    const { status = 200, fields = {}, body } = await handler(viewOf(request));
-    response.status(status).set(fields).send(body);
-  });
+  const app = need('express')()
+    .set('etag', hasEtags)
+    .use(...all, async (request, response) => {
+      const { status = 200, fields = {}, body } = await handler(viewOf(request));
+      response.status(status).set(fields).send(body);
+    });
   return listening(t, app.listen(0, HOST));
 }
 
-function startHono(t, steps, handler) {
+function startHono(t, steps, handler, hasEtags) {
   const viewOf = (context) =>
     (context.view ??= {
       url: context.req.url.replace(/^http:\/\/[^/]*/, ''),
@@ -63,6 +67,7 @@ function startHono(t, steps, handler) {
     const status = step(viewOf(context));
     return status ? context.text('denied', status) : next();
   });
+  if (hasEtags) all.unshift(need(`${HONO}/etag`).etag());
   const app = new (need(HONO).Hono)().get('*', ...all, async (context) => {
     const { status = 200, fields, body = null } = await handler(viewOf(context));
     return context.body(body, status, { 'content-type': 'text/html', ...fields });
@@ -70,7 +75,7 @@ function startHono(t, steps, handler) {
   return listening(t, need('@hono/node-server').serve({ ...app, hostname: HOST, port: 0 }));
 }
 
-async function startFastify(t, steps, handler) {
+async function startFastify(t, steps, handler, hasEtags) {
   const viewOf = (request) => request.view;
   const preHandler = middlewareOf('fastify', steps, viewOf, (step) => (request, reply, done) => {
     const status = step(viewOf(request));
@@ -80,6 +85,7 @@ async function startFastify(t, steps, handler) {
     const { url, headers } = request;
     request.view = { url, headers, set: (name, value) => void reply.header(name, value) };
   });
+  if (hasEtags) await app.register(need('@fastify/etag'));
   app.get('*', { preHandler }, async (request, reply) => {
     const { status = 200, fields, body } = await handler(viewOf(request));
     reply.code(status).headers({ 'content-type': 'text/html', ...fields });
@@ -87,6 +93,26 @@ async function startFastify(t, steps, handler) {
   });
   await app.listen({ host: HOST, port: 0 });
   return listening(t, app.server);
+}
+
+/** Starts an app that counts its runs. Resolves with a function that sends requests in turn. */
+export async function counting(start, t, steps, fields) {
+  let runs = 0;
+  const server = await start(t, steps, () => ({ fields, body: `${++runs}` }));
+  return async (...all) => {
+    const bodies = [];
+    for (const { url = '/', ...headers } of all) {
+      bodies.push((await ask(server, url, headers)).body);
+    }
+    return bodies.join(' ');
+  };
+}
+
+/** Resolves with the sorted keys of a `TTLCache`. */
+export async function keysOf(cache) {
+  const keys = [];
+  for await (const key of cache.keys()) keys.push(key);
+  return keys.sort();
 }
 
 /** The functions that start an app, by framework. */

@@ -206,7 +206,9 @@ const NEXT = {
 };
 
 const ON_SOCKETS = 'tests/adapters/routes.test.mjs gives it to each framework';
-const ROUTES = { routeCache: { tags: ON_SOCKETS, ttl: ON_SOCKETS } };
+const ROUTES = {
+  routeCache: { tags: ON_SOCKETS, ttl: ON_SOCKETS, isAnonymous: ON_SOCKETS, varyBy: ON_SOCKETS },
+};
 
 /** The stories, by entry. */
 export const AROUND = {

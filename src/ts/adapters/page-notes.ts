@@ -1,0 +1,95 @@
+/** What one `routeCache` remembers about the last responses for its keys, in this process. */
+
+import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import { hasCredentials } from './pages.js';
+import type { Visit } from './route-options.js';
+
+/** For how long requests do not wait for each other after a response that was not stored. */
+const UNSTORED_MS = 10_000;
+/** For how long such a response counts for more than a 304, which may lack what ruled it out. */
+const DISTRUST_MS = 300_000;
+/** The most keys in one map. */
+const NOTES_MAX = 4096;
+
+/** The times are by `Date.now`. */
+interface Note {
+  /** Until when requests start and join no load. */
+  readonly unstoredUntil: number;
+  /** Whether the head of the next response cannot refute that, as for a large body. */
+  readonly isFirm: boolean;
+  /** Until when a 304 leads to no refill. */
+  readonly distrustUntil: number;
+  /** Whether the next load runs without validators. */
+  readonly isRefillDue: boolean;
+}
+
+/** The notes of one middleware. Requests that the rules treat differently have separate ones. */
+export class PageNotes {
+  readonly #notes = [0, 1, 2, 3].map(() => new Map<string, Note>());
+  /** By key, when the client of a load last disconnected. */
+  readonly #leftAt = new Map<string, number>();
+
+  /** Whether the last response for the key was not stored. */
+  isUnstored(visit: Visit): boolean {
+    const note = this.#notesOf(visit).get(visit.key);
+    return note !== undefined && note.unstoredUntil > Date.now();
+  }
+
+  /** Whether the client of a load for the key has disconnected within the last minute. */
+  wasLeft({ key }: Visit): boolean {
+    return Date.now() < (this.#leftAt.get(key) ?? -Infinity) + LOAD_MS_MAX;
+  }
+
+  /** Records that the client of a load has disconnected. */
+  recordLeft({ key }: Visit): void {
+    setWithinLimit(this.#leftAt, key, Date.now());
+  }
+
+  /** Records a response that may not be stored. */
+  recordUnstored(visit: Visit, isFirm: boolean, is304: boolean): void {
+    const [notes, now] = [this.#notesOf(visit), Date.now()];
+    const distrustUntil = is304 ? (notes.get(visit.key)?.distrustUntil ?? 0) : now + DISTRUST_MS;
+    const note = { unstoredUntil: now + UNSTORED_MS, isFirm, distrustUntil, isRefillDue: false };
+    setWithinLimit(notes, visit.key, note);
+  }
+
+  /** Records a hit, or a whole response whose head allows storing. */
+  recordStorable(visit: Visit): void {
+    const notes = this.#notesOf(visit);
+    const note = notes.get(visit.key);
+    if (note !== undefined && !isFirmNow(note)) {
+      notes.delete(visit.key);
+    }
+  }
+
+  /** Records a 304 whose head would allow storing a 200. */
+  recordUnchanged(visit: Visit): void {
+    const notes = this.#notesOf(visit);
+    const note = notes.get(visit.key);
+    if (note === undefined || !isFirmNow(note)) {
+      const distrustUntil = note?.distrustUntil ?? 0;
+      const isRefillDue = distrustUntil <= Date.now();
+      const next = { unstoredUntil: 0, isFirm: false, distrustUntil, isRefillDue };
+      setWithinLimit(notes, visit.key, next);
+    }
+  }
+
+  /** Returns whether a load that starts now runs without validators. Only one does. */
+  takeRefill(visit: Visit): boolean {
+    const notes = this.#notesOf(visit);
+    return notes.get(visit.key)?.isRefillDue === true && notes.delete(visit.key);
+  }
+
+  #notesOf({ headers, identity }: Visit): Map<string, Note> {
+    return this.#notes[(identity === 'known' ? 2 : 0) + Number(hasCredentials(headers))]!;
+  }
+}
+
+const isFirmNow = (note: Note): boolean => note.isFirm && note.unstoredUntil > Date.now();
+
+function setWithinLimit<V>(map: Map<string, V>, key: string, value: V): void {
+  if (map.size >= NOTES_MAX) {
+    map.clear();
+  }
+  map.set(key, value);
+}

@@ -1,0 +1,144 @@
+/** The options of `routeCache`, and what they mean for one request. */
+
+import { isThenable } from '../base/batch.js';
+import { kindOf, wrongType } from '../base/errors.js';
+import { milliseconds } from '../base/inputs.js';
+import { readTags } from '../base/lifetime.js';
+import { checkFunction, checkNames } from '../base/options.js';
+import { isError } from '../base/platform.js';
+import type { Duration } from '../base/types.js';
+import { keyOf, type PageRequest, type RequestFields, type Visitor } from './pages.js';
+
+/** Options of `routeCache`. `R` is the framework's request, or the context of Hono. */
+export interface RouteCacheOptions<R> {
+  /** The tags of a request's response. The handler can add more in the header `Cache-Tag`. */
+  tags?: readonly string[] | ((request: R) => readonly string[]);
+  /**
+   * The lifetime of a 200 without `Cache-Control` and `Expires`. Such a response is cached only for
+   * anonymous requests. @defaultValue it is not stored
+   */
+  ttl?: Duration;
+  /**
+   * Whether a request is anonymous, so that its cookies do not matter for `ttl`. Unless it returns
+   * `true`, the request bypasses the cache. It is called again before a response is stored. A
+   * request with `Authorization` is never anonymous.
+   * @defaultValue requests without `Cookie` are anonymous, and the others do not bypass the cache
+   */
+  isAnonymous?: (request: R) => boolean;
+  /**
+   * Returns a string that replaces the query in the cache key. The scheme, the host, the path and
+   * `Vary` still apply. The handler must not use what the string leaves out.
+   * @defaultValue the query
+   */
+  varyBy?: (request: R) => string;
+}
+
+/** `isAnonymous` and `varyBy` of one middleware, bound to a request. Both may throw. */
+interface Conditions {
+  readonly isAnonymous: (() => boolean) | undefined;
+  readonly varyBy: (() => string) | undefined;
+}
+
+/** The options for one request, with those that it takes from an earlier `routeCache`. */
+export interface Rules extends Conditions {
+  readonly tags: readonly string[];
+  readonly ttl: number | undefined;
+  /** If `ttl` is an earlier middleware's, the conditions on which that would have applied it. */
+  readonly borrowed: readonly Conditions[];
+}
+
+/** A request while it is looked up. */
+export interface Visit extends Visitor {
+  readonly method: string;
+  headers: RequestFields;
+  readonly rules: Rules;
+  /** The key of its URL, and then that of its variant. */
+  key: string;
+}
+
+/** Applies the options to a request. `outer` is of the last `routeCache` before. May throw. */
+export type RulesOf<R> = (source: R, headers: RequestFields, outer: Rules | undefined) => Rules;
+
+/** Checks the options; throws if one is invalid. */
+export function readOptions<R>(options: RouteCacheOptions<R>): RulesOf<R> {
+  checkNames(options, ['tags', 'ttl', 'isAnonymous', 'varyBy']);
+  const { tags = [], isAnonymous, varyBy } = options;
+  checkFunction(isAnonymous, 'isAnonymous');
+  checkFunction(varyBy, 'varyBy');
+  const fixed = typeof tags === 'function' ? [] : readTags(tags);
+  const ttl = options.ttl === undefined ? undefined : milliseconds(options.ttl, 'ttl');
+  return (source, headers, outer) => {
+    const own = typeof tags === 'function' ? readTags(tags(source)) : fixed;
+    const isBorrowed = ttl === undefined && outer?.ttl !== undefined;
+    return {
+      tags: outer === undefined ? own : [...new Set([...outer.tags, ...own])],
+      ttl: ttl ?? outer?.ttl,
+      isAnonymous: isAnonymous && bind(isAnonymous, 'isAnonymous', 'boolean', source, headers),
+      varyBy: varyBy && bind(varyBy, 'varyBy', 'string', source, headers),
+      borrowed: isBorrowed ? [...outer.borrowed, outer] : [],
+    };
+  };
+}
+
+/** Returns a function that calls an option's, and throws unless the result has this type. */
+function bind<R, T>(
+  option: (source: R) => T,
+  name: string,
+  type: 'boolean' | 'string',
+  source: R,
+  headers: RequestFields,
+): () => T {
+  return () => {
+    let result: T;
+    try {
+      result = option(source);
+    } catch (cause) {
+      const what = isError(cause) ? withoutCookies(cause.message, headers) : kindOf(cause);
+      throw new Error(`${name} has thrown: ${what}`, { cause });
+    }
+    if (typeof result === type) {
+      return result;
+    }
+    // A rejection that nobody handles would end the process.
+    Promise.resolve(result).catch(() => undefined);
+    const kind = isThenable(result) ? 'a Promise' : kindOf(result);
+    throw wrongType(`${name} has returned ${kind}; return a ${type}, synchronously`);
+  };
+}
+
+/** Removes a request's cookies from a message, and quotes, since `JSON.parse` quotes a part. */
+function withoutCookies(message: string, { cookie }: RequestFields): string {
+  if (cookie === undefined) {
+    return message;
+  }
+  const values = String(cookie).match(/(?<==)[^;]+/g) ?? [];
+  return values
+    .sort((one, other) => other.length - one.length)
+    .reduce((text, value) => text.replaceAll(value, '...'), message.replace(/".*"/s, '"..."'));
+}
+
+const accepts = ({ isAnonymous }: Conditions): boolean => isAnonymous?.() !== false;
+
+/**
+ * Returns `undefined` if the request bypasses the cache. `depth` is the number of `routeCache`
+ * middlewares that it has passed before.
+ */
+export function visitOf(request: PageRequest, rules: Rules, depth: number): Visit | undefined {
+  if (!accepts(rules)) {
+    return undefined;
+  }
+  const { method, headers } = request;
+  const { borrowed } = rules;
+  const isPrivate = /private|no-store/i.test(request.controlSoFar());
+  const isKnown = isPrivate || headers['authorization'] !== undefined || !borrowed.every(accepts);
+  const hasCookie = rules.isAnonymous === undefined && headers['cookie'] !== undefined;
+  const identity = isKnown ? 'known' : hasCookie ? 'cookie' : 'anonymous';
+  const more = borrowed.flatMap(({ varyBy }) => varyBy?.() ?? []);
+  const key = keyOf(request, depth, rules.varyBy?.(), more);
+  return { method, headers, rules, key, identity, isPrivate };
+}
+
+/** Whether `isAnonymous` still says what it said before the handler. May throw. */
+export function isStillAccepted({ rules, identity }: Visit): boolean {
+  return accepts(rules) && (identity === 'known' || rules.borrowed.every(accepts));
+}
