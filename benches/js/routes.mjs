@@ -1,11 +1,9 @@
 /** What a request costs a server with `routeCache`, with apicache, and without a cache. */
 import { BROWSER, measure, Server, versionsOf } from './apps.mjs';
-import { casesOf, figureOf, printHead, printTable } from './report.mjs';
+import { casesOf, figureOf, printHead, printTable, quotient } from './report.mjs';
 import { chosen } from './rounds.mjs';
-import { compare } from './statistics.mjs';
 
-const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.
-A ratio is the time with routeCache divided by that of the other in the same round.`;
+const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.`;
 
 const [NONE, PEER, OURS] = ['no cache', 'apicache', 'routeCache'];
 /** The build of `--before`. */
@@ -56,11 +54,11 @@ export async function runRoutes(options) {
   const others = [NONE, PEER, ...earlier];
   const rows = cells.map(({ name, contestants, rounds }) => {
     const ifIn = (make) => (who) => (contestants.includes(who) ? make(who) : '');
-    const ratioTo = (who) => compare(rounds, who, OURS, 'cpuNs')?.median.toFixed(2) ?? '';
     const timeOf = (who) => figureOf(rounds, who, 'cpuNs', 1e3);
+    const ratioTo = (who) => quotient(timeOf(OURS), timeOf(who));
     return [name, ...[...others, OURS].map(ifIn(timeOf)), ...others.map(ifIn(ratioTo))];
   });
-  const ratios = others.map((who, at) => `${at === 0 ? 'ratio ' : ''}to ${who}`);
+  const ratios = others.map((who) => `${OURS} / ${who}`);
   const heads = ['µs of CPU', ...others, OURS, ...ratios];
   const rounds = cells.map((cell) => cell.rounds);
   return { tables: [printTable(heads, rows)], cases: casesOf(cells, rounds), versions };
