@@ -1,6 +1,13 @@
 /** What `console.log` shows of a cache in Node, Deno and Bun. */
 
-import type { Store } from './store.js';
+import type { Namespaces } from './namespaces.js';
+
+/** The part of a store that is shown. */
+interface Store<V> {
+  readonly table: { readonly closed: boolean };
+  readonly callbacks: { readonly namespaces?: Namespaces | undefined };
+  entriesOf(prefix: string): Iterable<[string, V]>;
+}
 
 /** The method that these runtimes call. */
 export const INSPECT = /* @__PURE__ */ Symbol.for('nodejs.util.inspect.custom');
