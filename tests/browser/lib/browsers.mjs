@@ -8,10 +8,11 @@ import { inRoot } from '../../package/lib/project.mjs';
 /** The switches that the WebAssembly tests start the same browsers with. */
 const SWITCHES = JSON.parse(readFileSync(inRoot('webdriver.json'), 'utf8'));
 
+const CHROMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
+
 /** Returns the program of Chromium and its switches, as both drivers take them. */
 export function chromiumCommand(args = SWITCHES['goog:chromeOptions'].args) {
-  const names = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
-  return { executablePath: find('CHROME', names), args, headless: true, timeout: 0 };
+  return { executablePath: find('CHROME', CHROMES), args, headless: true, timeout: 0 };
 }
 
 /** Starts Chromium, with other switches if they are given; playwright-core drives it. */
@@ -20,6 +21,16 @@ export async function startChromium(args) {
   const options = { ...chromiumCommand(args), chromiumSandbox: false };
   // Its `newPage` makes a context, too.
   return patient(await chromium.launch(options), 'newContext');
+}
+
+/** Starts Chromium with its back-forward cache, which Playwright turns off; puppeteer drives it. */
+export async function startFullChromium() {
+  const { default: puppeteer } = await import('puppeteer-core');
+  const options = { ...chromiumCommand(), protocolTimeout: PAGE_GIVE_UP_MS };
+  // The headless shell has no such cache.
+  if (/headless/.test(options.executablePath))
+    options.executablePath = find('FULL_CHROME', CHROMES);
+  return patient(await puppeteer.launch(options), 'newPage');
 }
 
 /** Starts Firefox, with more preferences if given; puppeteer-core drives it by WebDriver BiDi. */

@@ -162,9 +162,10 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "browser", about: "the packed package in Chromium and Firefox",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS, ENGINES],
-        from: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-}"],
+        tier: Wide, counting: NodeTest,
+        needs: &[Package, Programs, BROWSERS, ENGINES, Wait::Setup(Need::Frameworks)],
+        from: &[PACKAGE, &["tests/browser", "examples", "docs/guides/browser.md"]],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: each panel opens, also offline",
@@ -321,6 +322,13 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
         from: &[PACKAGE, &["tests/frameworks", "tests/browser/lib", "docs/guides"]],
         commands: &["{node-test} {tests:tests/frameworks!newest}"],
+    },
+    Step {
+        name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
+        tier: Matrix, counting: NodeTest,
+        needs: &[Package, BROWSERS, Wait::Setup(Need::Frameworks)],
+        from: &[PACKAGE, &["tests/browser", "docs/guides/browser.md"]],
+        commands: &["{node-test} {tests:tests/browser/more-}"],
     },
     Step {
         name: "size", about: "the limits of size alone; `release` checks them, too",

@@ -1,0 +1,304 @@
+/** An app made of the code in docs/guides/browser.md, and the tests of it in a real browser. */
+import assert from 'node:assert/strict';
+import { mkdir, symlink } from 'node:fs/promises';
+import path from 'node:path';
+import { json } from 'node:stream/consumers';
+import { after, before, describe, test } from 'node:test';
+
+import { build } from 'esbuild';
+
+import { startOrigin } from '../../js/lib/origin.mjs';
+import { deferred } from '../../js/lib/tools.mjs';
+import { until } from '../../lib/wait.mjs';
+import { typeCheck } from '../../package/lib/example-modules.mjs';
+import { unrunExamples } from '../../package/lib/manual.mjs';
+import { inRoot, makeProject } from '../../package/lib/project.mjs';
+
+/** The guide's blocks, in its order. */
+const FILES = ['cache.ts', 'api.ts', 'watch-key.ts', 'React.ts', 'Vue.ts'];
+
+const TYPES = `import { fetchJson, getUser, type User } from './api.js';
+import { useCached as inReact } from './React.js';
+import { useCached as inVue } from './Vue.js';
+export const names: (string | undefined)[] = [
+  (await getUser()).name,
+  inReact('/api/me', fetchJson<User>).value?.name,
+  inVue(() => '/api/me', fetchJson<User>).value.value?.name,
+];
+// @ts-expect-error The value has the type of the loader's result.
+inReact('/api/me', fetchJson<User>).value?.age;
+// @ts-expect-error
+inVue('/api/me', fetchJson<User>).value.value?.age;`;
+
+/** Each defines `mount(element, key, loader)`, which returns a function that changes the key. */
+const MOUNT = {
+  React: `import { createElement, StrictMode } from 'react';
+import { createRoot } from 'react-dom/client';
+function mount(element, key, loader) {
+  const View = ({ id }) => textOf(useCached(id, (one) => loader(one)));
+  const root = createRoot(element);
+  const render = (id) => root.render(createElement(StrictMode, null, createElement(View, { id })));
+  render(key);
+  return render;
+}`,
+  Vue: `import { createApp, ref } from 'vue';
+function mount(element, key, loader) {
+  const id = ref(key);
+  const setup = () => {
+    const { value, error } = useCached(id, loader);
+    return () => textOf({ value: value.value, error: error.value });
+  };
+  createApp({ setup }).mount(element);
+  return (next) => (id.value = next);
+}`,
+};
+
+const main = (framework) => `${MOUNT[framework]}
+import { TTLCache } from 'tidecache';
+import { indexedDb } from 'tidecache/persist';
+import * as api from './api.js';
+import { cache } from './cache.js';
+import { useCached } from './${framework}.js';
+const textOf = ({ value, error }) => (value?.name ?? 'nothing') + (error ? ', failed' : '');
+const add = (id, loader) =>
+  mount(document.body.appendChild(Object.assign(document.createElement('p'), { id })), id, loader);
+Object.assign(self, api, { cache, add, TTLCache, indexedDb, texts: [] });
+new MutationObserver(() => {
+  const text = document.getElementById('/api/me').textContent;
+  if (text !== '' && text !== texts.at(-1)) texts.push(text);
+}).observe(document.body, { subtree: true, childList: true, characterData: true });
+// A tab gets the focus at any time, which would repeat a failed load.
+addEventListener('focus', (event) => event.stopImmediatePropagation());
+addEventListener('pageshow', ({ persisted }) => (self.isRestored = persisted));
+if (location.pathname === '/') add('/api/me', api.fetchJson);`;
+
+/** Makes a project with the guide's files, and the frameworks that the step `adapters` uses. */
+export async function makeApp(name) {
+  const examples = await unrunExamples('guides/browser.md');
+  assert.equal(examples.length, FILES.length);
+  const files = Object.fromEntries(FILES.map((file, at) => [file, examples[at].code]));
+  // The tests count requests, so no TTL may end by itself.
+  files['cache.ts'] = files['cache.ts'].replace("defaultTtl: '1m'", "defaultTtl: '1d'");
+  const manifest = JSON.stringify({ type: 'module' });
+  const project = await makeProject(name, {
+    ...files,
+    'types.ts': TYPES,
+    'package.json': manifest,
+  });
+  await mkdir(path.join(project, 'node_modules/@types'));
+  for (const one of ['react', 'react-dom', 'vue', '@types/react']) {
+    const from = inRoot('target/adapters/node_modules', one);
+    await symlink(from, path.join(project, 'node_modules', one), 'junction');
+  }
+  return project;
+}
+
+/** Resolves with the compiler's complaint about the guide's files, if it has one. */
+export const checkTypes = (project) => typeCheck(project, [...FILES, 'types.ts'], ['DOM']);
+
+/** Serves the app on a new origin. Its API has one user, who may be signed out or unreachable. */
+async function startApp(t, browser, script) {
+  const api = { name: 'Ada', isOffline: false, gate: undefined, loads: 0 };
+  const origin = await startOrigin(t, async (request, response, { pathname }) => {
+    if (!pathname.startsWith('/api/')) {
+      const tag = pathname === '/away' ? '' : '<script type="module" src="/app.js"></script>';
+      const isScript = pathname === '/app.js';
+      response.writeHead(200, { 'content-type': isScript ? 'text/javascript' : 'text/html' });
+      return response.end(isScript ? script : `<!doctype html><link rel=icon href=data:,>${tag}`);
+    }
+    if (api.isOffline) return request.socket.destroy();
+    if (request.method === 'POST') api.name = undefined;
+    if (request.method === 'PUT') api.name = (await json(request)).name;
+    const { name } = api;
+    if (request.method === 'GET') await (api.loads++, api.gate);
+    response.writeHead(name === undefined && request.method === 'GET' ? 401 : 200);
+    response.end(JSON.stringify({ name }));
+  });
+  const open = async (where = '/') => {
+    const tab = await browser.newPage();
+    t.after(() => tab.close());
+    await tab.goto(origin.url + where);
+    return tab;
+  };
+  /** Delays the API's answers until the returned function is called. */
+  const hold = () => {
+    const gate = deferred();
+    api.gate = gate.promise;
+    return gate.resolve;
+  };
+  return { api, open, hold };
+}
+
+/** Waits until `isSo` holds in a tab, which may be in the middle of a navigation. */
+const untilIn = (tab, what, isSo, ...args) =>
+  until(what, () => tab.evaluate(isSo, ...args).catch(() => false));
+
+function shows(tab, text, id = '/api/me') {
+  const isShown = (text, id) => document.getElementById(id)?.textContent === text;
+  return untilIn(tab, `${id} shows ${text}`, isShown, text, id);
+}
+
+/** Resolves with the texts that the component has shown since the last call. */
+const textsOf = (tab) => tab.evaluate(() => texts.splice(0));
+
+/** Puppeteer's own `reload` never ends in a page that Firefox has restored. */
+async function reload(tab) {
+  await tab.evaluate(() => {
+    globalThis.isRestored = undefined;
+    setTimeout(() => location.reload());
+  });
+  await untilIn(tab, 'the page has reloaded', () => globalThis.isRestored === false);
+}
+
+/** Follows a link, runs `meanwhile`, and presses Back. Resolves with whether the page was kept. */
+async function awayAndBack(tab, meanwhile) {
+  await tab.bringToFront();
+  await tab.evaluate(() => cache.flush());
+  await tab.evaluate(() => void setTimeout(() => location.assign('/away')));
+  const isAway = () => location.pathname === '/away' && document.readyState === 'complete';
+  await untilIn(tab, 'the page is left', isAway);
+  await meanwhile();
+  await tab.evaluate(() => void setTimeout(() => history.back()));
+  await untilIn(tab, 'the page is back', () => globalThis.isRestored !== undefined);
+  return tab.evaluate(() => isRestored);
+}
+
+async function usualLife({ api, open, hold }) {
+  const tab = await open();
+  await shows(tab, 'Ada');
+  await tab.evaluate(() => cache.flush());
+  await reload(tab);
+  await shows(tab, 'Ada');
+  assert.equal(api.loads, 1, 'a reload needs no request');
+
+  api.name = 'Grace';
+  await tab.evaluate(() => (texts.splice(0), cache.touch('/api/me', 20)));
+  await shows(tab, 'Grace');
+  await tab.evaluate(() => cache.flush());
+  const second = await open();
+  await shows(second, 'Grace');
+  await second.evaluate(() => rename('Alan').then(() => cache.flush()));
+  for (const one of [tab, second]) await shows(one, 'Alan');
+  assert.deepEqual(await textsOf(tab), ['Grace', 'Alan']);
+  assert.equal(api.loads, 3, 'the TTL and the write cause one request each');
+
+  assert.equal(await awayAndBack(tab, () => (api.isOffline = true)), true);
+  await shows(tab, 'Alan');
+  await tab.evaluate(() => cache.expire('/api/me'));
+  for (const one of [tab, second]) await shows(one, 'Alan, failed');
+  await second.evaluate(() => cache.flush());
+  await reload(tab);
+  await shows(tab, 'Alan, failed');
+  api.isOffline = false;
+  await tab.evaluate(() => dispatchEvent(new Event('online')));
+  await shows(tab, 'Alan');
+
+  const release = hold();
+  await second.evaluate(() => signOut());
+  for (const one of [tab, second]) await shows(one, 'nothing');
+  release();
+  for (const one of [tab, second]) await shows(one, 'nothing, failed');
+  await reload(tab);
+  await shows(tab, 'nothing, failed');
+}
+
+/** A message makes Chromium and Firefox discard a frozen page, so one sign-out sends none. */
+async function signOutWhileAway({ api, open }, hasChannel) {
+  const other = await open('/other');
+  const tab = await open();
+  await shows(tab, 'Ada');
+  await textsOf(tab);
+  const isKept = await awayAndBack(tab, async () => {
+    api.name = undefined;
+    await other.evaluate(
+      (hasChannel) => (hasChannel ? cache : new TTLCache({ persist: indexedDb('api') })).clear(),
+      hasChannel,
+    );
+  });
+  assert.ok(isKept || hasChannel, 'the page was not in the back-forward cache');
+  await shows(tab, 'nothing, failed');
+  assert.equal(
+    await tab.evaluate(() => cache.getEntry('/api/me', { allowStale: true })),
+    undefined,
+  );
+  assert.ok(!(await textsOf(tab)).includes('Ada'));
+}
+
+async function noLoops({ open }) {
+  const tab = await open('/other');
+  await tab.evaluate(() => {
+    cache.maxSize = 1;
+    globalThis.loads = [];
+    const results = {
+      failing: () => Promise.reject(new Error('down')),
+      unstored: () => undefined,
+      first: () => ({ name: 'first' }),
+      second: () => ({ name: 'second' }),
+    };
+    for (const key in results) add(key, async () => (loads.push(key), results[key]()));
+  });
+  await shows(tab, 'nothing, failed', 'failing');
+  for (const key of ['first', 'second']) await shows(tab, key, key);
+  // A loop would go on during this write.
+  await tab.evaluate(() => cache.flush());
+  const loads = await tab.evaluate(() => loads.sort());
+  assert.deepEqual(loads, ['failing', 'first', 'second', 'unstored']);
+  // Both values are dropped although the cache has neither of them.
+  await tab.evaluate(async () => {
+    await cache.set('third', 3);
+    loads.push = () => {
+      throw new Error('signed out');
+    };
+    await cache.clear();
+  });
+  for (const key of ['first', 'second']) await shows(tab, 'nothing, failed', key);
+}
+
+async function overtakenLoads({ open }) {
+  const tab = await open('/other');
+  await tab.evaluate(() => {
+    globalThis.answers = [];
+    globalThis.change = add('k', () => new Promise((resolve) => answers.push(resolve)));
+  });
+  const loading = (count) => untilIn(tab, `load ${count}`, (n) => answers.length === n, count);
+  const answer = (at, name) => tab.evaluate((at, name) => answers[at]({ name }), at, name);
+  await loading(1);
+  await tab.evaluate(() => cache.clear());
+  await loading(2);
+  await answer(0, 'signed out');
+  await tab.evaluate(() => cache.delete('k'));
+  await loading(3);
+  await answer(1, 'outdated');
+  await tab.evaluate(() => cache.flush());
+  await shows(tab, 'nothing', 'k');
+  await answer(2, 'current');
+  await shows(tab, 'current', 'k');
+  await tab.evaluate(() => void change('l'));
+  await loading(4);
+  await shows(tab, 'nothing', 'k');
+}
+
+/** Declares the tests of one framework. `start` resolves with a browser of puppeteer. */
+export function recipeTests(project, framework, browserName, start) {
+  describe(`the guide's recipe for ${framework} in ${browserName}`, () => {
+    let browser;
+    let script;
+    before(async () => {
+      const stdin = { contents: main(framework), resolveDir: project };
+      const options = { stdin, bundle: true, write: false, format: 'esm', logLevel: 'error' };
+      script = (await build(options)).outputFiles[0].text;
+      browser = await start();
+    });
+    after(() => browser.close());
+    const tests = {
+      'first load, reload, TTL, a second tab, Back, offline and sign-out': usualLife,
+      'a sign-out while the page is frozen leaves nothing': (app) => signOutWhileAway(app, false),
+      'the same sign-out with a channel leaves nothing': (app) => signOutWhileAway(app, true),
+      'failing, unstored and evicted values are loaded once': noLoops,
+      'a load from before a sign-out or a change is never shown': overtakenLoads,
+    };
+    for (const [name, run] of Object.entries(tests)) {
+      test(name, async (t) => run(await startApp(t, browser, script)));
+    }
+  });
+}

@@ -1,0 +1,10 @@
+/** The recipes of the guide for pages in the combinations that recipes.test.mjs leaves out. */
+import { startFirefox, startFullChromium } from './lib/browsers.mjs';
+import { makeApp, recipeTests } from './lib/recipes.mjs';
+
+const project = await makeApp('more-recipes');
+
+recipeTests(project, 'Vue', 'Chromium', startFullChromium);
+for (const framework of ['React', 'Vue']) {
+  recipeTests(project, framework, 'Firefox', startFirefox);
+}
