@@ -10,7 +10,9 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, numeric, pgTable, text, timestamp } from 'drizzle-orm/pg-core';
 import express from 'express';
 
-const { who, library, folder, peers, databaseUrl, redisPort } = JSON.parse(process.argv[1]);
+const parameters = JSON.parse(process.argv[1]);
+const { who, library, folder, peers, databaseUrl, table, redisPort } = parameters;
+const { cachesRoutes = true } = parameters;
 const importFrom = (place, file) => import(pathToFileURL(path.join(place, file)).href);
 
 const HOST = '127.0.0.1';
@@ -18,7 +20,7 @@ const HOST = '127.0.0.1';
 const TTL = '1h';
 const COPIES_MAX = 10_000;
 
-const products = pgTable('products', {
+const products = pgTable(table, {
   id: integer(),
   shelf: integer(),
   name: text(),
@@ -53,9 +55,12 @@ async function openOurs(client, hasMemory) {
   return {
     load: (key, loader, tags) => rows.getOrSet(key, loader, { tags }),
     remove: (key, tag) => Promise.all([rows.delete(key), rows.invalidateTags(tag)]),
-    route: (tags) => routeCache(cache.namespace('pages'), { tags, ttl: TTL }),
-    // An old copy would stay in the page.
-    loadForPage: (key, loader, tags) => rows.getOrSet(key, loader, { tags, consistency: 'quorum' }),
+    ...(cachesRoutes && {
+      route: (tags) => routeCache(cache.namespace('pages'), { tags, ttl: TTL }),
+      // An old copy would stay in the page.
+      loadForPage: (key, loader, tags) =>
+        rows.getOrSet(key, loader, { tags, consistency: 'quorum' }),
+    }),
     checkHealth: () => cache.connect(),
   };
 }
@@ -103,7 +108,7 @@ app.get('/shelves/:id', async ({ params: { id } }, response) => {
   response.json(await cache.load(`shelf:${id}`, rowsWith(products.shelf, id), [`shelf:${id}`]));
 });
 
-// The others have no cache for routes, so they cache only the rows.
+// The others have no cache for routes. In the benchmark ours has none either, to do the same work.
 const cachedRoute = cache.route?.(({ params: { id } }) => [`shelf:${id}`]) ?? [];
 app.get('/pages/:id', cachedRoute, async ({ params: { id } }, response) => {
   const load = cache.loadForPage ?? cache.load;

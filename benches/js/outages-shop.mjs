@@ -54,20 +54,20 @@ export class Shop {
   #random;
   #nextId;
 
-  /** Fills the database anew and starts the rest. `app` has the parameters of outages-app.mjs. */
-  static async start(postgres, { products, seed, ...app }) {
+  /** Fills `table` anew and starts the rest. `app` has the parameters of outages-app.mjs. */
+  static async start(postgres, { products, seed, table = 'products', ...app }) {
     await postgres.query(`
-      drop table if exists products;
-      create table products as
+      drop table if exists ${table};
+      create table ${table} as
         select id, id % ${products / PRODUCTS_PER_SHELF} as shelf, 'Product ' || id as name,
           19.90 as price, now() as changed, 0 as version
         from generate_series(0, ${products - 1}) as id;
-      create unique index on products (id);
-      create index on products (shelf);
-      analyze products`);
+      create unique index on ${table} (id);
+      create index on ${table} (shelf);
+      analyze ${table}`);
     const shop = new Shop(products, seed, await RedisServers.start(PROGRAMS.redis));
     try {
-      const parameters = { ...app, databaseUrl: postgres.url, redisPort: shop.redis.port };
+      const parameters = { ...app, table, databaseUrl: postgres.url, redisPort: shop.redis.port };
       await Promise.all([shop.#startApp(parameters), shop.#startApp(parameters)]);
       await shop.untilAll('/health');
       return shop;

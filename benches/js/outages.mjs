@@ -8,17 +8,21 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Postgres } from '../../tests/engines/lib/postgres.mjs';
 import { redisVersion } from './node-servers.mjs';
 import { OUTAGES, Shop } from './outages-shop.mjs';
-import { casesOf, figure, printHead, printTable } from './report.mjs';
+import { casesOf, figure, printHead, printTable, quotient } from './report.mjs';
 import { installPeers } from './shared.mjs';
+import { median } from './statistics.mjs';
 
 const PRODUCTS = 1_000;
 const REQUESTS_PER_SECOND = 400;
-const [WARM_MS, CALM_MS, AWAY_MS, AFTER_MS] = [6_000, 10_000, 3_000, 3_000];
+const [CALM_MS, AWAY_MS, AFTER_MS] = [3_000, 3_000, 3_000];
+/** How many requests warm the JIT of a shop up, and how many of them run at once. */
+const [WARM_REQUESTS, WARM_TASKS] = [16_000, 4];
 /** How long a write may take to show, and a client that is connected again to recover. */
 const GRACE_MS = 1_000;
 
 const CALM = 'no outage';
 const NONE = 'no cache';
+const CALM_FIELDS = ['queriesPer100', 'p99Ms', 'appUs', 'serversUs'];
 
 /** The caches of outages-app.mjs. */
 export const CONTESTANTS = [
@@ -96,19 +100,68 @@ async function measurePhase(shop, postgres, outage) {
   };
 }
 
-/** Takes one contestant through all outages; resolves with the figures of each phase, by its name. */
+/** Fills the cache of a shop, and sends `count` requests as fast as it answers them. */
+async function warmUp(shop, count) {
+  await shop.readAll();
+  let left = count;
+  const task = async () => {
+    while (left-- > 0) await shop.visit();
+  };
+  await Promise.all(Array.from({ length: WARM_TASKS }, task));
+  // They would slow this process's garbage collection down, and so show in the latencies.
+  shop.answers.length = 0;
+}
+
+/** Takes a shop through all outages; resolves with the figures of each, by its name. */
+async function measureOutages(shop, postgres, who) {
+  const phases = {};
+  for (const [name, outage] of who === NONE ? [] : Object.entries(OUTAGES)) {
+    phases[name] = await measurePhase(shop, postgres, outage);
+  }
+  return phases;
+}
+
+/** Runs one contestant once, for the drill; resolves with the figures of each phase, by its name. */
 export async function measureShop(postgres, parameters) {
   const shop = await Shop.start(postgres, { products: PRODUCTS, ...parameters });
   try {
-    await shop.readAll();
-    await underLoad(shop, () => pause(WARM_MS));
-    const phases = { [CALM]: await measurePhase(shop, postgres) };
-    for (const [name, outage] of parameters.who === NONE ? [] : Object.entries(OUTAGES)) {
-      phases[name] = await measurePhase(shop, postgres, outage);
-    }
-    return phases;
+    await warmUp(shop, WARM_REQUESTS / 10);
+    const calm = await measurePhase(shop, postgres);
+    return { [CALM]: calm, ...(await measureOutages(shop, postgres, parameters.who)) };
   } finally {
     await shop.stop();
+  }
+}
+
+/** Resolves with the rounds without an outage, in which the shops take turns, and the outages. */
+async function measureAll(postgres, parameters, { rounds, quick, onProgress }) {
+  const shops = new Map();
+  try {
+    for (const [at, who] of CONTESTANTS.entries()) {
+      onProgress(`warming up: ${who}`);
+      const own = { who, products: PRODUCTS, table: `products${at}`, cachesRoutes: false };
+      shops.set(who, await Shop.start(postgres, { ...parameters, ...own }));
+      await warmUp(shops.get(who), quick ? WARM_REQUESTS / 4 : WARM_REQUESTS);
+    }
+    const calm = Array.from({ length: rounds }, () => ({}));
+    for (const [at, round] of calm.entries()) {
+      for (const who of at % 2 === 0 ? CONTESTANTS : CONTESTANTS.toReversed()) {
+        onProgress(`round ${at + 1} of ${rounds}: ${who}`);
+        // Near copies last a minute, so many have expired during the turns of the others.
+        await shops.get(who).readAll();
+        round[who] = await measurePhase(shops.get(who), postgres);
+      }
+    }
+    const outages = {};
+    for (const [who, shop] of shops) {
+      onProgress(`outages: ${who}`);
+      await shop.readAll();
+      outages[who] = await measureOutages(shop, postgres, who);
+    }
+    onProgress('');
+    return { calm, outages };
+  } finally {
+    await Promise.all([...shops.values()].map((shop) => shop.stop()));
   }
 }
 
@@ -116,10 +169,11 @@ export async function measureShop(postgres, parameters) {
 export function printShops(results) {
   printHead('outages', ABOUT);
   const all = Object.entries(results);
-  const calm = all.map(([who, { [CALM]: phase }]) => [
-    who,
-    ...['queriesPer100', 'p99Ms', 'appUs', 'serversUs'].map((field) => figure(phase[field])),
-  ]);
+  const calm = all.map(([who, { [CALM]: phase }]) => {
+    const [queries, p99, app, servers] = CALM_FIELDS.map((field) => figure(phase[field]));
+    const ratio = NONE in results ? quotient(app, figure(results[NONE][CALM].appUs)) : '';
+    return [who, queries, p99, app, ratio, servers];
+  });
   const outages = all
     .filter(([who]) => who !== NONE)
     .map(([who, phases]) => {
@@ -129,7 +183,17 @@ export function printShops(results) {
     });
   const [queries, p99] = ['queries per 100 requests', 'p99, ms'];
   return [
-    printTable([CALM, queries, p99, 'µs of CPU, application', 'PostgreSQL and Redis'], calm),
+    printTable(
+      [
+        CALM,
+        queries,
+        p99,
+        'µs of CPU, application',
+        `times ${NONE}`,
+        'µs of CPU, PostgreSQL and Redis',
+      ],
+      calm,
+    ),
     printTable(
       ['paused / killed / shut down', 'failed', 'outdated', 'late', queries, p99],
       outages,
@@ -137,24 +201,27 @@ export function printShops(results) {
   ];
 }
 
-/** Measures each contestant once, and returns the report. */
-export async function runOutages({ folder, onProgress }) {
+/** Measures all contestants, and returns the report. */
+export async function runOutages(options) {
   const { project: peers, versions } = await installPeers();
   const postgres = await Postgres.start();
   try {
+    const parameters = { folder: options.folder, peers, seed: 1 };
+    const { calm, outages } = await measureAll(postgres, parameters, options);
     const results = {};
     for (const who of CONTESTANTS) {
-      onProgress(who);
-      results[who] = await measureShop(postgres, { who, folder, peers, seed: 1 });
+      const medianOf = (field) => [field, median(calm.map((round) => round[who][field]))];
+      results[who] = { [CALM]: Object.fromEntries(CALM_FIELDS.map(medianOf)), ...outages[who] };
     }
-    onProgress('');
     const cells = [CALM, ...Object.keys(OUTAGES)].map((name) => ({
       name,
       contestants: CONTESTANTS.filter((who) => name in results[who]),
     }));
-    const rounds = cells.map(({ name, contestants }) => [
-      Object.fromEntries(contestants.map((who) => [who, results[who][name]])),
-    ]);
+    const rounds = cells.map(({ name, contestants }) =>
+      name === CALM
+        ? calm
+        : [Object.fromEntries(contestants.map((who) => [who, results[who][name]]))],
+    );
     const manifest = new URL('../../tests/engines/apps/package.json', import.meta.url);
     const { express, 'drizzle-orm': drizzle } = JSON.parse(await readFile(manifest)).dependencies;
     const [{ server_version: version }] = await postgres.query('show server_version');
