@@ -53,6 +53,7 @@ type CommonContext<V> = {
 export interface CommonCache<V = unknown> extends AsyncDisposable {
   /** Resolves with the value, or `undefined` on a miss. */
   get(key: Key): Promise<V | undefined>;
+  get(key: Key, options: SomeAvailability): Promise<V | undefined>;
   /** Resolves with the value, or `defaultValue` on a miss. */
   get<D>(key: Key, defaultValue: D, options: Reading): Promise<V | D>;
   get<D>(key: Key, defaultValue: D): Promise<V | D>;

@@ -8,7 +8,7 @@
  */
 
 /* eslint-disable @typescript-eslint/unified-signatures -- `map` sees the last signature. */
-import { setsAvailability } from '../../base/availability.js';
+import { isOptionsOfRead, setsAvailability } from '../../base/availability.js';
 import type { Changing, Reading, SomeAvailability } from '../../base/availability.js';
 import { supportUsing } from '../../base/dispose.js';
 import {
@@ -179,6 +179,8 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   get(key: Key): Promise<V | undefined>;
   /** The same, for callers that know the type of the value more exactly than the cache. */
   get<T extends V>(key: Key): Promise<T | undefined>;
+  /** The same, with options that set `whenUnavailable` or `consistency`, which it ignores. */
+  get(key: Key, options: SomeAvailability): Promise<V | undefined>;
   /** Resolves with the value, or `defaultValue` on a miss. Counts a hit or miss, and is a use. */
   get<D>(key: Key, defaultValue: D, options: Reading): Promise<V | D>;
   get<D>(key: Key, defaultValue: D): Promise<V | D>;
@@ -190,7 +192,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     }
     const value = view.get(key);
     return value === undefined && defaultValue !== undefined
-      ? unlessMapIndex(key, defaultValue, list, TTLCache.prototype.get)
+      ? defaultOf(key, defaultValue, list, TTLCache.prototype.get)
       : value;
   }
 
@@ -285,13 +287,14 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     given?: D,
     list?: unknown,
   ): Promise<Map<Key, V | D | undefined>> {
-    const value = list === undefined && setsAvailability(given) ? undefined : given;
+    const value = isOptionsOfRead(given, list) ? undefined : given;
     const defaultValue = unlessMapIndex(keys, value, list, TTLCache.prototype.getMany);
     const wanted = readKeys(keys);
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const found = new Map<Key, V | D | undefined>();
     if (this.#scope.hooks.areOverridden()) {
-      const values = await Promise.all(wanted.map((key) => this.get(key, defaultValue)));
+      const get = (key: Key) => this.get(key, defaultValue, list as Reading);
+      const values = await Promise.all(wanted.map(get));
       wanted.forEach((key, at) => found.set(key, values[at]));
       return found;
     }
@@ -761,6 +764,11 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     const view = this.#scope.view(this.#root.atOnce() ?? (await this.#root.ready()));
     const isPlain = this.postGet === plainPostGet;
     const value = isPlain ? view.get(key) : await this.#scope.getWithHook(key, () => view.get(key));
-    return value === undefined ? unlessMapIndex(key, defaultValue, list, undefined) : value;
+    return value === undefined ? defaultOf(key, defaultValue, list, undefined) : value;
   }
+}
+
+/** Returns the second argument of `get`, unless it is options or the index of a `map`. */
+function defaultOf<D>(key: Key, given: D, list: unknown, called: unknown): D | undefined {
+  return isOptionsOfRead(given, list) ? undefined : unlessMapIndex(key, given, list, called);
 }

@@ -18,6 +18,7 @@ async function resultsOf(root, ...more) {
     await cache.setMany({ b: 2, c: 3, d: 4 }, ...more),
     await cache.get('a', undefined, ...more),
     await cache.get('x', 'none', ...more),
+    await cache.get('x', ...more),
     await cache.getOrThrow('a', ...more),
     await cache.getMany(['a', 'x'], ...more),
     await cache.getMany(['a', 'x'], 'none', ...more),
@@ -44,6 +45,22 @@ test('each call gives the same result with them, and no warning', async (t) => {
     assert.deepEqual(await resultsOf(new TTLCache(), options), expected);
   }
   assert.deepEqual(warn.mock.calls, []);
+});
+
+test('get takes options in place of a default value only if they are clearly options', async () => {
+  class Hooked extends TTLCache {
+    postGet(key, value) {
+      return value;
+    }
+  }
+  for (const cache of [new TTLCache(), new Hooked()]) {
+    assert.equal(await cache.get('k', { ...BOTH, timeout: 5 }), undefined);
+    assert.equal(await cache.get('k', BOTH, {}), BOTH);
+    assert.equal((await cache.getMany(['k'], BOTH, {})).get('k'), BOTH);
+    for (const value of [{}, { timeout: 5 }, { consistency: 'firm' }, { ...BOTH, theme: 'dark' }]) {
+      assert.equal(await cache.get('k', value), value);
+    }
+  }
 });
 
 test('a value that a distributed cache would refuse is refused', async () => {
