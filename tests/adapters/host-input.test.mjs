@@ -43,7 +43,7 @@ for (const [host, unitMs] of Object.entries({ Keyv: 1, unstorage: 1000, Apollo: 
     assert.equal(mock.callCount(), 1);
     assert.match(
       mock.calls[0].arguments[0],
-      /ttl that is not a number is ignored; give \w*seconds/,
+      /ttl that is not a number is ignored; pass \w*seconds/,
     );
   });
 }

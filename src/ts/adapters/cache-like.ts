@@ -64,7 +64,7 @@ export function fitKey(cache: object, key: string): string {
 /** Returns the keys with the prefix `start`. */
 export async function keysBelow(cache: CacheLike<unknown>, start: string): Promise<string[]> {
   if (cache.keys === undefined) {
-    throw new TypeError('this cache does not list its keys; give a TTLCache');
+    throw new TypeError('this cache does not list its keys; pass a TTLCache');
   }
   const keys: string[] = [];
   for await (const key of cache.keys()) {

@@ -39,5 +39,5 @@ export async function putForKeyv(
 }
 
 function warnOfTtl(unit: string): void {
-  warnOnce(`a ttl that is not a number is ignored; give ${unit}`);
+  warnOnce(`a ttl that is not a number is ignored; pass ${unit}`);
 }

@@ -24,10 +24,10 @@ const isConsistency = (given: unknown): boolean =>
 /** Throws a `TypeError` if one of them has an unknown value. */
 export function checkAvailability({ whenUnavailable, consistency }: AvailabilityOptions): void {
   if (whenUnavailable !== undefined && !isReaction(whenUnavailable)) {
-    throw wrongType(`whenUnavailable is ${describe(whenUnavailable)}; give 'fail' or 'load'`);
+    throw wrongType(`whenUnavailable is ${describe(whenUnavailable)}; pass 'fail' or 'load'`);
   }
   if (consistency !== undefined && !isConsistency(consistency)) {
-    throw wrongType(`consistency is ${describe(consistency)}; give 'one', 'quorum' or 'all'`);
+    throw wrongType(`consistency is ${describe(consistency)}; pass 'one', 'quorum' or 'all'`);
   }
 }
 

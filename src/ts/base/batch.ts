@@ -94,7 +94,7 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
 
 /** Returns the error for a loader that asks for the context of another key than its own. */
 export function notBeingLoaded(key: Key): TypeError {
-  return wrongType(`${describe(key)} is not being loaded; give one of the loader's keys`);
+  return wrongType(`${describe(key)} is not being loaded; pass one of the loader's keys`);
 }
 
 /** Whether `await` would do more than return a value. */
@@ -132,7 +132,7 @@ export function forEachFound<V>(
   }
   for (const pair of pairs) {
     if (!Array.isArray(pair) || pair.length !== 2) {
-      throw wrongType(`the loader gave ${describe(pair)}; give values by key: a Map or an object`);
+      throw wrongType(`the loader returned ${describe(pair)}; return a Map or an object`);
     }
     ignoreRejection(pair[1]);
     checkPair(pair[0], null);

@@ -28,7 +28,7 @@ export function copyOf<V>(value: V): V {
     seen.add(to);
     const was = from?.constructor?.name;
     if (was !== undefined && was !== to.constructor?.name) {
-      warnOnce(`clone: true loses the methods of ${was}; give a function`);
+      warnOnce(`clone: true loses the methods of ${was}; pass a function`);
     }
     for (const name of Array.isArray(to) ? to.keys() : Object.keys(to)) {
       const part = to[name];

@@ -186,7 +186,7 @@ export function wrongNumber(value: unknown, message: string): TypeError | RangeE
 export function wrongKey(key: unknown): CacheKeyError {
   return new CacheKeyError(
     'ERR_CACHE_INVALID_KEY',
-    `the key is ${describe(key)}; give a string, for example String(id)`,
+    `the key is ${describe(key)}; pass a string, for example String(id)`,
   );
 }
 

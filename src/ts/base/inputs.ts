@@ -17,7 +17,7 @@ export function asOptions<O extends object>(
     return { ttl: given };
   }
   if (typeof given !== 'object' || given === null) {
-    throw wrongType(`the options are ${describe(given)}; give an object or nothing, or '30s'`);
+    throw wrongType(`the options are ${describe(given)}; pass an object or nothing, or '30s'`);
   }
   const { getTime } = given as Partial<Date>;
   if (getTime !== undefined && getTime.call(given) > -Infinity) {
@@ -43,7 +43,7 @@ export function spanOf(ttl: Duration | Date, clock?: MonotonicClock): Duration {
 /** Returns the keys as an array. A string is refused: it is an iterable of characters. */
 export function readKeys(keys: Iterable<Key>): Key[] {
   if (typeof keys === 'string' || typeof keys?.[Symbol.iterator] !== 'function') {
-    throw wrongType(`the keys are ${describe(keys)}; give an array of strings`);
+    throw wrongType(`the keys are ${describe(keys)}; pass an array of strings`);
   }
   const wanted = [...keys];
   for (const key of wanted) {
@@ -57,15 +57,15 @@ export function readPairs<V>(
   entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
 ): (readonly [Key, V])[] {
   if (typeof entries !== 'object' || entries === null) {
-    throw wrongType(`the entries are ${describe(entries)}; give an object, a Map or pairs`);
+    throw wrongType(`the entries are ${describe(entries)}; pass an object, a Map or pairs`);
   }
   const pairs = Symbol.iterator in entries ? [...entries] : Object.entries(entries);
   for (const pair of pairs) {
     if (!Array.isArray(pair)) {
-      throw wrongType(`${describe(pair)} is among the entries; give pairs like ['key', value]`);
+      throw wrongType(`${describe(pair)} is among the entries; pass pairs like ['key', value]`);
     }
     if (pair.length > 2) {
-      warnOnce('the third item of a pair is ignored; give a TTL as in setMany(pairs, ttl)');
+      warnOnce('the third item of a pair is ignored; pass a TTL as in setMany(pairs, ttl)');
     }
   }
   return pairs;
@@ -85,14 +85,14 @@ export function checkPair(key: unknown, value: unknown): void {
 export function checkSignal(signal: unknown): void {
   const isSignal = typeof signal === 'object' && signal !== null && 'aborted' in signal;
   if (signal !== undefined && !isSignal) {
-    throw wrongType(`signal is ${describe(signal)}; give an AbortSignal`);
+    throw wrongType(`signal is ${describe(signal)}; pass an AbortSignal`);
   }
 }
 
 /** Returns an option called `name` that is a whole number from `min` to `max`. */
 export function readInteger(number: number, name: string, min: number, max: number): number {
   if (!Number.isInteger(number) || number < min || number > max) {
-    const message = `${name} is ${describe(number)}; give a whole number, ${min} to ${max}`;
+    const message = `${name} is ${describe(number)}; pass a whole number, ${min} to ${max}`;
     throw wrongNumber(number, message);
   }
   return number;
@@ -143,7 +143,7 @@ export function milliseconds(span: Duration, name: string): number {
   const ms = typeof span === 'number' ? span : (parsed.get(span) ?? readText(span, name));
   if (!(ms > 0)) {
     throw outOfRange(
-      `${name} is ${describe(span)}; give more than 0: milliseconds, '30s', or Infinity for never`,
+      `${name} is ${describe(span)}; pass more than 0: milliseconds, '30s', or Infinity for never`,
     );
   }
   return ms;
@@ -163,7 +163,7 @@ function readText(text: string, name: string): number {
   const match = typeof text === 'string' ? PATTERN.exec(text) : null;
   if (match === null) {
     throw wrongType(
-      `${name} is ${describe(text)}; give milliseconds, or '500ms', '30s', '5m', '2h', '7d'`,
+      `${name} is ${describe(text)}; pass milliseconds, or '500ms', '30s', '5m', '2h', '7d'`,
     );
   }
   const ms = Number(match[1]) * UNITS[match[2]!]!;

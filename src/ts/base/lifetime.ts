@@ -128,11 +128,11 @@ export function readTags(
   before: readonly string[] = [],
 ): readonly string[] {
   if (!Array.isArray(tags)) {
-    throw wrongType(`tags is ${describe(tags)}; give an array of strings`);
+    throw wrongType(`tags is ${describe(tags)}; pass an array of strings`);
   }
   for (const tag of tags as readonly unknown[]) {
     if (typeof tag !== 'string') {
-      throw wrongType(`a tag is ${describe(tag)}; give strings`);
+      throw wrongType(`a tag is ${describe(tag)}; pass strings`);
     }
   }
   const all = before.length === 0 ? (tags as readonly string[]).slice() : before.concat(tags);
@@ -160,7 +160,7 @@ export function weightOf<V>({ weigh }: Config<V>, key: string, value: V): number
   if (typeof weight !== 'number' || !(weight >= 0 && weight < Infinity)) {
     throw wrongNumber(
       weight,
-      `weigh gave ${describe(weight)} for ${describe(key)}; give a number, finite and >= 0`,
+      `weigh returned ${describe(weight)} for ${describe(key)}; return a finite number >= 0`,
     );
   }
   return weight;

@@ -141,7 +141,7 @@ export function readOptions<V>(options: CacheOptions<V>): Config<V> {
 /** Returns the number `fraction`; throws unless it is at least 0 and less than 1. */
 export function readFraction(fraction: number, name: string): number {
   if (typeof fraction !== 'number' || !(fraction >= 0 && fraction < 1)) {
-    const message = `${name} is ${describe(fraction)}; give a fraction, 0 <= ${name} < 1`;
+    const message = `${name} is ${describe(fraction)}; pass a fraction, 0 <= ${name} < 1`;
     throw wrongNumber(fraction, message);
   }
   return fraction;
@@ -150,7 +150,7 @@ export function readFraction(fraction: number, name: string): number {
 /** Throws unless `count` is a whole number of at least `least`, or `Infinity`. */
 export function checkCount(count: number, name: string, least: number): void {
   if (!(count >= least) || (count !== Infinity && !Number.isInteger(count))) {
-    const message = `${name} is ${describe(count)}; give a whole number, at least ${least}`;
+    const message = `${name} is ${describe(count)}; pass a whole number, at least ${least}`;
     throw wrongNumber(count, message);
   }
 }
@@ -158,7 +158,7 @@ export function checkCount(count: number, name: string, least: number): void {
 /** Returns `flag`; throws a `TypeError` unless it is a boolean. */
 export function readFlag(flag: boolean, name: string): boolean {
   if (typeof flag !== 'boolean') {
-    throw wrongType(`${name} is ${describe(flag)}; give true or false`);
+    throw wrongType(`${name} is ${describe(flag)}; pass true or false`);
   }
   return flag;
 }
@@ -166,7 +166,7 @@ export function readFlag(flag: boolean, name: string): boolean {
 /** Returns `text`; throws a `TypeError` unless it is a string. */
 export function readString(text: string, name: string): string {
   if (typeof text !== 'string') {
-    throw wrongType(`${name} is ${describe(text)}; give a string`);
+    throw wrongType(`${name} is ${describe(text)}; pass a string`);
   }
   return text;
 }
@@ -181,7 +181,7 @@ export function checkFunction(given: unknown, name: string): void {
 /** Throws a `TypeError` unless `given` is a function. */
 export function needFunction(given: unknown, name: string): void {
   if (typeof given !== 'function') {
-    throw wrongType(`${name} is ${describe(given)}; give a function`);
+    throw wrongType(`${name} is ${describe(given)}; pass a function`);
   }
 }
 
@@ -190,7 +190,7 @@ export function checkNames(options: object, names: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {
     // The value is not shown: a string may be an address with a password.
     throw wrongType(
-      `the options are ${String(options && typeof options)}; give an object or nothing`,
+      `the options are ${String(options && typeof options)}; pass an object or nothing`,
     );
   }
   let isEmpty = true;
@@ -219,7 +219,7 @@ function readExtensions<V>({ persist, channel }: CacheOptions<V>): Extension[] {
   const given = [persist, channel].filter((one) => one !== undefined);
   for (const one of given) {
     if (typeof (one as Attachable | null)?.attach !== 'function') {
-      throw wrongType(`persist or channel is ${describe(one)}; give file(path) or broadcast(name)`);
+      throw wrongType(`persist or channel is ${describe(one)}; pass file(path) or broadcast(name)`);
     }
   }
   return given.map((one) => one.attach());
@@ -231,7 +231,7 @@ function checkWeights<V>({ maxWeight, weigh, storage }: CacheOptions<V>): void {
     return;
   }
   if (typeof maxWeight !== 'number' || !(maxWeight > 0)) {
-    throw wrongNumber(maxWeight, `maxWeight is ${describe(maxWeight)}; give a number, more than 0`);
+    throw wrongNumber(maxWeight, `maxWeight is ${describe(maxWeight)}; pass a number, more than 0`);
   }
   if (weigh === undefined && typeof storage !== 'object') {
     throw wrongType('maxWeight needs weigh(value, key)');
@@ -243,7 +243,7 @@ function readStorage<V>({ storage = 'values', weigh }: CacheOptions<V>): Storage
     return undefined;
   }
   if (typeof (storage as Storage | null)?.open !== 'function') {
-    throw wrongType(`storage is ${describe(storage)}; give bytes() of tidecache/bytes`);
+    throw wrongType(`storage is ${describe(storage)}; pass bytes() of tidecache/bytes`);
   }
   if (weigh !== undefined) {
     throw wrongType('storage: bytes() weighs entries itself; leave weigh out');
@@ -254,7 +254,7 @@ function readStorage<V>({ storage = 'values', weigh }: CacheOptions<V>): Storage
 /** Returns `logger`; throws a `TypeError` unless it is one or `undefined`. */
 export function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L): L {
   if (logger !== undefined && typeof (logger as typeof logger | null)?.error !== 'function') {
-    throw wrongType(`logger is ${describe(logger)}; give an object with error(), such as console`);
+    throw wrongType(`logger is ${describe(logger)}; pass an object with error(), such as console`);
   }
   return logger;
 }
@@ -263,14 +263,14 @@ export function readLogger<L extends CacheOptions<unknown>['logger']>(logger: L)
 export function readPolicy(policy: EvictionPolicy): EvictionPolicy {
   const known = Object.values(EvictionPolicy);
   if (!known.includes(policy)) {
-    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${known.join(', ')}`);
+    throw wrongType(`evictionPolicy is ${describe(policy)}; pass one of ${known.join(', ')}`);
   }
   return policy;
 }
 
 function readReasons(reasons: readonly RemovalReason[]): ReadonlySet<RemovalReason> {
   if (!Array.isArray(reasons)) {
-    throw wrongType(`notifyOn is ${describe(reasons)}; give an array of ${REASONS.join(', ')}`);
+    throw wrongType(`notifyOn is ${describe(reasons)}; pass an array of ${REASONS.join(', ')}`);
   }
   for (const reason of reasons as RemovalReason[]) {
     if (!REASONS.includes(reason)) {

@@ -220,7 +220,9 @@ type Sockets = { readonly WebSocket?: WebSocketConstructor };
  */
 export function findWebSocket(given?: WebSocketConstructor): WebSocketConstructor | undefined {
   if (given !== undefined && typeof given !== 'function') {
-    throw wrongType(`WebSocket is ${kindOf(given)}; give the constructor, such as that of 'ws'`);
+    throw wrongType(
+      `WebSocket is ${kindOf(given)}; pass the constructor, such as the one from 'ws'`,
+    );
   }
   const { navigator, WebSocket } = globalThis as Sockets & { navigator?: { userAgent?: string } };
   const own = navigator?.userAgent === 'Cloudflare-Workers' ? undefined : WebSocket;

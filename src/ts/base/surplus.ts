@@ -33,12 +33,12 @@ const isTtl = (surplus: unknown): boolean =>
 
 const LISTING: Rule = [always, 'it lists everything, so filter the result or use a namespace'];
 const READING: Rule = [isNoIndex, 'it reads one key and has no default value'];
-const OTHER: Rule = [always, 'leave it out, or give a TTL and other options in one object'];
+const OTHER: Rule = [always, 'leave it out, or pass a TTL and other options in one object'];
 
 const RULES: Readonly<Record<string, Rule>> = {
   clear: [selectsKeys, 'it removes all entries, so use delete, invalidateTags or a namespace'],
   delete: [selectsKeys, 'use deleteMany for several keys'],
-  deleteMany: [selectsKeys, 'give all keys in one array'],
+  deleteMany: [selectsKeys, 'pass all keys in one array'],
   expire: [isTtl, 'it ends the TTL now, so use touch(key, ttl) to set one'],
   has: [selectsKeys, 'call it for each key'],
   entries: LISTING,

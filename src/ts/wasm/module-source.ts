@@ -23,7 +23,7 @@ export async function readSource(source: unknown): Promise<ModuleSource> {
   const name = url ?? given?.url;
   if (name === undefined) {
     throw wrongType(
-      `init got ${describe(source)}; give bytes, a URL, a Response or a WebAssembly.Module`,
+      `init got ${describe(source)}; pass bytes, a URL, a Response or a WebAssembly.Module`,
     );
   }
   let why: string;

@@ -26,8 +26,8 @@ function isRefusal(error, Class, advice) {
 }
 
 const DURATION = /'30s'/;
-const FUNCTION = /give a function/;
-const FLAG = /give true or false/;
+const FUNCTION = /pass a function/;
+const FLAG = /pass true or false/;
 
 /** Option, wrong value, class, advice. */
 const OPTIONS = [
@@ -57,7 +57,7 @@ const OPTIONS = [
   ['maxWeight', 0, RangeError, /more than 0/],
   ['maxWeight', -1, RangeError, /more than 0/],
   ['maxWeight', NaN, RangeError, /more than 0/],
-  ['maxWeight', '1MB', TypeError, /give a number/],
+  ['maxWeight', '1MB', TypeError, /pass a number/],
   ['maxWeight', 10, TypeError, /weigh\(value, key\)/],
   ['weigh', 5, TypeError, FUNCTION],
   ['cleanupInterval', 0, RangeError, DURATION],
@@ -83,7 +83,7 @@ const OPTIONS = [
   ['clock', () => 1, TypeError, /now\(\)/],
   ['random', 0.5, TypeError, FUNCTION],
   ['waitUntil', {}, TypeError, FUNCTION],
-  ['name', 5, TypeError, /give a string/],
+  ['name', 5, TypeError, /pass a string/],
   ['ttl', '5m', TypeError, /defaultTtl/],
   ['max', 5, TypeError, /maxSize/],
 ];
@@ -108,7 +108,7 @@ test('options that are no object are a TypeError', () => {
   for (const options of [null, 5, 'lru', true]) {
     assert.throws(
       () => new TTLCache(options),
-      (error) => isRefusal(error, TypeError, /give an object/),
+      (error) => isRefusal(error, TypeError, /pass an object/),
     );
   }
 });
@@ -232,9 +232,9 @@ const CALLS = [
   ['set with ttl "5"', (cache) => cache.set('a', 2, '5'), TypeError, DURATION],
   ['set with { ttl: -1 }', (cache) => cache.set('a', 2, { ttl: -1 }), RangeError, DURATION],
   ['set with { ttl: null }', (cache) => cache.set('a', 2, { ttl: null }), TypeError, DURATION],
-  ['set with null', (cache) => cache.set('a', 2, null), TypeError, /give an object/],
-  ['set with true', (cache) => cache.set('a', 2, true), TypeError, /give an object/],
-  ['set with a function', (cache) => cache.set('a', 2, () => 1), TypeError, /give an object/],
+  ['set with null', (cache) => cache.set('a', 2, null), TypeError, /pass an object/],
+  ['set with true', (cache) => cache.set('a', 2, true), TypeError, /pass an object/],
+  ['set with a function', (cache) => cache.set('a', 2, () => 1), TypeError, /pass an object/],
   ['set with an array', (cache) => cache.set('a', 2, [5]), TypeError, /ttl, /],
   ['set with { tag }', (cache) => cache.set('a', 2, { tag: 'b' }), TypeError, /ttl, sliding/],
   ['set with sliding 1', (cache) => cache.set('a', 2, { sliding: 1 }), TypeError, FLAG],
@@ -244,7 +244,7 @@ const CALLS = [
   ['touch with ttl 0', (cache) => cache.touch('a', 0), RangeError, DURATION],
   ['touch with ttl "x"', (cache) => cache.touch('a', 'x'), TypeError, DURATION],
   ['touch with ttl null', (cache) => cache.touch('a', null), TypeError, DURATION],
-  ['getEntry with null', (cache) => cache.getEntry('a', null), TypeError, /give an object/],
+  ['getEntry with null', (cache) => cache.getEntry('a', null), TypeError, /pass an object/],
   ['getEntry with { tuch }', (cache) => cache.getEntry('a', { tuch: true }), TypeError, /touch/],
   ['getEntry with touch 1', (cache) => cache.getEntry('a', { touch: 1 }), TypeError, FLAG],
   ['getMany of a string', (cache) => cache.getMany('ab'), TypeError, /array/],
@@ -261,8 +261,8 @@ const CALLS = [
   ['setMany without a value', (cache) => cache.setMany([['a', 2], ['b']]), TypeError, /use null/],
   ['setMany of undefined', (cache) => cache.setMany({ a: 2, b: undefined }), TypeError, /use null/],
   ['setMany with ttl 0', (cache) => cache.setMany({ a: 2 }, 0), RangeError, DURATION],
-  ['transaction with null', async (cache) => cache.transaction(null), TypeError, /give an object/],
-  ['transaction with 5', async (cache) => cache.transaction(5), TypeError, /give an object/],
+  ['transaction with null', async (cache) => cache.transaction(null), TypeError, /pass an object/],
+  ['transaction with 5', async (cache) => cache.transaction(5), TypeError, /pass an object/],
   [
     'transaction with retries -1',
     (cache) => cache.transaction(() => 1, { retries: -1 }),
@@ -308,7 +308,7 @@ const CALLS = [
     'withCache with null',
     async (cache) => withCache(cache, () => 1, null),
     TypeError,
-    /give an object/,
+    /pass an object/,
   ],
   [
     'withCache with ttl 0',
@@ -332,7 +332,7 @@ const CALLS = [
     'withCache with a keyPrefix that is no string',
     async (cache) => withCache(cache, () => 1, { keyPrefix: 5 }),
     TypeError,
-    /give a string/,
+    /pass a string/,
   ],
   [
     'cached with ttl 0',

@@ -108,7 +108,7 @@ test('tokenFor must be a function, alone, and for nodes or a gateway', async () 
     (options) => new DistributedCache({ engine: redisEngine({ url }), ...options }),
     (options) => redisEngine({ url, ...options }),
   ]) {
-    assert.throws(() => make({ tokenFor: 's3cr3t' }), /^TypeError.*tokenFor is a string; give/);
+    assert.throws(() => make({ tokenFor: 's3cr3t' }), /^TypeError.*tokenFor is a string; pass/);
     assert.throws(() => make({ tokenFor, token: 's3cr3t' }), /^TypeError.*are both given/);
   }
   const engine = natsEngine({ servers: url, bucket: 'b' });

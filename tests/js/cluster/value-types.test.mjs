@@ -135,7 +135,7 @@ test('the error for an instance names its class, its path and the option', async
     [typed, { a: new (class {})() }, 'it holds an instance of a class at ".a"'],
   ];
   for (const [cache, value, found] of cases) {
-    const remedy = 'give plain data, or add the class to the option types';
+    const remedy = 'pass plain data, or add the class to the option types';
     const message = `the value for "k" cannot be sent: ${found}; ${remedy}`;
     await assert.rejects(cache.set('k', value), { ...FAILS, message });
   }
@@ -196,10 +196,10 @@ test('wrong types, the names of the codec and types beside codec are refused', (
   refuses({ types: TYPES, codec: jsonCodec }, /either types or codec/);
   for (const types of [null, 'User', [User], new Map(), User]) refuses({ types }, /^types is/);
   for (const type of [undefined, User, { ...TYPES.User, is: true }]) {
-    refuses({ types: { User: type } }, /"User" is .*; give \{ is, encode, decode \}/);
+    refuses({ types: { User: type } }, /"User" is .*; pass \{ is, encode, decode \}/);
   }
   for (const name of ['', 'a"b', 'a\\b', 'a\nb', '\ud800']) {
-    refuses({ types: { [name]: TYPES.User } }, /give one such as/);
+    refuses({ types: { [name]: TYPES.User } }, /pass one such as/);
   }
   const arrays = Object.getOwnPropertyNames(globalThis).filter((name) => /\d.*Array$/.test(name));
   const names = 'null Object BigInt Hex Date Map Set RegExp URL URLSearchParams ArrayBuffer';

@@ -77,7 +77,7 @@ test('bundles for browsers refuse the policies that only servers have', async ()
     const { ask, held } = start(servers, { evictionPolicy });
     await ask(...some(12, 'a'));
     assert.ok((await held(...some(12, 'a'))).length <= 10);
-    const known = /give one of frecency, lru, lfu, fifo$/;
+    const known = /pass one of frecency, lru, lfu, fifo$/;
     assert.throws(() => browsers.createCache({ evictionPolicy }), { message: known });
   }
 });

@@ -88,7 +88,7 @@ test('bad routes and calls are refused with a typed error', async () => {
 
 test('an address that is not whole is refused where there is nothing to complete it', async () => {
   const cache = createCache({ storage: 'memory' });
-  const refusal = { ...invalid('TypeError'), message: /is "\/x"; give a whole URL/ };
+  const refusal = { ...invalid('TypeError'), message: /is "\/x"; pass a whole URL/ };
   await assert.rejects(cache.purge({ url: '/x' }), refusal);
   await assert.rejects(cache.purge({ prefix: '/x' }), refusal);
   await assert.rejects(cache.warm(['/x']), refusal);

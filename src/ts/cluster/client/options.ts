@@ -86,7 +86,7 @@ export function readClusterOptions<V>(options: DistributedOptions<V>): ClusterCo
   checkNames(options, [...NAMES, ...SHARED_NAMES]);
   const { maxTtl = '24h', epoch = 1, hedge = true, readRepair = 'blocking' } = options;
   if (![false, 'blocking', 'async'].includes(readRepair)) {
-    throw wrongType(`readRepair is ${describe(readRepair)}; give 'blocking', 'async' or false`);
+    throw wrongType(`readRepair is ${describe(readRepair)}; pass 'blocking', 'async' or false`);
   }
   return {
     membership: readMembership(options, options.nodes, epoch),
@@ -104,10 +104,10 @@ export function readCacheOptions<V>(
 ): CacheConfig<V> {
   const { defaultTtl = '5m', timeout = '1s', near, codec } = options;
   if (near !== undefined && !hasMethods(near, 'get', 'set', 'delete', 'clear')) {
-    throw wrongType(`near is ${kindOf(near)}; give a TTLCache`);
+    throw wrongType(`near is ${kindOf(near)}; pass a TTLCache`);
   }
   if (codec !== undefined && !hasMethods(codec, 'encode', 'decode')) {
-    throw wrongType(`codec is ${kindOf(codec)}; give { encode, decode }`);
+    throw wrongType(`codec is ${kindOf(codec)}; pass { encode, decode }`);
   }
   const ttl = readTtl(defaultTtl, 'defaultTtl', maxTtl);
   return { defaultTtl: ttl, minTtl: 1, maxTtl, timeout: finite(timeout, 'timeout'), near, codec };
@@ -141,7 +141,7 @@ export function readMembership<V>(
  */
 export function checkSuccession(before: Membership, next: Membership): void {
   if (next.epoch < before.epoch) {
-    throw outOfRange(`epoch is ${next.epoch}; give at least the present epoch, ${before.epoch}`);
+    throw outOfRange(`epoch is ${next.epoch}; pass at least the present epoch, ${before.epoch}`);
   }
   const placement = ({ nodes }: Membership): string =>
     JSON.stringify(nodes.map(({ id, weight, zone }) => [id, weight, zone]).sort());
@@ -157,7 +157,7 @@ export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
   const ms = milliseconds(ttl, name);
   if (ms > maxTtl) {
     throw outOfRange(
-      `${name} is ${describe(ttl)}; give at most maxTtl, ${maxTtl} ms, or raise maxTtl here and ` +
+      `${name} is ${describe(ttl)}; pass at most maxTtl, ${maxTtl} ms, or raise maxTtl here and ` +
         'on the nodes (tidecache-node: --max-ttl)',
     );
   }
@@ -168,7 +168,7 @@ export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
 export function finite(span: Duration, name: string): number {
   const ms = milliseconds(span, name);
   if (ms === Infinity) {
-    throw outOfRange(`${name} is Infinity; give a finite duration`);
+    throw outOfRange(`${name} is Infinity; pass a finite duration`);
   }
   return ms;
 }
@@ -188,7 +188,7 @@ function readQuorums<V>(options: DistributedOptions<V>, nodes: number): Quorums 
   }
   if (2 * write <= replicas) {
     throw outOfRange(
-      `writeQuorum ${write} of ${replicas} replicas: two writes could miss each other; give at ` +
+      `writeQuorum ${write} of ${replicas} replicas: two writes could miss each other; pass at ` +
         `least ${Math.floor(replicas / 2) + 1}`,
     );
   }

@@ -114,7 +114,7 @@ export class Scope<V> {
     }
     if (this.prefix === '' && key.startsWith(this.settings.stem)) {
       const message =
-        `the key ${describe(key)} begins like those of tags and namespaces; ` + 'give another';
+        `the key ${describe(key)} starts like the keys of tags and namespaces; ` + 'use another';
       throw new CacheKeyError('ERR_CACHE_INVALID_KEY', message, { key });
     }
     return encodedKey(this.prefix + key);

@@ -51,7 +51,7 @@ export class ValueTypes implements TypedCodec {
   /** Checks the option. @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
   constructor(types: unknown) {
     if (!isObject(types) || Symbol.iterator in types) {
-      throw wrongType(`types is ${kindOf(types)}; give { NAME: { is, encode, decode } }`);
+      throw wrongType(`types is ${kindOf(types)}; pass { NAME: { is, encode, decode } }`);
     }
     this.#types = Object.entries(types as Record<string, ValueType>);
     this.#types.forEach(checkType);
@@ -158,7 +158,7 @@ export class ValueTypes implements TypedCodec {
 /** Returns the codec for the options `types` and `codec`; `undefined` without `types`. */
 export function readTypes(options: { types?: unknown; codec?: unknown }): ValueTypes | undefined {
   if (options.types !== undefined && options.codec !== undefined) {
-    throw wrongType('types adds to the default codec; give either types or codec');
+    throw wrongType('types adds to the default codec; pass either types or codec');
   }
   return options.types === undefined ? undefined : new ValueTypes(options.types);
 }
@@ -166,13 +166,13 @@ export function readTypes(options: { types?: unknown; codec?: unknown }): ValueT
 function checkType([name, type]: readonly [string, unknown]): void {
   // devalue writes the name without escapes.
   if (name === '' || JSON.stringify(name) !== `"${name}"`) {
-    throw wrongType(`types has the name ${describe(name)}; give one such as 'Decimal'`);
+    throw wrongType(`types has the name ${describe(name)}; pass one such as 'Decimal'`);
   }
   if (RESERVED.some((pattern) => pattern.test(name))) {
-    throw wrongType(`types has the name ${describe(name)}, which the codec uses; give another`);
+    throw wrongType(`types has the name ${describe(name)}, which the codec uses; pass another`);
   }
   if (!hasMethods(type, 'is', 'encode', 'decode')) {
-    throw wrongType(`the type ${describe(name)} is ${kindOf(type)}; give { is, encode, decode }`);
+    throw wrongType(`the type ${describe(name)} is ${kindOf(type)}; pass { is, encode, decode }`);
   }
 }
 

@@ -38,10 +38,10 @@ export function readNodes(
 ): ClusterMember[] {
   const given: unknown = nodes;
   if (!Array.isArray(given)) {
-    throw wrongType(`nodes is ${kindOf(nodes)}; give an array such as [['localhost', 5000]]`);
+    throw wrongType(`nodes is ${kindOf(nodes)}; pass an array such as [['localhost', 5000]]`);
   }
   if (nodes.length < 1 || nodes.length > NODES_MAX) {
-    throw outOfRange(`nodes has ${nodes.length} entries; give 1 to ${NODES_MAX}`);
+    throw outOfRange(`nodes has ${nodes.length} entries; pass 1 to ${NODES_MAX}`);
   }
   let found: [WebSocketConstructor | undefined] | undefined;
   const members = nodes.map((node) => readNode(node, () => (found ??= [findSocket()])[0]));
@@ -91,7 +91,7 @@ function readAddress(
     return { endpoint: { kind: 'port', port: address as PortLike }, id: undefined };
   }
   throw wrongType(
-    `${kindOf(address)} is not an address; give [host, port], a ws:, wss:, http: or https: ` +
+    `${kindOf(address)} is not an address; pass [host, port], a ws:, wss:, http: or https: ` +
       'URL, a MessagePort or Worker, or an object with request()',
   );
 }
@@ -106,7 +106,7 @@ export function hasMethods(value: unknown, ...names: readonly string[]): boolean
 export function readId(id: string): string {
   const bytes = new TextEncoder().encode(readString(id, 'id')).length;
   if (bytes < 1 || bytes > ID_BYTES_MAX) {
-    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; give 1 to ${ID_BYTES_MAX}`);
+    throw outOfRange(`the id ${describe(id)} has ${bytes} bytes; pass 1 to ${ID_BYTES_MAX}`);
   }
   return id;
 }
@@ -167,13 +167,13 @@ export function parseUrl(text: string, name: string, wanted: string): URL {
   try {
     url = new URL(text);
   } catch {
-    throw wrongType(`${name} is not a valid URL; give ${wanted}`);
+    throw wrongType(`${name} is not a valid URL; pass ${wanted}`);
   }
   if (!(url.protocol in PORTS)) {
-    throw wrongType(`${name} begins with ${url.protocol}; give ${wanted}`);
+    throw wrongType(`${name} begins with ${url.protocol}; pass ${wanted}`);
   }
   if (url.username !== '' || url.password !== '' || url.search !== '' || url.hash !== '') {
-    throw wrongType(`${name} has a user, a query or a fragment; give a secret as the option token`);
+    throw wrongType(`${name} has a user, a query or a fragment; pass a secret as the option token`);
   }
   return url;
 }

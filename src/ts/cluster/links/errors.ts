@@ -87,7 +87,7 @@ const STATES: Readonly<Record<NodeCause['state'], readonly [`ERR_CACHE_${string}
     'ERR_CACHE_CONNECTION',
     'refused; it has just started, holds a newer version, or has reached a limit',
   ],
-  busy: ['ERR_CACHE_BUSY', 'is overloaded; send less at once, or try again later'],
+  busy: ['ERR_CACHE_BUSY', 'is overloaded; send fewer concurrent calls, or try again later'],
   auth: [
     'ERR_CACHE_AUTH',
     "rejects the token or the page's origin; check the client's option token or tokenFor and " +
@@ -170,7 +170,7 @@ export function statusText(status: number): string {
   const text = `${STATUS}${status}`;
   // A browser reports a redirect as 0.
   if (status === 0 || (status >= 300 && status < 400)) {
-    return `${text}, a redirect; give the address to which it leads, with its final slash`;
+    return `${text}, a redirect; pass the address to which it leads, with its final slash`;
   }
   if (status === 413) {
     return `${text}; let the proxy accept bodies of 2 MiB (nginx: client_max_body_size)`;
@@ -199,7 +199,7 @@ function quorumMessage(failure: QuorumFailure, { key }: CacheErrorOptions): stri
   const { operation, required, received, causes } = failure;
   const reasons = causes.map((cause) => `Node ${cause.node} ${meaningOf(cause)}`);
   if (String(key).startsWith('\uFFFF') && causes.some(({ state }) => state === 'auth')) {
-    reasons.push("If the token has a prefix, give that as the client's option reservedPrefix");
+    reasons.push("If the token has a prefix, pass it as the client's option reservedPrefix");
   }
   const tail = operation === 'write' ? '. The write may still have taken effect' : '';
   const told = reasons.length === 0 ? '' : `. ${reasons.join('. ')}`;

@@ -20,10 +20,10 @@ export function tokenOption(
     return typeof token === 'function' ? () => token() : token;
   }
   if (typeof tokenFor !== 'function') {
-    throw wrongType(`tokenFor is ${kindOf(tokenFor)}; give a function, or use the option token`);
+    throw wrongType(`tokenFor is ${kindOf(tokenFor)}; pass a function, or use the option token`);
   }
   if (token !== undefined) {
-    throw wrongType('token and tokenFor are both given; give one of them');
+    throw wrongType('token and tokenFor are both given; pass one of them');
   }
   return async ({ id, address }) => {
     let [text, cause]: [string?, unknown?] = [];

@@ -128,7 +128,7 @@ export class CacheNode implements AsyncDisposable {
    */
   async fetch(request: object, server?: object): Promise<PlatformResponse> {
     if (typeof (request as Partial<Request> | null)?.url !== 'string') {
-      throw wrongType(`fetch got ${kindOf(request)}; give a Request`);
+      throw wrongType(`fetch got ${kindOf(request)}; pass a Request`);
     }
     this.#host.checkOpen();
     return respond(this.#host, request as Request, server);
@@ -173,7 +173,7 @@ export class CacheNode implements AsyncDisposable {
    */
   async reconfigure(epoch: number, nodes?: readonly string[]): Promise<void> {
     if (readEpoch(epoch) <= this.epoch) {
-      throw outOfRange(`epoch is ${epoch}; give one above the present epoch, ${this.epoch}`);
+      throw outOfRange(`epoch is ${epoch}; pass one above the present epoch, ${this.epoch}`);
     }
     await this.#host.restart(epoch, readIds(nodes));
   }

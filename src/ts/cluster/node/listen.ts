@@ -65,7 +65,7 @@ export async function listen(node: NodeHost, options: ListenOptions): Promise<Ru
   const port = readInteger(options.port ?? 0, 'port', 0, 65_535);
   const { ws } = options as { ws?: Partial<SocketModule> | null };
   if (ws !== undefined && typeof ws?.WebSocketServer !== 'function') {
-    throw wrongType(`ws is ${describe(ws)}; give the result of import * as ws from 'ws'`);
+    throw wrongType(`ws is ${describe(ws)}; pass the result of import * as ws from 'ws'`);
   }
   await node.start();
   const { Bun, Deno } = globalThis as { Bun?: BunLike; Deno?: DenoLike };

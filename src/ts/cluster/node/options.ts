@@ -130,7 +130,7 @@ export function readNodeLimits(
 function readSpan(given: Duration, name: string, max: number): number {
   const ms = Math.round(milliseconds(given, name));
   if (!(ms >= 1 && ms <= max)) {
-    throw outOfRange(`${name} is ${describe(given)}; give 1 ms to ${max} ms`);
+    throw outOfRange(`${name} is ${describe(given)}; pass 1 ms to ${max} ms`);
   }
   return ms;
 }
@@ -138,13 +138,13 @@ function readSpan(given: Duration, name: string, max: number): number {
 /** Returns the ids of all nodes in the format of the module: separated by zeros. */
 export function readIds(nodes: readonly string[] = []): Uint8Array {
   if (!Array.isArray(nodes)) {
-    throw wrongType(`nodes is ${describe(nodes)}; give an array of ids, such as ['a:5000']`);
+    throw wrongType(`nodes is ${describe(nodes)}; pass an array of ids, such as ['a:5000']`);
   }
   const ids = (nodes as readonly string[]).map(readId);
   // The value is not shown: an address may contain a password.
   const at = ids.findIndex((id) => id.includes('://') || id.includes('@'));
   if (at >= 0) {
-    throw outOfRange(`nodes[${at}] is an address; give the id that clients know, such as 'a:5000'`);
+    throw outOfRange(`nodes[${at}] is an address; pass the id that clients know, such as 'a:5000'`);
   }
   if (new Set(ids).size < ids.length || ids.length > NODES_MAX) {
     throw outOfRange(`nodes must have at most ${NODES_MAX} ids, and each only once`);
@@ -155,7 +155,7 @@ export function readIds(nodes: readonly string[] = []): Uint8Array {
 function readPolicy(policy: EvictionPolicy): number {
   const at = POLICIES.indexOf(policy);
   if (at < 0) {
-    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${POLICIES.join(', ')}`);
+    throw wrongType(`evictionPolicy is ${describe(policy)}; pass one of ${POLICIES.join(', ')}`);
   }
   return at;
 }
@@ -181,14 +181,14 @@ function readTokens(tokens: readonly string[]): string[] {
 
 function readOrigins(origins: readonly string[]): readonly string[] {
   if (!Array.isArray(origins)) {
-    throw wrongType(`origins is ${describe(origins)}; give an array such as ['https://a.example']`);
+    throw wrongType(`origins is ${describe(origins)}; pass an array such as ['https://a.example']`);
   }
   const given: readonly string[] = origins;
   for (const origin of given) {
     if (originOf(readString(origin, 'one of origins')) !== origin) {
       const shown = /[@?]/.test(origin) ? 'an entry' : describe(origin);
       throw outOfRange(
-        `${shown} in origins is not an origin; give a scheme and a host without a path or a ` +
+        `${shown} in origins is not an origin; pass a scheme and a host without a path or a ` +
           "default port, such as 'https://app.example'",
       );
     }

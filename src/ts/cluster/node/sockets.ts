@@ -171,7 +171,7 @@ export function attachPort(node: NodeHost, attached: Set<PortLike>, port: Listen
     !hasMethods(port, 'postMessage', 'on')
   ) {
     throw wrongType(
-      `${kindOf(port)} is not a port; give a MessagePort, a Worker, the global scope of a ` +
+      `${kindOf(port)} is not a port; pass a MessagePort, a Worker, the global scope of a ` +
         'worker, or a port or worker of node:worker_threads',
     );
   }

@@ -173,7 +173,7 @@ export class HttpCache {
    */
   fetch(network: FetchFunction, strategy: Strategy = this.#default): FetchFunction {
     if (typeof network !== 'function') {
-      throw wrongType(`fetch got ${describe(network)}; give a function such as fetch`);
+      throw wrongType(`fetch got ${describe(network)}; pass a function such as fetch`);
     }
     this.#register(strategy);
     // The third argument is for adapters whose runtime has `waitUntil`.
@@ -246,7 +246,7 @@ export class HttpCache {
     checkNames(options, ['url', 'prefix', 'tag']);
     const { url, prefix, tag } = options;
     if (url === undefined && prefix === undefined && tag === undefined) {
-      throw wrongType('purge needs a filter; give { url }, { prefix } or { tag }');
+      throw wrongType('purge needs a filter; pass { url }, { prefix } or { tag }');
     }
     const exact = url === undefined ? undefined : readUrl(url, 'url');
     const start = prefix === undefined ? undefined : readUrl(prefix, 'prefix');
@@ -303,7 +303,7 @@ export class HttpCache {
     const { routes = [], fallback = otherwise } = options;
     const timeoutMs = readSeconds(options.networkTimeoutSeconds, 'networkTimeoutSeconds');
     if (!Array.isArray(routes)) {
-      throw wrongType(`routes is ${describe(routes)}; give an array of route(match, strategy)`);
+      throw wrongType(`routes is ${describe(routes)}; pass an array of route(match, strategy)`);
     }
     this.#registerRoutes([
       ...(routes as readonly AnyRoute[]),
@@ -367,11 +367,11 @@ export class HttpCache {
     }
     const { except = [] } = shell ?? {};
     if (!Array.isArray(except)) {
-      throw wrongType(`appShell.except is ${describe(except)}; give an array, such as ['/api/*']`);
+      throw wrongType(`appShell.except is ${describe(except)}; pass an array, such as ['/api/*']`);
     }
     const read = (given: string, name: string): string => {
       if (typeof given !== 'string') {
-        throw wrongType(`${name} is ${describe(given)}; give the URL of a precached page`);
+        throw wrongType(`${name} is ${describe(given)}; pass the URL of a precached page`);
       }
       const url = readUrl(given, name);
       // The script may call `precache` after `handler`.

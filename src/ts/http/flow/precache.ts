@@ -83,7 +83,7 @@ export class Precache {
    */
   add(entries: readonly unknown[]): Promise<PrecacheResult> {
     if (!Array.isArray(entries)) {
-      throw wrongType(`precache got ${describe(entries)}; give an array of { url, revision }`);
+      throw wrongType(`precache got ${describe(entries)}; pass an array of { url, revision }`);
     }
     const files = [...new Map(entries.map(readEntry).map((file) => [file.url, file])).values()];
     for (const file of files) {
@@ -212,12 +212,12 @@ function readEntry(entry: unknown): ListedFile {
   const texts = [url, revision ?? '', integrity ?? '', digest ?? ''];
   if (texts.some((text) => typeof text !== 'string')) {
     throw wrongType(
-      `precache has ${describe(entry)}; give { url, revision }, and null for the revision of ` +
+      `precache has ${describe(entry)}; pass { url, revision }, and null for the revision of ` +
         'a URL that changes with its file',
     );
   }
   if (revision === undefined) {
-    warnOnce('a precached file without a revision is never updated; give one, or null if hashed');
+    warnOnce('a precached file without a revision is never updated; pass one, or null if hashed');
   }
   return { url: readUrl(url!, "precache's url"), revision, integrity: integrity ?? '', digest };
 }

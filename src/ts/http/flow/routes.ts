@@ -103,7 +103,7 @@ export function readMatch(match: RouteMatch): (call: RouteCall) => unknown {
   const isPath = typeof match === 'string' && /^(\/|https?:\/\/)/.test(match);
   if (!isPath && typeof match !== 'function' && !isA(match, 'RegExp')) {
     throw wrongType(
-      `a route got ${describe(match)}; give a path such as '/api/*', a whole URL, a RegExp ` +
+      `a route got ${describe(match)}; pass a path such as '/api/*', a whole URL, a RegExp ` +
         'or a function',
     );
   }

@@ -47,7 +47,7 @@ const plans = new WeakMap<object, { readonly config: StrategyConfig; readonly fl
 export function planOf(strategy: object): { config: StrategyConfig; flow: Flow } {
   const plan = plans.get(strategy);
   if (plan === undefined) {
-    throw wrongType(`the strategy is ${describe(strategy)}; give one, such as new CacheFirst()`);
+    throw wrongType(`the strategy is ${describe(strategy)}; pass one, such as new CacheFirst()`);
   }
   return plan;
 }

@@ -149,10 +149,10 @@ export function readHttpOptions(options: HttpCacheOptions): HttpConfig {
     checkFunction(options[callback], callback);
   }
   if (readString(name, 'name') === '') {
-    throw outOfRange("name is ''; give a name that is unique in this origin");
+    throw outOfRange("name is ''; pass a name that is unique in this origin");
   }
   if (clock !== undefined && typeof clock?.now !== 'function') {
-    throw wrongType(`clock is ${describe(clock)}; give { now() } in milliseconds`);
+    throw wrongType(`clock is ${describe(clock)}; pass { now() } in milliseconds`);
   }
   return {
     name,
@@ -181,13 +181,13 @@ export function readStrategy(name: string, options: HttpSemanticsOptions): Strat
   checkNames(options, isSemantic ? SEMANTICS_NAMES : STRATEGY_NAMES);
   const { cacheName = 'default', plugins = [], opaque, matchOptions = {}, tags = [] } = options;
   if (!Array.isArray(plugins) || plugins.some((plugin) => Object(plugin) !== plugin)) {
-    throw wrongType(`plugins is ${describe(plugins)}; give an array of objects with hooks`);
+    throw wrongType(`plugins is ${describe(plugins)}; pass an array of objects with hooks`);
   }
   (plugins as readonly Plugin[]).forEach(checkHooks);
   checkNames(matchOptions, ['ignoreSearch', 'ignoreVary']);
   const { ignoreSearch = false, ignoreVary = false } = matchOptions;
   if (readString(cacheName, 'cacheName') === '') {
-    throw outOfRange("cacheName is ''; give a name or leave it out");
+    throw outOfRange("cacheName is ''; pass a name or leave it out");
   }
   if (opaque !== undefined) {
     checkNames(opaque, ['maxEntries', 'bytes']);
@@ -247,7 +247,7 @@ function checkHooks(plugin: Plugin): void {
 export function readPolicy(policy: string | undefined): string | undefined {
   if (policy !== undefined && !policyNames().includes(policy)) {
     const known = policyNames().join(', ');
-    throw wrongType(`evictionPolicy is ${describe(policy)}; give one of ${known}`);
+    throw wrongType(`evictionPolicy is ${describe(policy)}; pass one of ${known}`);
   }
   return policy;
 }
@@ -255,7 +255,7 @@ export function readPolicy(policy: string | undefined): string | undefined {
 /** Converts seconds to milliseconds, `Infinity` for none; throws unless they are more than 0. */
 export function readSeconds(seconds = Infinity, name: string): number {
   if (typeof seconds !== 'number' || !(seconds > 0)) {
-    throw wrongNumber(seconds, `${name} is ${describe(seconds)}; give seconds, more than 0`);
+    throw wrongNumber(seconds, `${name} is ${describe(seconds)}; pass seconds, more than 0`);
   }
   return seconds * 1000;
 }
@@ -266,7 +266,7 @@ export function readUrl(url: string | URL, name: string): string {
   try {
     return new URL(url, location?.href).href.split('#', 1)[0]!;
   } catch {
-    throw wrongType(`${name} is ${describe(url)}; give a whole URL, such as 'https://a.example/b'`);
+    throw wrongType(`${name} is ${describe(url)}; pass a whole URL, such as 'https://a.example/b'`);
   }
 }
 
@@ -274,12 +274,12 @@ export function readUrl(url: string | URL, name: string): string {
 export function readBytes(size: ByteSize, name: string): number {
   const match = /^(\d+(?:\.\d+)?)(B|kB|KB|MB|GB)$/.exec(String(size));
   if (typeof size !== 'number' && match === null) {
-    throw wrongType(`${name} is ${describe(size)}; give a number of bytes, '500kB', '50MB', '1GB'`);
+    throw wrongType(`${name} is ${describe(size)}; pass a number of bytes, '500kB', '50MB', '1GB'`);
   }
   const bytes = match === null ? Number(size) : Number(match[1]) * UNITS[match[2]!]!;
   // The module uses 64-bit floats for weights.
   if (!(bytes >= 1 && bytes <= Number.MAX_SAFE_INTEGER)) {
-    throw outOfRange(`${name} is ${describe(size)}; give a finite number of at least 1 byte`);
+    throw outOfRange(`${name} is ${describe(size)}; pass a finite number of at least 1 byte`);
   }
   return Math.floor(bytes);
 }
@@ -287,14 +287,14 @@ export function readBytes(size: ByteSize, name: string): number {
 /** Returns the option `maxEntries`; throws unless it is a whole number of at least 1. */
 export function readCount(count: number): number {
   if (!(Number.isInteger(count) && count >= 1 && count < 2 ** 32)) {
-    throw wrongNumber(count, `maxEntries is ${describe(count)}; give a whole number, at least 1`);
+    throw wrongNumber(count, `maxEntries is ${describe(count)}; pass a whole number, at least 1`);
   }
   return count;
 }
 
 function readFraction(fraction: number | undefined): number | undefined {
   if (fraction !== undefined && !(typeof fraction === 'number' && fraction >= 0 && fraction <= 1)) {
-    const message = `heuristicFraction is ${describe(fraction)}; give a number from 0 to 1`;
+    const message = `heuristicFraction is ${describe(fraction)}; pass a number from 0 to 1`;
     throw wrongNumber(fraction, message);
   }
   return fraction;
@@ -303,7 +303,7 @@ function readFraction(fraction: number | undefined): number | undefined {
 /** Returns a copy of an array of strings; throws if it is something else. */
 export function readStrings(texts: readonly string[], name: string): readonly string[] {
   if (!Array.isArray(texts) || texts.some((text) => typeof text !== 'string')) {
-    throw wrongType(`${name} is ${describe(texts)}; give an array of strings`);
+    throw wrongType(`${name} is ${describe(texts)}; pass an array of strings`);
   }
   return [...(texts as readonly string[])];
 }
@@ -311,7 +311,7 @@ export function readStrings(texts: readonly string[], name: string): readonly st
 function readStatusName(name: string | false): string | false {
   // The characters that RFC 8941 allows in a string.
   if (name !== false && !/^[\x20-\x7e]+$/.test(readString(name, 'cacheStatus'))) {
-    throw wrongType(`cacheStatus is ${describe(name)}; give printable ASCII, or false for none`);
+    throw wrongType(`cacheStatus is ${describe(name)}; pass printable ASCII, or false for none`);
   }
   return name;
 }
@@ -324,7 +324,7 @@ function readStorage(storage: StorageOption): StorageOption {
     storage.directory !== '';
   if (!isFolder && storage !== 'auto' && storage !== 'memory') {
     throw wrongType(
-      `storage is ${describe(storage)}; give 'auto', 'memory' or { directory: '/a/path' }`,
+      `storage is ${describe(storage)}; pass 'auto', 'memory' or { directory: '/a/path' }`,
     );
   }
   return storage;

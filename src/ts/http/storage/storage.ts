@@ -32,7 +32,7 @@ export function openStore(storage: StorageOption, name: string, failed: OnError)
     if (store === undefined) {
       throw new CacheError(
         'ERR_CACHE_UNSUPPORTED',
-        "storage is a directory, and this runtime has no files; give 'auto' or 'memory'",
+        "storage is a directory, and this runtime has no files; pass 'auto' or 'memory'",
       );
     }
     return store;

@@ -129,7 +129,7 @@ function readFolder(
     );
   }
   if (!/^\/(?!\/|.*\s$)[^?#\\]*$/.test(readString(base, 'base'))) {
-    throw wrongType(`base is ${describe(base)}; give a path such as '/docs/'`);
+    throw wrongType(`base is ${describe(base)}; pass a path such as '/docs/'`);
   }
   const isHashed = readPatterns(hashed, 'hashed');
   const known = names.filter((one) => isHashed(one) && !isPage(one) && one !== script);

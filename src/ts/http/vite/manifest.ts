@@ -116,7 +116,7 @@ export function choosePages(build: Build, names: string[], settings: Settings): 
     const name = nameOf(given, base).replace(/(^|\/)$/, '$1index.html');
     const url = urls.find((one) => one === name || one === urlOf(name, ''));
     if (url === undefined && (isBuilt || !hasMoreOutputs)) {
-      throw wrongType(`${option} is ${describe(given)}; give the path of a precached HTML file`);
+      throw wrongType(`${option} is ${describe(given)}; pass the path of a precached HTML file`);
     }
     return url;
   };

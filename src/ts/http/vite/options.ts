@@ -84,7 +84,7 @@ export function readSettings(options: ServiceWorkerOptions, others: string[] = [
   const { maxFileBytes = '2MB', register = true, offlinePage, remove = false } = options;
   if (!/^\w[\w.-]*\.js$/.test(readString(fileName, 'fileName'))) {
     throw wrongType(
-      `fileName is ${describe(fileName)}; give a name such as 'sw.js', without a folder: a ` +
+      `fileName is ${describe(fileName)}; pass a name such as 'sw.js', without a folder: a ` +
         'worker controls only the pages in and below its own folder',
     );
   }
@@ -117,7 +117,7 @@ function readShell(shell: ServiceWorkerOptions['appShell']): Pick<Settings, 'app
     typeof one === 'string' ? /^(\/|https?:\/\/)/.test(one) : isA(one, 'RegExp');
   if (!Array.isArray(except) || !except.every(isMatch)) {
     throw wrongType(
-      `appShell.except is ${describe(except)}; give an array of paths such as '/api/*', whole ` +
+      `appShell.except is ${describe(except)}; pass an array of paths such as '/api/*', whole ` +
         'URLs and RegExps. A function needs a worker of your own',
     );
   }
@@ -137,7 +137,7 @@ export function readPatterns(
     // Accepts the separator of Windows, and a leading `/` or `./` as in URLs.
     const glob = typeof pattern === 'string' && pattern.replaceAll('\\', '/').replace(/^\.?\//, '');
     if (!glob) {
-      throw wrongType(`${option} has ${describe(pattern)}; give a glob or a RegExp`);
+      throw wrongType(`${option} has ${describe(pattern)}; pass a glob or a RegExp`);
     }
     return picomatch(glob, { dot: true });
   });

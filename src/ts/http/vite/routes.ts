@@ -44,7 +44,7 @@ export const PATTERN = /^(?!.*([\\{#]|\s$))(\/(?!\/)[^?]*$|https?:\/\/.*[/*])/;
 /** Returns the checked routes. */
 export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
   if (!Array.isArray(given)) {
-    throw wrongType(`routes is ${describe(given)}; give an array of { match, strategy }`);
+    throw wrongType(`routes is ${describe(given)}; pass an array of { match, strategy }`);
   }
   const routes = Array.from(given as readonly WorkerRoute[], (route, at) => {
     try {
@@ -75,18 +75,18 @@ function readRoute(route: WorkerRoute): BuiltRoute {
   const { match, strategy, method, ...options } = route;
   if (typeof match === 'string' ? !PATTERN.test(match) : !isA(match, 'RegExp')) {
     throw wrongType(
-      `match is ${describe(match)}; give a path such as '/api/*', a URL such as ` +
+      `match is ${describe(match)}; pass a path such as '/api/*', a URL such as ` +
         "'https://cdn.example/*', or a RegExp without quotes. A function needs your own worker",
     );
   }
   if (!STRATEGIES.includes(strategy)) {
-    throw wrongType(`strategy is ${describe(strategy)}; give one of '${STRATEGIES.join("', '")}'`);
+    throw wrongType(`strategy is ${describe(strategy)}; pass one of '${STRATEGIES.join("', '")}'`);
   }
   if (method !== undefined && !(typeof method === 'string' && /^[A-Z]+$/.test(method))) {
-    throw wrongType(`method is ${describe(method)}; give one name in capitals, such as 'POST'`);
+    throw wrongType(`method is ${describe(method)}; pass one name in capitals, such as 'POST'`);
   }
   if (options.cacheName === 'precache') {
-    throw outOfRange("cacheName is 'precache', which is reserved; give another name");
+    throw outOfRange("cacheName is 'precache', which is reserved; pass another name");
   }
   if (options.fetchOptions !== undefined) {
     options.fetchOptions = readFetchOptions(options.fetchOptions);

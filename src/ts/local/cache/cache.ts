@@ -105,7 +105,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     // For `tidecache/persist`, which does not import this class.
     const host = async function (this: TTLCache): Promise<ExtensionHost> {
       if (this.#scope.namespace.prefix !== '') {
-        throw wrongType('the cache is a namespace; give its root cache');
+        throw wrongType('the cache is a namespace; pass its root cache');
       }
       return hostOf(this.#root, await this.#root.ready());
     };
@@ -119,7 +119,9 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
       if (Math.min(maxSize, maxWeight) < Infinity) {
         return Infinity;
       }
-      warnOnce('entries without a TTL end after 5 minutes; give maxSize, maxWeight or defaultTtl');
+      warnOnce(
+        'entries without a TTL expire after 5 minutes; set maxSize, maxWeight or defaultTtl',
+      );
       return undefined;
     };
     const inspected = function (this: TTLCache, ...given: Inspection): string {
@@ -468,7 +470,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
   async increment(this: TTLCache<number>, key: Key, by = 1, options?: SetHow): Promise<number> {
     warnOfSurplus('increment', 3, arguments);
     if (!Number.isFinite(by)) {
-      throw wrongNumber(by, `by is ${describe(by)}; give a finite number`);
+      throw wrongNumber(by, `by is ${describe(by)}; pass a finite number`);
     }
     isMapCallback(key, by, undefined, TTLCache.prototype.increment);
     const lifetime = readLifetime(unconditional(this.#scope.config), options);
@@ -512,7 +514,7 @@ export class TTLCache<V = unknown> implements Operations<V>, AsyncDisposable {
     warnOfSurplus('namespace', 2, arguments);
     const lifetime = readLifetime(this.#scope.config, defaults);
     if (lifetime.ifVersion !== undefined) {
-      warnOnce('ifVersion has no effect as a default of a namespace; give it to set');
+      warnOnce('ifVersion has no effect as a default of a namespace; pass it to set');
     }
     const root = this.#root;
     const namespaces = (root.callbacks.namespaces ??= new Namespaces());

@@ -266,7 +266,7 @@ function readWrap<A extends unknown[], R>(
   const isStable = key !== undefined || (keyPrefix !== undefined && method === undefined);
   if (!isStable && host.isShared) {
     throw wrongType(
-      'default keys differ between processes; in a cluster and with persist or channel give the ' +
+      'default keys differ between processes; in a cluster and with persist or channel pass the ' +
         'option key, or keyPrefix for a function',
     );
   }
@@ -307,7 +307,7 @@ function wrapHostOf(cache: object): WrapHost {
   const host = (Object(cache) as { [WRAP_HOST]?(): WrapHost })[WRAP_HOST]?.();
   if (host === undefined) {
     throw wrongType(
-      `the cache is ${describe(cache)}; give a TTLCache of this package, or a DistributedCache`,
+      `the cache is ${describe(cache)}; pass a TTLCache of this package, or a DistributedCache`,
     );
   }
   return host;
@@ -406,7 +406,7 @@ function objectKey(value: object, above: readonly object[]): string {
 }
 
 function unsupported(reason: string): TypeError {
-  return wrongType(`${reason}, which default keys do not support; give the option 'key'`);
+  return wrongType(`${reason}, which default keys do not support; pass the option 'key'`);
 }
 
 let instances = 0;

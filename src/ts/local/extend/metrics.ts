@@ -158,7 +158,7 @@ const instrumented: Names = new Map();
  */
 export function instrument(cache: Measured, api: OpenTelemetry): () => void {
   if (typeof api?.metrics?.getMeter !== 'function') {
-    throw wrongType(`the API is ${describe(api)}; give the package @opentelemetry/api`);
+    throw wrongType(`the API is ${describe(api)}; pass the package @opentelemetry/api`);
   }
   const { name, of, root, counts: own } = metricsOf(cache);
   const shown = nameOf(instrumented, name, of);
@@ -212,7 +212,7 @@ export function publish(
 ): () => void {
   const { name, events = EVENTS } = metricsOf(cache);
   if (typeof channels?.channel !== 'function') {
-    throw wrongType('there is no diagnostics channel here; give node:diagnostics_channel');
+    throw wrongType('there is no diagnostics channel here; pass node:diagnostics_channel');
   }
   const offs = events.map((event) => {
     const channel = channels.channel(`tidecache:${event}`);
@@ -286,7 +286,7 @@ function metricsOf(
   const of = Object(cache) as Record<symbol, (() => Metrics) | undefined>;
   const read = of[Symbol.for('tidecache.metrics')];
   if (typeof read !== 'function') {
-    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this package${orElse}`);
+    throw wrongType(`the cache is ${describe(cache)}; pass a TTLCache of this package${orElse}`);
   }
   return read.call(cache);
 }

@@ -69,16 +69,16 @@ interface SharedSimulation extends Observer, WhatIfWatch {
 /** Starts watching a cache, or joins the simulation that it has. */
 export function watch({ root, prefix }: Metrics): WhatIfWatch {
   if (root === undefined) {
-    throw wrongType('the servers of a DistributedCache evict, not its client; give a TTLCache');
+    throw wrongType('the servers of a DistributedCache evict, not its client; pass a TTLCache');
   }
   if (prefix !== '') {
-    throw wrongType('a namespace shares the limit of its cache; give its root cache');
+    throw wrongType('a namespace shares the limit of its cache; pass its root cache');
   }
   if (root.closed) {
     throw closedError();
   }
   if (Math.min(root.config.maxSize, root.config.maxWeight) === Infinity) {
-    throw wrongType('a cache without a limit evicts nothing; give it maxSize or maxWeight');
+    throw wrongType('a cache without a limit evicts nothing; set maxSize or maxWeight');
   }
   const simulation = (root.callbacks.observer ??= new Simulation(root)) as SharedSimulation;
   simulation.watchers++;

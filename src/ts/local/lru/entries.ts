@@ -252,11 +252,11 @@ export class Entries<K, V> {
       return isPositive(given) ? given : this.cache.backgroundFetchSize;
     }
     if (typeof calculate !== 'function') {
-      throw wrongType('the cache has maxSize or maxEntrySize; give size or sizeCalculation');
+      throw wrongType('the cache has maxSize or maxEntrySize; pass size or sizeCalculation');
     }
     const size = calculate(kept, key);
     if (!isPositive(size)) {
-      throw wrongType(`sizeCalculation gave ${describe(size)}; give a positive integer`);
+      throw wrongType(`sizeCalculation gave ${describe(size)}; pass a positive integer`);
     }
     return size;
   }

@@ -429,13 +429,13 @@ function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   checkInteger(ttl, 'ttl', true);
   checkInteger(options.staleFetchTimeout, 'staleFetchTimeout', true);
   if (max === 0 && maxSize === 0 && !ttl) {
-    throw wrongType('give max, maxSize or ttl');
+    throw wrongType('pass max, maxSize or ttl');
   }
   if (maxSize !== 0 && maxEntrySize > maxSize) {
-    throw wrongType('maxEntrySize is above maxSize; give at most maxSize');
+    throw wrongType('maxEntrySize is above maxSize; pass at most maxSize');
   }
   if (perf !== undefined && typeof perf?.now !== 'function') {
-    throw wrongType('perf has no method now(); give a clock like performance');
+    throw wrongType('perf has no method now(); pass a clock like performance');
   }
   checkFunction(sizeCalculation || undefined, 'sizeCalculation');
   checkFunction(options.memoMethod, 'memoMethod');
@@ -445,7 +445,7 @@ function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   }
   if (options.evictionPolicy !== undefined) readPolicy(options.evictionPolicy);
   if (max === 0 && maxSize === 0 && !options.ttlAutopurge) {
-    warnOnce('an LRUCache with only a ttl grows without limit; give max, maxSize or ttlAutopurge');
+    warnOnce('an LRUCache with only a ttl grows without limit; pass max, maxSize or ttlAutopurge');
   }
 }
 
@@ -453,6 +453,6 @@ function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
 function checkInteger(number: unknown, name: string, isLax = false): void {
   const isNone = number === undefined || number === 0;
   if (!isNone && !isPositive(number) && !(isLax && !number && !Number.isNaN(number))) {
-    throw wrongType(`${name} is ${describe(number)}; give a positive integer`);
+    throw wrongType(`${name} is ${describe(number)}; pass a positive integer`);
   }
 }

@@ -365,7 +365,7 @@ export class Store<V> implements SyncCache<V> {
     const span = jittered(this.config, lifetime.ttl);
     const stored = this.copy(key, value);
     if (stored === undefined) {
-      throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; give a copy`);
+      throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; return a copy`);
     }
     return { key, value: stored, lifetime, span, weight };
   }
@@ -381,7 +381,7 @@ export class Store<V> implements SyncCache<V> {
       const shown = this.callbacks.displayKey(key);
       throw new CacheSerializationError(
         'ERR_CACHE_SERIALIZATION',
-        `clone cannot copy the value of ${describe(shown)}; store plain data, or give a function`,
+        `clone cannot copy the value of ${describe(shown)}; store plain data, or pass a function`,
         { cause, key: shown },
       );
     }

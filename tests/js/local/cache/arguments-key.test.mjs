@@ -179,7 +179,7 @@ for (const [name, argument] of Object.entries({
     const expected = {
       name: 'TypeError',
       code: 'ERR_CACHE_INVALID_ARGUMENT',
-      message: /give the option 'key'/,
+      message: /pass the option 'key'/,
     };
     await assert.rejects(wrapped(argument), expected);
     await assert.rejects(wrapped(1, [argument]), expected);

@@ -7,11 +7,11 @@ import { load } from '../../lib/package.mjs';
 const { CacheKeyError, TTLCache, withCache } = await load();
 
 const DURATION = /'30s'/;
-const FLAG = /give true or false/;
+const FLAG = /pass true or false/;
 const FRACTION = /0 <= \w+ < 1/;
-const FUNCTION = /give a function/;
-const OBJECT = /give an object or nothing/;
-const TAGS = /give (?:an array of )?strings/;
+const FUNCTION = /pass a function/;
+const OBJECT = /pass an object or nothing/;
+const TAGS = /pass (?:an array of )?strings/;
 
 /** Option of a load, wrong value, class, advice. */
 const LOAD_OPTIONS = [
@@ -144,8 +144,8 @@ const CALLS = [
   ['compareAndSet to undefined', (cache) => cache.compareAndSet('a', 1), TypeError, /use null/],
   ['invalidateTags of a number', (cache) => cache.invalidateTags('t', 5), TypeError, TAGS],
   ['invalidateTags of an array', (cache) => cache.invalidateTags(['t']), TypeError, TAGS],
-  ['a namespace without a name', async (cache) => cache.namespace(), TypeError, /give a string/],
-  ['a namespace of a number', async (cache) => cache.namespace(5), TypeError, /give a string/],
+  ['a namespace without a name', async (cache) => cache.namespace(), TypeError, /pass a string/],
+  ['a namespace of a number', async (cache) => cache.namespace(5), TypeError, /pass a string/],
   ['a namespace with null', async (cache) => cache.namespace('n', null), TypeError, OBJECT],
   [
     'getEntry with allowStale 1',

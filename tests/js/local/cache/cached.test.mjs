@@ -157,7 +157,7 @@ test('with experimentalDecorators methods, also static ones, are cached as well'
   const [field, accessor] = [undefined, { get: () => 1 }];
   for (const descriptor of [field, accessor]) {
     const decorate = () => cached(cache)(older.Users.prototype, 'name', descriptor);
-    assert.throws(decorate, { code: 'ERR_CACHE_INVALID_ARGUMENT', message: /give a function/ });
+    assert.throws(decorate, { code: 'ERR_CACHE_INVALID_ARGUMENT', message: /pass a function/ });
   }
 });
 

@@ -59,5 +59,5 @@ test('a cache without a limit keeps it for five minutes, and warns once', async 
   const warn = t.mock.method(console, 'warn', () => undefined);
   assert.deepEqual(await lifetimes({}), [300_000]);
   assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /give maxSize, maxWeight or defaultTtl/);
+  assert.match(warn.mock.calls[0].arguments[0], /set maxSize, maxWeight or defaultTtl/);
 });

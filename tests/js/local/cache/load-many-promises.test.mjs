@@ -69,7 +69,7 @@ test(ALL, 'a rejection that no key needs does not end the process', async (cache
   await assert.rejects(cache.getOrSetMany(['b', 'c'], withoutKeys), TypeError);
   await assert.rejects(
     cache.getOrSetMany(['b', 'c'], () => new Map(withoutKeys().entries())),
-    /give a string/,
+    /pass a string/,
   );
   await elapse(10);
 });

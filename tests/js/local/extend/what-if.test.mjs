@@ -182,10 +182,10 @@ test('what has no limit of its own is refused with the reason', async () => {
     readQuorum: 1,
   });
   for (const [cache, message] of [
-    [new TTLCache(), /give it maxSize or maxWeight/],
-    [new TTLCache({ maxSize: 1 }).namespace('n'), /give its root cache/],
+    [new TTLCache(), /set maxSize or maxWeight/],
+    [new TTLCache({ maxSize: 1 }).namespace('n'), /pass its root cache/],
     [shared, /servers of a DistributedCache evict/],
-    [new Map(), /give a TTLCache of this package$/],
+    [new Map(), /pass a TTLCache of this package$/],
   ]) {
     const refusal = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT', message };
     assert.throws(() => whatIf(cache), refusal);

@@ -59,12 +59,12 @@ export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): En
   const token = tokenOption(options);
   readString(prefix, 'prefix');
   if (token !== undefined && typeof token !== 'string' && typeof token !== 'function') {
-    throw wrongType(`token is ${kindOf(token)}; give a string, or a function that returns one`);
+    throw wrongType(`token is ${kindOf(token)}; pass a string, or a function that returns one`);
   }
   const addresses = [options.url].flat().map(readAddress);
   const kinds = new Set(addresses.map(({ url }) => url.startsWith('ws')));
   if (kinds.size !== 1) {
-    throw wrongType('url has no address, or both wss: and https:; give addresses of one kind');
+    throw wrongType('url has no address, or both wss: and https:; pass addresses of one kind');
   }
   const WebSocket = findWebSocket(options.WebSocket);
   const watch = kinds.has(true) && WebSocket !== undefined;

@@ -11,7 +11,7 @@ import type { CallSignal, RefusalListener } from '../store.js';
 export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 
 const WRONG_TOKEN =
-  'the gateway rejects the token; give another as the option token or by tokenFor';
+  'the gateway rejects the token; pass another as the option token or by tokenFor';
 const NOT_ALLOWED = 'the token does not allow this key or command';
 
 /** A gateway, and the URL by which its transport reaches it. */

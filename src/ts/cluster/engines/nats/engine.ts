@@ -85,16 +85,16 @@ export function natsEngine(options: NatsOptions): Engine {
 
 function checkedSubjects({ bucket, replicas, storage, maxBytes }: NatsOptions): NatsSubjects {
   if (typeof bucket !== 'string' || !/^[-\w]+$/.test(bucket)) {
-    throw wrongType(`bucket is ${describe(bucket)}; give a name of letters, digits, - and _`);
+    throw wrongType(`bucket is ${describe(bucket)}; pass a name of letters, digits, - and _`);
   }
   if (replicas !== undefined && ![1, 3, 5].includes(replicas)) {
-    throw outOfRange(`replicas is ${describe(replicas)}; give 1, 3 or 5`);
+    throw outOfRange(`replicas is ${describe(replicas)}; pass 1, 3 or 5`);
   }
   if (storage !== undefined && storage !== 'file' && storage !== 'memory') {
-    throw wrongType(`storage is ${describe(storage)}; give 'file' or 'memory'`);
+    throw wrongType(`storage is ${describe(storage)}; pass 'file' or 'memory'`);
   }
   if (maxBytes !== undefined && !(Number.isInteger(maxBytes) && maxBytes > 0)) {
-    throw outOfRange(`maxBytes is ${describe(maxBytes)}; give a whole number above 0`);
+    throw outOfRange(`maxBytes is ${describe(maxBytes)}; pass a whole number above 0`);
   }
   return new NatsSubjects(bucket);
 }
@@ -104,7 +104,7 @@ function sourceOf(options: NatsConnectionOptions, subjects: NatsSubjects): Sessi
   const { connection } = options;
   if (!hasMethods(connection, 'request')) {
     throw wrongType(
-      `connection is ${kindOf(connection)}; give the awaited result of wsconnect of ` +
+      `connection is ${kindOf(connection)}; pass the awaited result of wsconnect of ` +
         '@nats-io/nats-core, or of connect of @nats-io/transport-node',
     );
   }
@@ -124,7 +124,7 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
   const addresses = typeof servers === 'string' ? [servers] : [...servers];
   const names = addresses.map(nameOf);
   if (names.length === 0) {
-    throw wrongType('servers is empty; give at least one address');
+    throw wrongType('servers is empty; pass at least one address');
   }
   const WebSocket = findWebSocket(options.WebSocket);
   let connection: NatsConnection | undefined;

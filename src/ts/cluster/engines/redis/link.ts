@@ -162,6 +162,6 @@ export function clientKind(
 /** Throws unless the option `prefix` is valid. */
 export function checkPrefix(prefix: string): void {
   if (typeof prefix !== 'string' || prefix === '') {
-    throw wrongType(`prefix is ${describe(prefix)}; give a string that is not empty`);
+    throw wrongType(`prefix is ${describe(prefix)}; pass a string that is not empty`);
   }
 }

@@ -115,7 +115,7 @@ function linkOf(client: object): RedisLink {
     return clientLink(client as NodeRedisClient);
   }
   throw wrongType(
-    `client is ${kindOf(client)}; a node is a standalone server: give the result of createClient ` +
+    `client is ${kindOf(client)}; a node is a standalone server: pass the result of createClient ` +
       'of node-redis 5 or newer, or a Redis of ioredis or iovalkey without keyPrefix',
   );
 }

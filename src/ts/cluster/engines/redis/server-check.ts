@@ -23,7 +23,7 @@ const PROBE_MS = 4000;
 const INFO = ['INFO', 'server'];
 const PROXY =
   'closes the connection at commands without a key, as twemproxy does, and cannot serve the ' +
-  'cache; give a client of Redis or Valkey itself';
+  'cache; pass a client of Redis or Valkey itself';
 
 /** The check that precedes the first call, and is repeated until it passes. */
 export class ServerCheck {

@@ -39,7 +39,7 @@ export function broadcast(name: string, options?: ChannelOptions): Attachable {
  */
 export function joinBy(channel: CacheChannel, options?: ChannelOptions): Attachable {
   if (typeof channel?.post !== 'function' || typeof channel.onMessage !== 'function') {
-    throw wrongType(`the channel is ${describe(channel)}; give an object with post and onMessage`);
+    throw wrongType(`the channel is ${describe(channel)}; pass an object with post and onMessage`);
   }
   return join(() => channel, options);
 }

@@ -81,7 +81,7 @@ export async function load(cache: DumpedCache, snapshot: Uint8Array): Promise<nu
  */
 export function persistIn(store: PersistentStore, options?: PersistOptions): Attachable {
   if (typeof store?.read !== 'function' || typeof store.write !== 'function') {
-    throw wrongType(`the store is ${describe(store)}; give an object with read and write`);
+    throw wrongType(`the store is ${describe(store)}; pass an object with read and write`);
   }
   let known: string | undefined;
   const isUnchanged = async (): Promise<boolean> => sumOf(await store.read()) === known;
@@ -140,7 +140,7 @@ export function file(path: string, options?: PersistOptions): Attachable {
     );
   }
   if (readString(path, 'path') === '') {
-    throw wrongType('path is empty; give the name of a file');
+    throw wrongType('path is empty; pass the name of a file');
   }
   return persistTo(new FileStore(files, paths, path), options);
 }
@@ -148,7 +148,7 @@ export function file(path: string, options?: PersistOptions): Attachable {
 async function hostOf(cache: DumpedCache): Promise<ExtensionHost> {
   const open = (Object(cache) as Record<symbol, unknown>)[HOST];
   if (typeof open !== 'function') {
-    throw wrongType(`the cache is ${describe(cache)}; give a TTLCache of this version`);
+    throw wrongType(`the cache is ${describe(cache)}; pass a TTLCache of this version`);
   }
   return open.call(cache) as Promise<ExtensionHost>;
 }

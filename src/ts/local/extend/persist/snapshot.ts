@@ -122,7 +122,7 @@ export function writeSnapshot(
 export function readSnapshot(snapshot: Uint8Array, isCopied = false): SavedEntry[] {
   const bytes = plainBytes(snapshot);
   if (bytes === undefined) {
-    throw wrongType(`the snapshot is ${describe(snapshot)}; give the Uint8Array that dump made`);
+    throw wrongType(`the snapshot is ${describe(snapshot)}; pass the Uint8Array that dump made`);
   }
   try {
     return readAll(bytes, isCopied);
@@ -197,7 +197,7 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
     const key = path.join(':');
     throw new CacheSerializationError(
       'ERR_CACHE_SERIALIZATION',
-      `the value for ${describe(key)} cannot be saved: ${reason(cause)}; give plain data`,
+      `the value for ${describe(key)} cannot be saved: ${reason(cause)}; pass plain data`,
       { key, cause },
     );
   }
