@@ -19,9 +19,9 @@
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there,
  *                             and `--only PART --docs` with the same file repeats a part that failed
  *         --docs              with the other options: writes the tables of the parts that ran
- *         --before PATH       `loading`, `sync`, `browser`, `shared` and `apps` also measure this
- *                             build: a folder or a tarball, such as those in packaging/releases; by
- *                             default `TIDECACHE_BENCH_BEFORE` of the environment; not with --docs
+ *         --before PATH       `loading`, `sync`, `browser`, `shared`, `apps` and `routes` also
+ *                             measure this build: a folder or a tarball, as in packaging/releases;
+ *                             by default `TIDECACHE_BENCH_BEFORE`; not with --docs
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
