@@ -154,4 +154,9 @@ pub(super) enum Claim {
 pub(super) trait Lease: Send + Sync {
     /// Stores the loaded value. Returns `false` if the key was written meanwhile.
     fn fill(&self, value: Encoded, ttl: Duration, timeout: Duration) -> Answer<'_, bool>;
+
+    /// Returns the failure because of which it can store nothing, as on a full or read-only engine.
+    fn failure(&self) -> Option<ClientError> {
+        None
+    }
 }

@@ -149,11 +149,13 @@ impl Client {
         can_spawn: bool,
     ) -> Result<Begun<T>, LoadError<E>> {
         let began = self.inner.flights.step();
-        let mut call = Call { began, can_spawn, is_misfit: None, has_deleted: false };
+        let mut call =
+            Call { began, can_spawn, is_misfit: None, has_deleted: false, needs_master: false };
         loop {
             match self.find_or_lead(key, &mut call).await? {
                 Role::Reader(served, leader) => match self.decode(key, &served.value) {
                     Err(error) if self.loads_in_place_of(&served.value, &error) => {
+                        call.needs_master = call.is_misfit.is_some();
                         call.is_misfit = Some(value::is_misfit::<T>);
                     }
                     value => {
@@ -228,7 +230,7 @@ impl Client {
             let (mut member, mut has_led) = (self.inner.flights.join(key), false);
             // A call starts over after a change, which a single replica may have missed.
             let consistency = mem::replace(&mut consistency, Consistency::Quorum);
-            let lookup = pin!(self.look_up(key, consistency, member.is_led()));
+            let lookup = pin!(self.look_up(key, consistency, member.is_led(), call.needs_master));
             if let Either::Right((found, _)) = select(member.end(), lookup).await {
                 let need = match found? {
                     Found::Entry(entry) if !call.fits(self, &entry.value) => {
@@ -285,13 +287,16 @@ impl Client {
         key: &str,
         consistency: Consistency,
         joins: bool,
+        needs_master: bool,
     ) -> Result<Found, ClientError> {
         let (backend, breaker) = (self.backend(), self.inner.breaker.as_ref());
         if breaker.is_some_and(|breaker| breaker.is_open(|| self.probe(key))) {
             return Ok(Found::Nothing(Target::Unavailable));
         }
         let lookup = async {
-            let (read, consistency) = if consistency == Consistency::One {
+            let (read, consistency) = if needs_master {
+                (backend.get_with_deadline(key, self.timeout), Consistency::Quorum)
+            } else if consistency == Consistency::One {
                 (backend.get(key, consistency, self.timeout), consistency)
             } else {
                 (backend.get_shared(key, self.timeout), Consistency::Quorum)
@@ -450,7 +455,12 @@ impl Client {
         }
         let (value, life) = self.wrap(value.clone(), whole_ttl(self.ttl)?, tags);
         let write = match &target {
-            Target::Missing(lease) => lease.fill(value, life, self.timeout),
+            Target::Missing(lease) => {
+                if let Some(error) = lease.failure() {
+                    self.report_unavailable(&error);
+                }
+                lease.fill(value, life, self.timeout)
+            }
             Target::Stale { held, .. } => {
                 self.backend().replace(key, *held, value, life, self.timeout)
             }
@@ -522,6 +532,9 @@ struct Call {
     is_misfit: Option<fn(Codec, &Encoded) -> bool>,
     /// It deletes only once, since clients with the old type may store theirs again and again.
     has_deleted: bool,
+    /// Set when a value has failed to decode again. A plain read may go to a replica that lags and
+    /// never shows that value, so the call would repeat forever instead of deleting it.
+    needs_master: bool,
 }
 
 impl Call {

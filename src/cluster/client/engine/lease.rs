@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::{Either, OptionFuture, join, select};
@@ -11,7 +12,7 @@ use tokio::sync::{SetOnce, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::EngineBackend;
+use super::{ENVELOPE, EngineBackend};
 use crate::cluster::client::ClientError;
 use crate::cluster::client::backend::{Answer, Claim, Lease};
 use crate::cluster::client::platform::random;
@@ -30,7 +31,10 @@ impl EngineBackend {
             Ok(true) => true,
             Ok(false) => return Ok(Claim::Taken),
             // An engine that is full or read-only still has values, but no leases.
-            Err(ClientError::Engine(_)) => false,
+            Err(error @ ClientError::Engine(_)) => {
+                load.failure.set(Some(error));
+                false
+            }
             Err(error) => return Err(error),
         };
         // Between the read and the lease another client may have stored a value. This read is a
@@ -41,6 +45,10 @@ impl EngineBackend {
             None | Some((Err(ClientError::Engine(_)), ())) => self.read(key, limit).await?,
             Some((found, ())) => found?,
         };
+        if found.as_ref().is_some_and(|found| found.value.flags == ENVELOPE) {
+            // Its markers, and the entry if it needs a refresh, are then read with scripts, too.
+            self.has_envelopes.store(true, Ordering::Relaxed);
+        }
         Ok(found.map_or_else(|| Claim::Granted(Box::new(load)), Claim::Found))
     }
 
@@ -103,6 +111,8 @@ struct Load {
     renewing: Option<JoinHandle<()>>,
     /// The ticket of the guard, until the loaded value has used it.
     ticket: Shared<Option<Vec<u8>>>,
+    /// Why it has no lease or no guard.
+    failure: Shared<Option<ClientError>>,
 }
 
 impl Load {
@@ -119,6 +129,7 @@ impl Load {
             may_hold: false,
             renewing: None,
             ticket: Shared::default(),
+            failure: Shared::default(),
         })
     }
 
@@ -139,8 +150,10 @@ impl Load {
     /// Sets the guard. If that fails, the loaded value is not stored.
     async fn guard(&self, limit: Duration) {
         let Ok(store) = self.backend.store() else { return };
-        let ticket = self.backend.call(limit, || store.guard(self.key.as_bytes())).await;
-        self.ticket.set(ticket.ok().flatten());
+        match self.backend.call(limit, || store.guard(self.key.as_bytes())).await {
+            Ok(ticket) => self.ticket.set(ticket),
+            Err(error) => self.failure.set(Some(error)),
+        }
     }
 }
 
@@ -156,6 +169,10 @@ impl Lease for Load {
             let put = || store.put(self.key.as_bytes(), &stored, ttl_ms, condition);
             self.backend.call(limit, put).await.inspect(|_| self.ticket.set(None))
         })
+    }
+
+    fn failure(&self) -> Option<ClientError> {
+        self.failure.get()
     }
 }
 

@@ -4,6 +4,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use tidecache::cluster::{Client, Consistency};
+use tokio::time::timeout;
 
 use super::peer::Peer;
 use super::{copy_becomes, text};
@@ -84,14 +85,26 @@ async fn after_a_failover_behind_one_address_writes_and_near_copies_follow_the_n
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn get_with_finds_a_value_that_a_plain_get_misses_on_a_lagging_replica() {
+async fn get_with_uses_the_entries_that_a_plain_get_misses_on_a_lagging_replica() {
     let mut peer = Peer::start("redis", &[]);
-    peer.client().set("menu", "tea").await.unwrap();
+    let direct = peer.client();
+    direct.set("menu", "tea").await.unwrap();
+    direct.with_tags(["kept"]).set("valid", &1).await.unwrap();
+    direct.with_tags(["dropped"]).set("invalid", &1).await.unwrap();
+    direct.invalidate_tag("dropped").await.unwrap();
     // Each `GET` asks for a key that does not exist.
     let lagging = r"{ up: (text) => text.replace(/(\nGET\r\n\$\d+\r\n)t/g, '$1T') }";
-    let cache = peer.builder().engine(proxy(&mut peer, lagging)).build().unwrap();
+    let url = proxy(&mut peer, lagging);
+    let client = || peer.builder().engine(&url).build().unwrap();
+    let cache = client();
     assert_eq!(text(&cache, "menu").await, None);
     assert_eq!(cache.get_with("menu", async { "coffee".to_string() }).await.unwrap(), "tea");
+    // A value of another type, an entry with valid tags, and an invalidated one.
+    for (key, expected) in [("menu", 2), ("valid", 1), ("invalid", 2)] {
+        let loaded = timeout(TIMEOUT, client().get_with(key, async { 2 })).await;
+        assert_eq!(loaded, Ok(Ok(expected)), "{key}");
+        assert_eq!(direct.get(key).await, Ok(Some(expected)), "{key}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -114,7 +127,7 @@ async fn a_connection_for_near_copies_that_is_always_closed_is_reopened_after_pa
 
 /// Runs itself in another process, whose standard error it can read.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn load_when_unavailable_warns_of_a_wrong_password_without_showing_it() {
+async fn load_when_unavailable_warns_of_the_cause_without_showing_a_password() {
     if let Ok(url) = std::env::var("TIDECACHE_TEST_ENGINE") {
         let options = Client::builder().engine(url).timeout(TIMEOUT).load_when_unavailable(true);
         let cache = options.build().unwrap();
@@ -123,14 +136,25 @@ async fn load_when_unavailable_warns_of_a_wrong_password_without_showing_it() {
         }
         return;
     }
-    let (peer, start) = (Peer::start("redis", &["requirepass right-secret"]), Instant::now());
-    let output = Command::new(std::env::current_exe().unwrap())
-        .arg("load_when_unavailable_warns_of_a_wrong_password")
-        .env("TIDECACHE_TEST_ENGINE", peer.url.replace("://", "://:wrong-secret@"))
-        .output()
-        .unwrap();
-    let log = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success() && log.contains("Password authentication failed"), "{log}");
-    assert!(log.lines().count() as u64 <= 1 + start.elapsed().as_secs() / 60, "{log}");
-    assert!(!log.contains("secret"), "{log}");
+    let mut peer = Peer::start("redis", &[]);
+    peer.run(
+        "await peer.server.ask('ACL', 'SETUSER', 'app', 'on', '>right-secret', '~*', '+@all')",
+    );
+    for (password, change, cause) in [
+        ("wrong-secret", "'PING'", "Password authentication failed"),
+        ("right-secret", "'ACL', 'SETUSER', 'app', '-@scripting'", "evalsha"),
+        ("right-secret", "'CONFIG', 'SET', 'maxmemory', '1'", "maxmemory"),
+    ] {
+        peer.run(&format!("await peer.server.ask({change})"));
+        let start = Instant::now();
+        let output = Command::new(std::env::current_exe().unwrap())
+            .arg("load_when_unavailable_warns_of_the_cause")
+            .env("TIDECACHE_TEST_ENGINE", peer.url.replace("://", &format!("://app:{password}@")))
+            .output()
+            .unwrap();
+        let log = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success() && log.contains(cause), "{cause}: {log}");
+        assert!(log.lines().count() as u64 <= 1 + start.elapsed().as_secs() / 60, "{log}");
+        assert!(!log.contains("secret"), "{log}");
+    }
 }
