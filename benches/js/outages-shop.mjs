@@ -54,8 +54,11 @@ export class Shop {
   #random;
   #nextId;
 
-  /** Fills `table` anew and starts the rest. `app` has the parameters of outages-app.mjs. */
-  static async start(postgres, { products, seed, table = 'products', ...app }) {
+  /**
+   * Fills `table` anew and starts the rest, Redis too unless `servers` are passed. `app` has the
+   * parameters of outages-app.mjs.
+   */
+  static async start(postgres, { products, seed, servers, table = 'products', ...app }) {
     await postgres.query(`
       drop table if exists ${table};
       create table ${table} as
@@ -65,9 +68,9 @@ export class Shop {
       create unique index on ${table} (id);
       create index on ${table} (shelf);
       analyze ${table}`);
-    const shop = new Shop(products, seed, await RedisServers.start(PROGRAMS.redis));
+    const shop = new Shop(products, seed, servers ?? (await RedisServers.start(PROGRAMS.redis)));
     try {
-      const parameters = { ...app, table, databaseUrl: postgres.url, redisPort: shop.redis.port };
+      const parameters = { ...app, table, databaseUrl: postgres.url, redisPort: shop.servers.port };
       await Promise.all([shop.#startApp(parameters), shop.#startApp(parameters)]);
       await shop.untilAll('/health');
       return shop;

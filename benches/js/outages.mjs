@@ -37,7 +37,7 @@ const ABOUT = `Express and Drizzle in two processes, ${REQUESTS_PER_SECOND} requ
 if a later write had ended a second before; it is late from a second after the clients have connected again.`;
 
 /** Sends requests at a fixed rate, however long they take, until `work` ends; waits for them. */
-async function underLoad(shop, work) {
+export async function underLoad(shop, work) {
   const [began, requests] = [performance.now(), []];
   const timer = setInterval(() => {
     const dueAt = () => began + (1000 * requests.length) / REQUESTS_PER_SECOND;
