@@ -90,6 +90,8 @@ export interface ExtensionHost<V = unknown> {
   load(entries: readonly SavedEntry<V>[]): number;
   /** Removes a key, every key that begins with a prefix, or every entry with a tag. */
   drop(kind: ChangeKind, path: Path): void;
+  /** Emits `invalidate` for an earlier `clear` of `prefix`, whose entries were just dropped. */
+  reportClear(prefix: Path): void;
   /** Empties the cache but not its store. Asynchronous calls wait until `refilled` resolves. */
   restart(refilled?: Promise<void>): void;
   /** Adds a listener; returns a function that removes it. */

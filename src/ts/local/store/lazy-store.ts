@@ -242,6 +242,10 @@ export function hostOf(root: LazyStore<unknown>, store: Store<unknown>): Extensi
       const count = load(store, entries);
       return host.elsewhere?.kind === 'restore' ? count : store.finish(count);
     },
+    reportClear(prefix) {
+      callbacks.queue.push(['invalidate', { cleared: callbacks.keyOf(prefix) }]);
+      callbacks.run();
+    },
     restart(refilled) {
       if (refilled !== undefined) {
         root.pause(refilled);

@@ -48,9 +48,9 @@ async function open(t, options = {}, loadTimeout = ENDLESS_TIMEOUT_MS) {
 }
 
 /** Starts a cache that gets none of this page's events. */
-async function otherTab(t, channel) {
+async function otherTab(t, channel, options) {
   const listening = t.mock.method(globalThis, 'addEventListener', () => {});
-  const other = new TTLCache({ channel: joinBy(channel.join()) });
+  const other = new TTLCache({ channel: joinBy(channel.join()), ...options });
   await other.start();
   listening.mock.restore();
   return other;
@@ -174,6 +174,75 @@ for (const when of ['while the page is away', 'during the read']) {
     assert.deepEqual([await itemsOf(cache), await stored(), seen], [{}, {}, []]);
   });
 }
+
+test('invalidate: a clear that is reported after the read has no key either', async (t) => {
+  const clock = manualClock();
+  const { cache, channel } = await open(t, { clock });
+  const other = await otherTab(t, channel, { clock });
+  const space = cache.namespace('n');
+  const clears = [];
+  cache.on('invalidate', ({ key }) => key ?? clears.push('cache'));
+  space.on('invalidate', ({ key }) => key ?? clears.push('n'));
+  await space.set('c', 3);
+  for (const [cleared, wanted] of [
+    [other.namespace('n'), ['n']],
+    [other, ['cache', 'n']],
+  ]) {
+    await cache.flush();
+    await cleared.clear();
+    await turn();
+    channel.waiting = [];
+    awayAndBack();
+    await cache.start();
+    clears.length = 0;
+    channel.deliverAll();
+    assert.deepEqual(clears, wanted);
+  }
+  clock.advance(10);
+  await cache.set('new', 1);
+  await cache.flush();
+  awayAndBack();
+  await cache.start();
+  clears.length = 0;
+  channel.deliverAll();
+  assert.deepEqual([clears, await itemsOf(cache)], [[], { new: 1 }]);
+});
+
+test('what a listener removes in reaction to a missed removal is not restored', async (t) => {
+  const clock = manualClock();
+  const { cache, hold, channel } = await open(t, { clock });
+  const other = await otherTab(t, channel, { clock });
+  cache.on('invalidate', ({ key }) => key === 'a' && cache.sync.delete('b'));
+  await other.delete('a');
+  await turn();
+  channel.waiting = [];
+  const release = hold('read');
+  awayAndBack();
+  channel.deliverAll();
+  release();
+  assert.deepEqual(await itemsOf(cache), {});
+});
+
+test('a transaction from before the page was left runs again after the read', async (t) => {
+  const { cache, hold } = await open(t);
+  const [paused, resumed] = [deferred(), deferred()];
+  const seen = [];
+  const work = async (tx) => {
+    seen.push(await tx.get('a'));
+    paused.resolve();
+    await resumed.promise;
+    await tx.set('copy', seen.at(-1) ?? 'missed');
+  };
+  const done = cache.transaction(work, { retries: 1 });
+  await paused.promise;
+  const release = hold('read');
+  awayAndBack();
+  resumed.resolve();
+  await turn();
+  release();
+  await done;
+  assert.deepEqual([seen, await cache.get('copy')], [[1, 1], 1]);
+});
 
 test('a read from before the page was left again is not used', async (t) => {
   const { cache, store, hold } = await open(t);

@@ -147,12 +147,14 @@ export class Member implements Extension {
   /** Loads what a new cache would load, except for the entries that are changed meanwhile. */
   async #refill(): Promise<void> {
     const overruled = (this.#overruled = new Map<string, number>());
+    const isKept = (entry: SavedEntry): boolean => !isRemoved(entry, overruled);
     // If the page was left again during a read, the result may be older than a sign-out.
     for (let returns = 0; returns !== this.#returns;) {
       returns = this.#returns;
       const read = this.#host.persisted?.reload((entries) => {
-        const kept = entries.filter((entry) => !isRemoved(entry, overruled));
-        return returns === this.#returns ? this.#dropRemoved(kept, joinRemovals(this.#pasts)) : [];
+        const kept = returns === this.#returns ? entries.filter(isKept) : [];
+        // Dropping calls listeners, which may remove further keys.
+        return this.#dropRemoved(kept, joinRemovals(this.#pasts)).filter(isKept);
       });
       // Other tabs answer with their removals, which they may not have stored yet.
       this.#post({ type: 'hello', from: this.#self });
@@ -231,10 +233,7 @@ export class Member implements Extension {
         this.#post({ type: 'offer', from: this.#self, to: from });
       }
     } else if (message.type === 'past') {
-      if (this.#overruled !== undefined) {
-        this.#pasts.push(message.removals);
-      }
-      this.#dropRemoved(this.#host.entries(), message.removals);
+      this.#receiveRemovals(message.removals);
     } else if (message.to !== this.#self) {
       // The message is addressed to another cache.
     } else if (message.type === 'fetch') {
@@ -261,6 +260,23 @@ export class Member implements Extension {
     // A version from a wrong clock must not make later changes look old.
     if (isPlausible) {
       this.#remember(kind, text, version);
+    }
+  }
+
+  #receiveRemovals(removals: Removals): void {
+    if (this.#overruled !== undefined) {
+      this.#pasts.push(removals);
+    }
+    const entries = this.#host.entries();
+    this.#dropRemoved(entries, removals);
+    // Listeners may have copied entries from before a sign-out that this cache has missed.
+    const missed = entries.flatMap(({ path, createdAt }) =>
+      ['', textOf([...path.slice(0, -1), ''])].filter(
+        (prefix) => (removals.get(`clear${prefix}`) ?? -Infinity) >= createdAt,
+      ),
+    );
+    for (const prefix of missed.includes('') ? [''] : new Set(missed)) {
+      this.#host.reportClear(pathOf(prefix));
     }
   }
 
