@@ -13,7 +13,7 @@ const PUBLIC = { 'cache-control': 'public, max-age=60' };
 const KEY = { 'x-key': 'a' };
 const needs = (name) => (request) => (request.headers[name] ? undefined : 401);
 
-const GA = { cookie: '_ga=GA1.secret' };
+const GA = { cookie: '_ga=GA1%2Esecret' };
 const ADA = { cookie: '_ga=1; session=ada' };
 const signIn = (request) => void (request.user = /session=(\w+)/.exec(request.headers.cookie)?.[1]);
 const isAnonymous = ({ user }) => !user;
@@ -162,7 +162,8 @@ function testAnonymous(start) {
         [() => 1, 'returned a number'],
         [() => Promise.reject(new Error('late')), 'returned a Promise'],
         [({ headers }) => assert.fail(`bad ${headers.cookie}`), 'thrown: bad _ga=...'],
-        [({ headers }) => JSON.parse(headers.cookie.slice(8)), 'thrown: '],
+        [({ headers }) => assert.fail(decodeURIComponent(headers.cookie)), 'thrown: _ga=...'],
+        [({ headers }) => JSON.parse(headers.cookie.slice(10)), 'thrown: '],
       ]) {
         const { mock } = t.mock.method(console, 'error', () => {});
         const get = await counting(start, t, [{ cache: new TTLCache(), [name]: option }], PUBLIC);

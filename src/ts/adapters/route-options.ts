@@ -112,7 +112,9 @@ function withoutCookies(message: string, { cookie }: RequestFields): string {
     return message;
   }
   const values = String(cookie).match(/(?<==)[^;]+/g) ?? [];
-  return values
+  // The app may have decoded a value, or removed its quotes or its signature.
+  const parts = values.flatMap((value) => value.split(/%[\da-f]{2}|\W/i));
+  return [...values, ...parts.filter(({ length }) => length > 2)]
     .sort((one, other) => other.length - one.length)
     .reduce((text, value) => text.replaceAll(value, '...'), message.replace(/".*"/s, '"..."'));
 }
