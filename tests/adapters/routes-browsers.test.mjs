@@ -214,21 +214,6 @@ function testSlowHandlers(start) {
     site.end.open();
     assert.deepEqual([await site.get(), await site.get()], ['4', '4']);
   });
-
-  test('routeCache: after a client has left, only a new request loads', async (t) => {
-    const site = await slow(start, t);
-    const waiting = site.get();
-    await site.isAt(1);
-    site.first.destroy();
-    await waiting;
-    // This delay is what a request sees while another process has the lease.
-    const { getOrSetEntry } = site.cache;
-    site.cache.getOrSetEntry = (...given) => {
-      t.mock.timers.tick(1_000);
-      return getOrSetEntry.apply(site.cache, given);
-    };
-    assert.deepEqual([await site.get(), await keysOf(site.cache)], ['3', []]);
-  });
 }
 
 for (const [name, start] of Object.entries(CHAINS)) {

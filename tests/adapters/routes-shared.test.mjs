@@ -7,13 +7,16 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import { PATIENCE } from '../engines/lib/gateway.mjs';
+import { LIBRARIES } from '../engines/lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { until } from '../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { exampleModules } from '../package/lib/manual.mjs';
 import { run, write } from '../package/lib/project.mjs';
 import { project } from './lib/apps.mjs';
-import { ask, gate } from './lib/route-client.mjs';
+import { need } from './lib/route-apps.mjs';
+import { CHAINS } from './lib/route-chains.mjs';
+import { ask, gate, open } from './lib/route-client.mjs';
 
 const FRAMEWORKS = ['Express 5', 'Hono', 'Fastify'];
 /** Longer than the `maxTtl` of nodes. */
@@ -133,6 +136,41 @@ for (const backend of ['Redis', 'nodes']) {
       assert.deepEqual([...new Set(await route.burst())], ['1']);
     });
   }
+}
+
+/** Returns a further client of Redis, which shares no load with the others. */
+function cacheOnRedis(t) {
+  const { client } = LIBRARIES.ioredis.single(redis.port);
+  const engine = need('tidecache/redis').redisEngine({ client });
+  const { DistributedCache } = need('tidecache/cluster');
+  const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
+  t.after(() => cache.close().then(() => client.disconnect()));
+  return cache;
+}
+
+for (const [name, start] of Object.entries(CHAINS)) {
+  test(`${name}: after a disconnect, no request that has waited elsewhere loads`, async (t) => {
+    let [runs, arrivals] = [0, 0];
+    const [isHeld, end, url] = [gate(), gate(), `/left/${name}`];
+    const handler = async () => {
+      const run = ++runs;
+      if (run === 1) await (isHeld.open(), end);
+      return { body: `${run}` };
+    };
+    const startApp = () =>
+      start(t, [() => void arrivals++, { cache: cacheOnRedis(t), ttl: '1h' }], handler);
+    const [first, ...others] = await Promise.all([startApp(), startApp(), startApp()]);
+    const leaving = open(first, url).on('error', () => {});
+    await isHeld;
+    const waiting = [...others, ...others].map(async (server) => (await ask(server, url)).body);
+    await until('the requests wait', () => arrivals === 5);
+    const now = Date.now() + 1_000;
+    t.mock.method(Date, 'now', () => now);
+    leaving.destroy();
+    assert.deepEqual((await Promise.all(waiting)).sort(), ['2', '3', '4', '5']);
+    end.open();
+    await until('a new request has loaded', async () => (await ask(others[0], url)).isHit);
+  });
 }
 
 test('the example shares its pages, and a write removes them', async () => {

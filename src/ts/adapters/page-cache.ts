@@ -16,6 +16,7 @@
  * - A 304 has no body to store. So the next load is a *refill*, which runs without validators.
  * - If the client of a load disconnects, those who waited run their own handlers. Their clients
  *   have less time left than that one, so a load that one of them took over would end likewise.
+ *   Other processes get only the lease, so a short-lived entry tells them why it is free.
  */
 
 import { setTimer } from '../base/clock.js';
@@ -35,6 +36,7 @@ import {
   fits,
   hasCredentials,
   isCacheable,
+  leftKey,
   readPage,
   termsOf,
   VALIDATORS,
@@ -209,21 +211,21 @@ export class PageCache<R extends object> {
       };
       const loader = (context: LoaderContext<unknown>): unknown => {
         const stale = readPage(context.stale?.value);
-        if (!isWaiting) {
-          return undefined;
-        }
-        if (stale !== undefined && !fits(stale, visit)) {
+        if (isWaiting && stale !== undefined && !fits(stale, visit)) {
           const { vary, variant, isForGuests, fields } = stale;
           return { vary, variant, isForGuests, fields } satisfies Variant;
         }
-        // Processes would otherwise pass the lease among the requests that have waited longest.
-        if (entries.notes.wasLeft(visit) && Date.now() - began > NEW_MS) {
-          return LEFT;
-        }
         isBackground = context.background;
-        return new Promise((fulfil, fail) => {
-          endWait(() => (run = new Run(entries, visit, stale, { context, fulfil, fail, done })));
-        });
+        const start = (): unknown =>
+          isWaiting
+            ? new Promise((fulfil, fail) => {
+                const load = { context, fulfil, fail, done };
+                endWait(() => (run = new Run(entries, visit, stale, load)));
+              })
+            : undefined;
+        return entries.isLocal || isBackground || Date.now() - began <= NEW_MS
+          ? start()
+          : entries.wasLeft(visit).then((wasLeft) => (wasLeft ? LEFT : start()));
       };
       const settle = (next: () => Step | Promise<Step>): void => {
         endWait(next);
@@ -284,6 +286,7 @@ export class PageCache<R extends object> {
 class PageEntries {
   readonly cache: CommonCache;
   readonly maxTtl: number;
+  readonly isLocal: boolean;
   /** Options that keep the defaults of a local cache from prolonging a page. */
   readonly fixedTtl: object;
   readonly notes = new PageNotes();
@@ -293,7 +296,21 @@ class PageEntries {
     const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
     this.cache = cache;
     this.maxTtl = host?.maxTtl ?? Infinity;
-    this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
+    this.isLocal = Symbol.for('tidecache.forEver') in cache;
+    this.fixedTtl = this.isLocal ? { sliding: false } : {};
+  }
+
+  /** Tells other processes that the client of a load has left, for as long as requests wait. */
+  async recordLeft({ key }: Visit): Promise<void> {
+    if (!this.isLocal) {
+      const options = { ttl: WAIT_MS, staleWhileRevalidate: 0, staleIfError: 0 };
+      await this.cache.set(leftKey(key), new Uint8Array(1), options);
+    }
+  }
+
+  /** Whether a process has called {@link recordLeft}. If the cache fails, the load reports that. */
+  wasLeft({ key }: Visit): Promise<boolean> {
+    return this.cache.getEntry(leftKey(key)).then(Boolean, () => false);
   }
 
   /** Logs a failure that no request gets, at most once a minute. */
@@ -309,7 +326,7 @@ class PageEntries {
 /** The loader that waits for a run. */
 interface Load {
   readonly context: LoaderContext<unknown>;
-  readonly fulfil: (bytes: Uint8Array | typeof LEFT | undefined) => void;
+  readonly fulfil: (bytes: Uint8Array | Promise<typeof LEFT> | undefined) => void;
   readonly fail: (error: HandlerError) => void;
   readonly done: Promise<unknown>;
 }
@@ -467,10 +484,13 @@ export class Run {
 
   /** Ends the load because its client has left. Requests that wait run their own handlers. */
   readonly disconnect = (): void => {
-    if (this.#load !== undefined) {
-      this.#entries.notes.recordLeft(this.#visit);
-      this.#endLoad()!.fulfil(LEFT);
-    }
+    const entries = this.#entries;
+    this.#endLoad()?.fulfil(
+      entries
+        .recordLeft(this.#visit)
+        .catch(entries.report)
+        .then(() => LEFT),
+    );
   };
 
   /** Ends the load with an error. Requests that wait get a stale page, or run their handlers. */

@@ -1,6 +1,5 @@
 /** What one `routeCache` remembers about the last responses for its keys, in this process. */
 
-import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
 import { hasCredentials } from './pages.js';
 import type { Visit } from './route-options.js';
 
@@ -26,23 +25,11 @@ interface Note {
 /** The notes of one middleware. Requests that the rules treat differently have separate ones. */
 export class PageNotes {
   readonly #notes = [0, 1, 2, 3].map(() => new Map<string, Note>());
-  /** By key, when the client of a load last disconnected. */
-  readonly #leftAt = new Map<string, number>();
 
   /** Whether the last response for the key was not stored. */
   isUnstored(visit: Visit): boolean {
     const note = this.#notesOf(visit).get(visit.key);
     return note !== undefined && note.unstoredUntil > Date.now();
-  }
-
-  /** Whether the client of a load for the key has disconnected within the last minute. */
-  wasLeft({ key }: Visit): boolean {
-    return Date.now() < (this.#leftAt.get(key) ?? -Infinity) + LOAD_MS_MAX;
-  }
-
-  /** Records that the client of a load has disconnected. */
-  recordLeft({ key }: Visit): void {
-    setWithinLimit(this.#leftAt, key, Date.now());
   }
 
   /** Records a response that may not be stored. */
@@ -87,7 +74,7 @@ export class PageNotes {
 
 const isFirmNow = (note: Note): boolean => note.isFirm && note.unstoredUntil > Date.now();
 
-function setWithinLimit<V>(map: Map<string, V>, key: string, value: V): void {
+function setWithinLimit(map: Map<string, Note>, key: string, value: Note): void {
   if (map.size >= NOTES_MAX) {
     map.clear();
   }
