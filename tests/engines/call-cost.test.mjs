@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { loadSource } from '../js/lib/source.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
@@ -111,9 +112,32 @@ async function assertTimesOut({ client, get, advance }) {
 test('timeout: a call on a reused timer gets its whole time, and then fails', async (t) => {
   const clock = await withClock(t);
   clock.fakeTimers();
-  await clock.get();
+  // Loaded now, the module takes the fake timers for real ones.
+  const { EngineCalls } = await loadSource('cluster/engines/calls.ts');
+  const calls = new EngineCalls('test', {}, () => {});
+  const first = await calls.run(1000, async (signal) => signal);
   await clock.advance(200);
-  await assertTimesOut(clock);
+  let second;
+  const get = () => calls.run(1000, (signal) => ((second = signal), new Promise(() => {})));
+  await assertTimesOut({ ...clock, get });
+  assert.equal(second, first);
+});
+
+test('timeout: a call neither uses nor clears a fake timer of an earlier test', async (t) => {
+  const clock = await withClock(t);
+  for (const ms of [0, 400]) {
+    clock.fakeTimers();
+    delete clock.client.sendCommand;
+    await clock.get();
+    t.mock.timers.reset();
+    clock.fakeTimers();
+    await clock.advance(ms);
+    const own = t.mock.fn();
+    setTimeout(own, 10);
+    await assertTimesOut(clock);
+    assert.equal(own.mock.callCount(), 1);
+    t.mock.timers.reset();
+  }
 });
 
 test('timeout: a call under fake timers does not reuse a real timer', async (t) => {
