@@ -78,3 +78,17 @@ test('getOrSet runs the loader if no read ever agrees with the master', async (t
   assert.deepEqual([one.getStats().failed, one.getStats().unstored], [0, 1]);
   assert.equal(await writer.get('k'), 'stored');
 });
+
+test('timeout ends a getOrSet whose reads and claims keep disagreeing', async (t) => {
+  await direct(t, master).set('k', 'stored');
+  const now = performance.now.bind(performance);
+  let claims = 0;
+  const isRead = (command, keys) => {
+    claims += Number(isScript(command, keys) && keys === 3);
+    return isGet(command) || (isScript(command, keys) && keys === 1);
+  };
+  const cache = await split(t, isRead);
+  t.mock.method(performance, 'now', () => now() + (claims > 0 ? 1000 : 0));
+  const loading = cache.getOrSet('k', assert.fail, { staleIfError: '1m', timeout: 1000 });
+  await assert.rejects(loading, { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+});
