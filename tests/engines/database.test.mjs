@@ -29,6 +29,10 @@ const columns = requireApp('drizzle-orm/pg-core');
 const { Result } = requireApp('pg');
 const Interval = requireApp('postgres-interval');
 
+// Before the first test: `after` runs as soon as the tests that are declared so far have ended.
+await unpack(path.join(project, 'node_modules/tidecache'));
+const guide = (await unrunExamples('guides/redis.md')).map(({ code }) => code);
+
 const [postgres, servers] = await Promise.all([
   Postgres.start(),
   RedisServers.start(PROGRAMS.redis),
@@ -118,8 +122,6 @@ test('without types, the error names the class of pg and its place', async (t) =
   await assert.rejects(cache.set('k', result.rows), /of PostgresInterval at "\[0\].length"/);
 });
 
-await unpack(path.join(project, 'node_modules/tidecache'));
-
 test('the recipes for types compile under strict TypeScript and keep values', async (t) => {
   const [{ code }] = await unrunExamples('details/cluster.md');
   const use = `import { DistributedCache } from 'tidecache/cluster';
@@ -138,8 +140,6 @@ test('the recipes for types compile under strict TypeScript and keep values', as
   assert.ok(hit.user instanceof User && !hit.user.isNew && !hit.user.isModified());
   assert.deepEqual(hit.user.toObject(), user.toObject());
 });
-
-const guide = (await unrunExamples('guides/redis.md')).map(({ code }) => code);
 
 test('the guide has fewer than 700 words, and the README its first lines', async () => {
   const page = await readFile(inRoot('docs/guides/redis.md'), 'utf8');
