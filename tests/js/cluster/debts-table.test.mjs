@@ -23,7 +23,7 @@ test('payAll sends explicit deletes first, even those that are added meanwhile',
   debts.add({ names: ['k999', 'ttag'] });
   debts.add({ names: ['k999'], isOfWrite: true });
   await debts.payAll();
-  assert.deepEqual([sent[0], sent[1], sent[100]], ['ttag', 'k999', 'klate']);
+  assert.deepEqual([sent[0], sent[1], sent[100]], ['k999', 'ttag', 'klate']);
   assert.deepEqual([sent.length, debts.size], [1002, 0]);
 });
 
@@ -36,6 +36,32 @@ test('add turns the keys of the fullest namespace into its clear at the limit', 
   debts.add({ names: ['ka'], namespace: 'na' });
   await debts.payAll();
   assert.deepEqual(sent.sort(), ['kb1', 'kb2', 'kb3', 'na']);
+});
+
+test("add of a namespace's clear visits only the debts of that namespace", async (t) => {
+  const { debts, sent } = open();
+  debts.add({ names: range(1000), namespace: 'nother' });
+  debts.add({ names: ['kkept'], namespace: 'n' });
+  for (const name of range(20).map((key) => `${key}n`)) {
+    debts.add({ names: [name], namespace: 'n' });
+    await debts.payFor(name.slice(1), []);
+  }
+  debts.add({ names: ['k0n', 'klast'], namespace: 'n', isOfWrite: true });
+  const walks = ['forEach', 'keys', 'entries'].map((name) => t.mock.method(Map.prototype, name));
+  debts.add({ names: ['n'], namespace: 'n' });
+  const walked = walks.flatMap(({ mock }) => mock.calls);
+  t.mock.restoreAll();
+  assert.deepEqual([walked.length, debts.size, sent.length], [0, 1001, 20]);
+});
+
+test('add of a pending name keeps its place, and outlasts the payment under way', async () => {
+  const { debts, sent } = open();
+  debts.add({ names: ['ka', 'kb'] });
+  const paying = debts.payFor('a', []);
+  debts.add({ names: ['ka'] });
+  await paying;
+  await debts.payAll();
+  assert.deepEqual(sent, ['ka', 'ka', 'kb']);
 });
 
 test('add keeps 200,000 keys of 64 characters in less than 50 MB', async () => {

@@ -36,6 +36,8 @@ export interface Removals {
 interface Namespace {
   readonly marker: string;
   count: number;
+  /** The names of its debts, and of some that are paid. A `Set` would take three times the room. */
+  names: string[];
 }
 
 /** Returns the name of the removal of a key in the backend. No marker's name begins with `k`. */
@@ -153,24 +155,38 @@ export class Debts {
 
   #add(name: string, marker: string | undefined, isOfWrite: boolean): void {
     const table = isOfWrite ? this.#tableOf(name) : this.#explicit;
-    this.#remove(name);
-    const cleared = this.#namespaces.get(name);
-    for (const debts of cleared ? [this.#explicit, this.#ofWrites] : []) {
-      debts.forEach((namespace, member) => {
-        if (namespace === cleared) {
-          this.#remove(member);
-        }
-      });
-    }
-    let namespace: Namespace | undefined;
-    if (marker !== undefined) {
-      namespace = this.#namespaces.get(marker) ?? { marker, count: 0 };
-      namespace.count++;
-      this.#namespaces.set(marker, namespace);
-    }
-    // A copy, since V8 keeps the parts of a joined string, and all of a string that was sliced.
-    table.set(JSON.parse(JSON.stringify(name)) as string, namespace);
     this.#explicitAdded += isOfWrite ? 0 : 1;
+    const cleared = this.#namespaces.get(name);
+    for (const member of cleared ? this.#membersOf(cleared) : []) {
+      this.#remove(member);
+    }
+    // The row stays, since a Map of V8 gets slower each time that one key is deleted and set again.
+    if (table.has(name) && table.get(name)?.marker === marker) {
+      this.#payments.delete(name);
+      return;
+    }
+    this.#remove(name);
+    // A copy, since V8 keeps the parts of a joined string, and all of a string that was sliced.
+    const copy = JSON.parse(JSON.stringify(name)) as string;
+    table.set(copy, marker === undefined ? undefined : this.#join(marker, copy));
+  }
+
+  #join(marker: string, name: string): Namespace {
+    let namespace = this.#namespaces.get(marker);
+    if (namespace === undefined) {
+      this.#namespaces.set(marker, (namespace = { marker, count: 1, names: [name] }));
+    } else {
+      if (namespace.names.length > 2 * ++namespace.count) {
+        namespace.names = this.#membersOf(namespace);
+      }
+      namespace.names.push(name);
+    }
+    return namespace;
+  }
+
+  #membersOf(namespace: Namespace): string[] {
+    const isMember = (name: string): boolean => this.#tableOf(name).get(name) === namespace;
+    return [...new Set(namespace.names.filter(isMember))];
   }
 
   #remove(name: string): void {
