@@ -6,6 +6,7 @@
  * step, so no other call comes between them.
  */
 
+import { isOptionsOfRead } from '../../base/availability.js';
 import { setTimer } from '../../base/clock.js';
 import { supportUsing } from '../../base/dispose.js';
 import {
@@ -82,7 +83,8 @@ export class StoreTransaction<V> implements Transaction<V> {
 
   get<D = undefined>(key: string, defaultValue?: D): Promise<V | D>;
   get<D>(key: string, defaultValue?: D, list?: unknown): Promise<V | D> {
-    const given = unlessMapIndex(key, defaultValue, list, StoreTransaction.prototype.get) as D;
+    const second = isOptionsOfRead(defaultValue, list) ? undefined : defaultValue;
+    const given = unlessMapIndex(key, second, list, StoreTransaction.prototype.get) as D;
     return this.#call(key, async (store) => {
       const value = this.#writes.has(key)
         ? store.table.copy(this.#writes.get(key)?.value as V)

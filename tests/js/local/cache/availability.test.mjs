@@ -63,6 +63,13 @@ test('get takes options in place of a default value only if they are clearly opt
   }
 });
 
+test("a transaction's get does not return options as the value of a miss", async () => {
+  await new TTLCache().transaction(async (tx) => {
+    assert.equal(await tx.get('k', BOTH), undefined);
+    assert.deepEqual(await tx.get('k', { timeout: 5 }), { timeout: 5 });
+  });
+});
+
 test('a value that a distributed cache would refuse is refused', async () => {
   const cache = new TTLCache();
   for (const wrong of [{ whenUnavailable: 'lod' }, { consistency: 1 }]) {
