@@ -1,6 +1,7 @@
 /** The cache gets its Redis client working again, unless the application has closed it. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 
 import OldestIoRedis from 'ioredis-oldest';
 import OldestIoValkey from 'iovalkey-oldest';
@@ -138,6 +139,24 @@ describe('a client that gives up', { concurrency: true }, () => {
     });
   }
 
+  for (const name of ['ioredis', 'iovalkey']) {
+    test(`${name} is connected again if it was closed and opened between retries`, async (t) => {
+      let delay = ENDLESS_TIMEOUT_MS;
+      const create = (port) => LIBRARIES[name].single(port, { retryStrategy: () => delay }).client;
+      const opened = await openBehindLine(t, create);
+      const { cache, client, line } = opened;
+      line.reset();
+      await until('it waits for a retry', () => client.status === 'reconnecting');
+      client.disconnect();
+      line.mend();
+      await client.connect();
+      delay = null;
+      await giveUp(opened);
+      line.mend();
+      await until('it is connected again', () => cache.get('k'));
+    });
+  }
+
   test('node-redis is connected again after its socketTimeout', async (t) => {
     const { client } = LIBRARIES['node-redis'].single(redis.port, {
       socket: { socketTimeout: 300, reconnectStrategy: undefined },
@@ -224,6 +243,40 @@ test('close replaces a dead connection to send a pending delete', async (t) => {
     assert.equal(await isHeld(), false);
   };
   await Promise.all(['node-redis', 'ioredis'].map(deliver));
+});
+
+test('close ends the probes of a silent server, which keep a process alive', async (t) => {
+  const create = (port) => LIBRARIES['node-redis'].single(port).client;
+  const { cache, client, line } = await openBehindLine(t, create, BRIEF);
+  await untilSent(cache);
+  const { mock } = t.mock.method(client, 'duplicate');
+  line.silence('up', 'down');
+  await until('a probe connects', async () => (await cache.get('k'), mock.callCount()));
+  await cache.close();
+  await setImmediate();
+  assert.ok(mock.calls.every(({ result }) => !result.isOpen));
+});
+
+test('close ends a probe of the oldest node-redis that is still connecting', async (t) => {
+  const replica = await RedisServers.start(PROGRAMS.redis);
+  const { cache, client } = open(t, CLIENTS['the oldest node-redis'](replica.port), {
+    whenUnavailable: 'fail',
+  });
+  t.after(() => replica.stop());
+  const [only] = replica.servers;
+  await cache.connect();
+  await only.ask('REPLICAOF', host, String(only.port));
+  const { duplicate } = client;
+  const attempt = new Promise((resolve) => {
+    client.duplicate = (options) => {
+      const probe = duplicate.call(client, options);
+      probe.on('connect', () => resolve('connected')).on('error', () => resolve('ended'));
+      queueMicrotask(() => cache.close());
+      return probe;
+    };
+  });
+  await assert.rejects(cache.delete('k'));
+  assert.equal(await attempt, 'ended');
 });
 
 describe('with slow replies, the timeout of retries grows', { concurrency: true }, () => {

@@ -42,6 +42,8 @@ interface Client {
   /** In node-redis, the object from which a client and all its views inherit. */
   readonly _self?: Client;
   readonly status?: string;
+  /** In ioredis, whether `disconnect` was called. `status` may still be `reconnecting`. */
+  readonly manuallyClosing?: boolean;
 }
 
 const lifecycles = new WeakMap<object, Lifecycle>();
@@ -62,7 +64,9 @@ function observe(client: Client): Lifecycle {
     beforeCall(client, name, (first) => (lifecycle.isClosed ||= first !== true));
   }
   // ioredis also calls `connect` for its retries, even while a `QUIT` waits in its queue.
-  beforeCall(client, 'connect', () => (lifecycle.isClosed &&= client.status === 'reconnecting'));
+  const isRetry = (): boolean =>
+    client.status === 'reconnecting' && client.manuallyClosing !== true;
+  beforeCall(client, 'connect', () => (lifecycle.isClosed &&= isRetry()));
   return lifecycle;
 }
 

@@ -270,6 +270,9 @@ function masterOf(id: string, client: NodeRedisClient, lifecycle: Lifecycle): Re
     id,
     send: (args) => client.sendCommand(...commandOf(client, args)),
     duplicate: (onLost) => {
+      // `destroy` leaves a socket that is still connecting, which node-redis 5 then keeps open.
+      const probing = onLost ? undefined : new AbortController();
+      const signal = probing && { signal: probing.signal };
       const own = client.duplicate({
         // With this option node-redis 5 sends `HELLO`, which a proxy may not know.
         ...(onLost && { RESP: 2 }),
@@ -277,12 +280,17 @@ function masterOf(id: string, client: NodeRedisClient, lifecycle: Lifecycle): Re
         clientSideCache: undefined,
         emitInvalidate: false,
         maintNotifications: 'disabled',
-        socket: { ...client.options?.socket, reconnectStrategy: false },
+        socket: { ...client.options?.socket, ...signal, reconnectStrategy: false },
       });
       own.on('error', () => onLost?.());
       own.on('end', () => onLost?.());
+      const connection = ownConnection(own, (args) => own.sendCommand(args));
       return {
-        ...ownConnection(own, (args) => own.sendCommand(args)),
+        ...connection,
+        close: () => {
+          connection.close();
+          probing?.abort();
+        },
         subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
       };
     },

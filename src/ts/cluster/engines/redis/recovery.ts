@@ -9,10 +9,9 @@
  */
 
 import { outsideRequest } from '../../../base/platform.js';
-import { within } from '../../../base/waiting.js';
 import { reservedName } from './keys.js';
 import { messageOf, type RedisLink, type RedisMaster } from './link.js';
-import { askOnNewConnection, PROBE_MS, SilenceCheck } from './silence.js';
+import { PROBE_MS, SilenceCheck } from './silence.js';
 
 /** The minimum interval between two searches for a new master. */
 const SEARCH_MS = 3000;
@@ -67,7 +66,8 @@ export class Recovery {
 
   /** Resolves when nothing will connect the client any more. */
   async close(): Promise<void> {
-    this.#isClosed = this.#silence.isClosed = true;
+    this.#isClosed = true;
+    this.#silence.close();
     await this.#reconnecting?.catch(() => undefined);
   }
 
@@ -75,9 +75,9 @@ export class Recovery {
     const master = (await this.#plain.masters())[0]!;
     // This key never exists. A server that is full accepts the command too.
     const write = ['UNLINK', reservedName(this.#prefix, 'probe')];
-    if (await askOnNewConnection(master, write)) {
+    if (await this.#silence.askOnNewConnection(master, write)) {
       const isRejected = master.send(write).then(() => false, isReadOnly);
-      if ((await within(PROBE_MS, isRejected)) === true) {
+      if ((await this.#silence.within(PROBE_MS, isRejected)) === true) {
         await this.#reconnect(master);
       }
     }

@@ -25,12 +25,14 @@ const LIKE_A_WRITE = ['EVAL', 'return 1', '0'];
 
 /** Checks the masters of one client. */
 export class SilenceCheck {
-  isClosed = false;
   readonly #link: RedisLink;
   readonly #reconnect: (master: RedisMaster) => Promise<void>;
   /** By master, a request that has no answer yet. It resolves after {@link SILENT_MS} at most. */
   readonly #unanswered = new Map<string, Promise<unknown>>();
+  /** The functions that end the waits of {@link #untilClosed}. */
+  readonly #waits = new Set<() => void>();
   #checkedAt = -Infinity;
+  #isClosed = false;
 
   constructor(link: RedisLink, reconnect: (master: RedisMaster) => Promise<void>) {
     this.#link = link;
@@ -45,18 +47,43 @@ export class SilenceCheck {
     }
   }
 
+  /** Resolves with whether a command succeeds on a new connection to the address of a master. */
+  async askOnNewConnection(master: RedisMaster, command: readonly Argument[]): Promise<boolean> {
+    if (this.#isClosed) {
+      return false;
+    }
+    const probe = master.duplicate();
+    const asked = probe.connect().then(() => probe.call(toArguments(command)));
+    const answer = await this.within(PROBE_MS, asked).catch(() => undefined);
+    probe.close();
+    return answer !== undefined;
+  }
+
+  /** Settles as `work` does, or resolves with `undefined` after `ms` or at {@link close}. */
+  within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
+    return within(ms, this.#untilClosed(work));
+  }
+
+  /** Ends the checks, whose timers and connections would keep the process alive. */
+  close(): void {
+    this.#isClosed = true;
+    for (const end of this.#waits) {
+      end();
+    }
+  }
+
   async #checkAll(): Promise<void> {
-    const masters = (await within(SILENT_MS, this.#link.masters())) ?? [];
+    const masters = (await this.within(SILENT_MS, this.#link.masters())) ?? [];
     const asked = masters.map((master) => this.#unanswered.get(master.id) ?? this.#ask(master));
     await Promise.all(asked);
     const isSilent = ({ id }: RedisMaster): boolean =>
-      !this.isClosed && asked.includes(this.#unanswered.get(id)!);
+      !this.#isClosed && asked.includes(this.#unanswered.get(id)!);
     if (masters.some(isSilent)) {
       // In a cluster a replica may have taken over.
       masters.find((master) => !isSilent(master))?.readSlots?.();
     }
     const replace = async (master: RedisMaster): Promise<void> => {
-      if ((await answersOnNewConnection(master)) && isSilent(master)) {
+      if ((await this.#answersOnNewConnection(master)) && isSilent(master)) {
         this.#unanswered.delete(master.id);
         await this.#reconnect(master);
       }
@@ -66,31 +93,31 @@ export class SilenceCheck {
 
   #ask({ id, send, onData }: RedisMaster): Promise<unknown> {
     const end = (): unknown => this.#unanswered.get(id) === asked && this.#unanswered.delete(id);
-    const asked: Promise<unknown> = within(SILENT_MS, send(['PING']).then(end, end));
+    const asked: Promise<unknown> = this.within(SILENT_MS, send(['PING']).then(end, end));
     this.#unanswered.set(id, asked);
     // The request may wait behind a long pipeline of the program's, or behind a large value.
     onData(end);
     return asked;
   }
-}
 
-/** Resolves with whether a master answers on a new connection, {@link LAG_MS} after it has. */
-async function answersOnNewConnection(master: RedisMaster): Promise<boolean> {
-  if (!(await askOnNewConnection(master, LIKE_A_WRITE))) {
-    return false;
+  /** Resolves with whether a master answers on a new connection, {@link LAG_MS} after it has. */
+  async #answersOnNewConnection(master: RedisMaster): Promise<boolean> {
+    if (!(await this.askOnNewConnection(master, LIKE_A_WRITE))) {
+      return false;
+    }
+    let stop!: () => void;
+    await this.#untilClosed(new Promise<void>((end) => (stop = startTimeout(LAG_MS, end))));
+    stop();
+    return true;
   }
-  await new Promise<void>((resolve) => startTimeout(LAG_MS, resolve));
-  return true;
-}
 
-/** Resolves with whether a command succeeds on a new connection to the address of a master. */
-export async function askOnNewConnection(
-  master: RedisMaster,
-  command: readonly Argument[],
-): Promise<boolean> {
-  const probe = master.duplicate();
-  const asked = probe.connect().then(() => probe.call(toArguments(command)));
-  const answer = await within(PROBE_MS, asked).catch(() => undefined);
-  probe.close();
-  return answer !== undefined;
+  #untilClosed<T>(work: Promise<T>): Promise<T | undefined> {
+    let end!: () => void;
+    const closed = new Promise<undefined>((resolve) => (end = resolve.bind(null, undefined)));
+    this.#waits.add(end);
+    if (this.#isClosed) {
+      end();
+    }
+    return Promise.race([work, closed]).finally(() => this.#waits.delete(end));
+  }
 }
