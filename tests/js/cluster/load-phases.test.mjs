@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 
 import { until } from '../../lib/wait.mjs';
-import { test } from '../lib/outages.mjs';
+import { cutOff, test } from '../lib/outages.mjs';
 import { load } from '../lib/package.mjs';
 import { loadSource } from '../lib/source.mjs';
 import { deferred } from '../lib/tools.mjs';
@@ -173,6 +173,18 @@ test("staleIfError answers a waiter whenever another client's refresh fails", as
     await calls[0].then(resume);
     assert.deepEqual(await Promise.all(calls), ['old', 'old'], key);
   });
+});
+
+test("getOrSet with 'load' does not join a load whose write hangs in an outage", async ({
+  open,
+}) => {
+  const network = await open();
+  const loading = deferred();
+  const first = network.cache.getOrSet('k', () => loading.promise, { whenUnavailable: 'fail' });
+  await elapse(1).then(() => cutOff(network));
+  loading.resolve('first');
+  await elapse(1);
+  assert.deepEqual([await network.cache.getOrSet('k', () => 'own'), await first], ['own', 'first']);
 });
 
 test('staleWhileRevalidate replaces a refresh whose entry has been overwritten', async ({
