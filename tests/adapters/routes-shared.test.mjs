@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { PATIENCE } from '../engines/lib/gateway.mjs';
 import { LIBRARIES } from '../engines/lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
 import { exampleModules } from '../package/lib/manual.mjs';
 import { run, write } from '../package/lib/project.mjs';
@@ -141,6 +141,14 @@ for (const backend of ['Redis', 'nodes']) {
 /** Returns a further client of Redis, which shares no load with the others. */
 function cacheOnRedis(t) {
   const { client } = LIBRARIES.ioredis.single(redis.port);
+  // The note of a load lives for two seconds, which a busy machine could outlast.
+  const { sendCommand } = client;
+  client.sendCommand = (command, ...rest) => {
+    const { args } = command;
+    if (String(args[0]).includes('tidecache:e') && args.at(-2) === 'PX')
+      args[args.length - 1] = '600000';
+    return sendCommand.call(client, command, ...rest);
+  };
   const engine = need('tidecache/redis').redisEngine({ client });
   const { DistributedCache } = need('tidecache/cluster');
   const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
@@ -164,6 +172,8 @@ for (const [name, start] of Object.entries(CHAINS)) {
     await isHeld;
     const waiting = [...others, ...others].map(async (server) => (await ask(server, url)).body);
     await until('the requests wait', () => arrivals === 5);
+    // A shorter load leaves no note.
+    await letTimePass(20);
     const now = Date.now() + 1_000;
     t.mock.method(Date, 'now', () => now);
     leaving.destroy();

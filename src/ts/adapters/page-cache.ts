@@ -16,7 +16,7 @@
  * - A 304 has no body to store. So the next load is a *refill*, which runs without validators.
  * - If the client of a load disconnects, those who waited run their own handlers. Their clients
  *   have less time left than that one, so a load that one of them took over would end likewise.
- *   Other processes get only the lease, so a short-lived entry tells them why it is free.
+ *   A request that gets the lease from another process reads the note of that load for this.
  */
 
 import { setTimer } from '../base/clock.js';
@@ -36,7 +36,6 @@ import {
   fits,
   hasCredentials,
   isCacheable,
-  leftKey,
   readPage,
   termsOf,
   VALIDATORS,
@@ -197,7 +196,7 @@ export class PageCache<R extends object> {
 
   /** Looks a key up by `getOrSet`. Resolves with a run as soon as the cache calls the loader. */
   #load(visit: Visit, began: number): Promise<Step> {
-    const entries = this.#entries;
+    const [entries, askedAt] = [this.#entries, Date.now()];
     return new Promise((resolve, reject) => {
       let [isWaiting, isBackground] = [true, false];
       let run: Run | undefined;
@@ -223,9 +222,9 @@ export class PageCache<R extends object> {
                 endWait(() => (run = new Run(entries, visit, stale, load)));
               })
             : undefined;
-        return entries.isLocal || isBackground || Date.now() - began <= NEW_MS
+        return entries.wasEmpty === undefined || isBackground || Date.now() - askedAt <= NEW_MS
           ? start()
-          : entries.wasLeft(visit).then((wasLeft) => (wasLeft ? LEFT : start()));
+          : entries.wasEmpty(visit.key).then((wasEmpty) => (wasEmpty ? LEFT : start()));
       };
       const settle = (next: () => Step | Promise<Step>): void => {
         endWait(next);
@@ -286,7 +285,8 @@ export class PageCache<R extends object> {
 class PageEntries {
   readonly cache: CommonCache;
   readonly maxTtl: number;
-  readonly isLocal: boolean;
+  /** Unset in a local cache. */
+  readonly wasEmpty: WrapHost['wasEmpty'];
   /** Options that keep the defaults of a local cache from prolonging a page. */
   readonly fixedTtl: object;
   readonly notes = new PageNotes();
@@ -296,21 +296,8 @@ class PageEntries {
     const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
     this.cache = cache;
     this.maxTtl = host?.maxTtl ?? Infinity;
-    this.isLocal = Symbol.for('tidecache.forEver') in cache;
-    this.fixedTtl = this.isLocal ? { sliding: false } : {};
-  }
-
-  /** Tells other processes that the client of a load has left, for as long as requests wait. */
-  async recordLeft({ key }: Visit): Promise<void> {
-    if (!this.isLocal) {
-      const options = { ttl: WAIT_MS, staleWhileRevalidate: 0, staleIfError: 0 };
-      await this.cache.set(leftKey(key), new Uint8Array(1), options);
-    }
-  }
-
-  /** Whether a process has called {@link recordLeft}. If the cache fails, the load reports that. */
-  wasLeft({ key }: Visit): Promise<boolean> {
-    return this.cache.getEntry(leftKey(key)).then(Boolean, () => false);
+    this.wasEmpty = host?.wasEmpty;
+    this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
   }
 
   /** Logs a failure that no request gets, at most once a minute. */
@@ -326,7 +313,7 @@ class PageEntries {
 /** The loader that waits for a run. */
 interface Load {
   readonly context: LoaderContext<unknown>;
-  readonly fulfil: (bytes: Uint8Array | Promise<typeof LEFT> | undefined) => void;
+  readonly fulfil: (bytes: Uint8Array | typeof LEFT | undefined) => void;
   readonly fail: (error: HandlerError) => void;
   readonly done: Promise<unknown>;
 }
@@ -484,13 +471,7 @@ export class Run {
 
   /** Ends the load because its client has left. Requests that wait run their own handlers. */
   readonly disconnect = (): void => {
-    const entries = this.#entries;
-    this.#endLoad()?.fulfil(
-      entries
-        .recordLeft(this.#visit)
-        .catch(entries.report)
-        .then(() => LEFT),
-    );
+    this.#endLoad()?.fulfil(LEFT);
   };
 
   /** Ends the load with an error. Requests that wait get a stale page, or run their handlers. */

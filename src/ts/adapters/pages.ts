@@ -144,9 +144,6 @@ export function variantKey(key: string, { vary }: Variant, headers: RequestField
   return `${KEY_PREFIX}${variantOf(vary, headers)}:${key.slice(KEY_PREFIX.length)}`;
 }
 
-/** Returns the key of the note that the client of a load for `key` has disconnected. */
-export const leftKey = (key: string): string => `${KEY_PREFIX}left:${key.slice(KEY_PREFIX.length)}`;
-
 function isHost(host: unknown): host is string {
   const match = typeof host === 'string' ? HOST.exec(host) : null;
   return match !== null && Number(match[1] ?? 0) < 65_536;
