@@ -169,7 +169,7 @@ export interface WrapHost {
   readonly fitKey?: (prefix: string, key: string) => string;
   /** The same for a generated tag. */
   readonly fitTag?: (tag: string) => string;
-  /** Resolves with whether a load of the key has just ended with a value that is not for storing. */
+  /** Resolves with whether a load of the key has just returned a value that is not for storing. */
   readonly wasEmpty?: (key: Key) => Promise<boolean>;
   /** The longest TTL that it accepts. */
   readonly maxTtl?: number;
