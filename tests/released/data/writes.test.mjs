@@ -78,6 +78,19 @@ for (const [release, old] of released) {
     assert.deepEqual([await again.has('user'), again.size], [false, 1]);
   });
 
+  test(`${release} does not find an entry without stale windows after its expire`, async () => {
+    const page = await pageWithCaches();
+    const found = await page.evaluate(async (release) => {
+      const open = (folder) => openers[folder]('expired', { clock: { now: () => 1e12 } });
+      const cache = open('today');
+      await cache.set('user', 1);
+      await cache.flush();
+      await cache.expire('user');
+      return [await open('today').has('user'), await open(release).has('user')];
+    }, release);
+    assert.deepEqual(found, [false, false]);
+  });
+
   test(`a tab of ${release} neither undoes a removal nor loses a write of today's`, async () => {
     const page = await pageWithCaches();
     const found = await page.evaluate(async (release) => {

@@ -335,6 +335,9 @@ export class Persistence implements Extension, Persisted {
     }
     if (change !== 'expired' || this.#target.writes === 'journal') {
       this.#noteEntry(path, createdAt, change === 'moved');
+    } else if (changes.keys.get(textOf(path))?.isOnlySlid === false) {
+      // After `expire` without a stale window, the tombstone needs the version of this entry.
+      this.#noteEntry(path, createdAt);
     }
   }
 
