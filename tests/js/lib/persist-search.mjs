@@ -60,11 +60,14 @@ export async function searchPersisted(open, readers, draws) {
     }
     if (draw % 20 === 0) {
       // What has expired would be valid again on a clock that is set back.
-      await cache.deleteMany(keys.filter((key) => !cache.sync.has(key)));
-      const space = cache.namespace('n');
-      await space.deleteMany(keys.filter((key) => !space.sync.has(key)));
+      // A sliding entry would slide backward, which IndexedDB does not store.
+      const back = draw % 40 === 0 ? 100 : 0;
+      for (const one of [cache, cache.namespace('n')]) {
+        const isSliding = (key) => back > 0 && one.sync.peek(key) % 5 === 0;
+        await one.deleteMany(keys.filter((key) => !one.sync.has(key) || isSliding(key)));
+      }
       await cache.close();
-      time -= draw % 40 === 0 ? 100 : 0;
+      time -= back;
       cache = open(options);
       await cache.start();
     }
