@@ -9,7 +9,7 @@ import { chosen, runRounds } from './rounds.mjs';
 
 const script = fileURLToPath(new URL('client-cost-cell.mjs', import.meta.url));
 
-const ABOUT = `10,000 keys with values of 100 characters; 64 calls at once. Microseconds of CPU time of the client's
+const ABOUT = `10,000 keys with values of 100 characters; 64 concurrent calls. Microseconds of CPU time of the client's
 process, all its threads. 'NATS client' sends the requests of a key-value get and put through
 @nats-io/nats-core.`;
 

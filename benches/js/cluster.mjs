@@ -13,9 +13,9 @@ const EXTRA_CLIENTS = { one: 'three, reading one', fetch: 'by fetch', port: 'by 
 
 const SPEEDS = [
   { name: 'read, one by one', kind: 'read', loops: 1 },
-  { name: 'read, 64 at once', kind: 'read', loops: 64 },
+  { name: 'read, 64 concurrent', kind: 'read', loops: 64 },
   { name: 'write, one by one', kind: 'write', loops: 1, isExtra: true },
-  { name: 'write, 64 at once', kind: 'write', loops: 64 },
+  { name: 'write, 64 concurrent', kind: 'write', loops: 64 },
 ];
 
 const grouped = (number) => number.toLocaleString('en');

@@ -33,7 +33,7 @@ export async function runRustClient(options) {
   const contestants = Object.keys(CONTESTANTS).filter((who) => isFull || !CONTESTANTS[who].isExtra);
   const all = [64, 1].flatMap((tasks) =>
     ['get', 'set'].map((op) => ({
-      name: `${op}, ${tasks === 1 ? 'one by one' : `${tasks} at once`}`,
+      name: `${op}, ${tasks === 1 ? 'one by one' : `${tasks} concurrent`}`,
       parameters: { op, tasks, ms: isFull ? 2000 : 500 },
       contestants,
       isExtra: tasks === 1,

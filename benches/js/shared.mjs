@@ -14,7 +14,7 @@ const script = fileURLToPath(new URL('shared-cell.mjs', import.meta.url));
 const app = fileURLToPath(new URL('shared-app.mjs', import.meta.url));
 
 const ABOUT = `Microseconds of CPU time of the client's process, through ioredis. First one call at a time in a
-namespace; then 64 calls at once, and in parentheses the commands that Redis runs for a single call,
+namespace; then 64 concurrent calls, and in parentheses the commands that Redis runs for a single call,
 those of scripts included, and the round trips that the call waits for.`;
 
 /** The cases of one call at a time, each with the `calls` of one slice. */
@@ -92,7 +92,7 @@ function printSingles(cases, results, others) {
   return printTable(heads, rows);
 }
 
-/** Resolves with the rounds of each case at 64 calls at once. */
+/** Resolves with the rounds of each case at 64 concurrent calls. */
 async function measureConcurrent(cases, all, where, options) {
   const run = async (mode, some, count) => {
     const cells = [{ name: mode, parameters: { ...where, mode, cases: some }, contestants: all }];
@@ -129,7 +129,7 @@ export async function runShared(options) {
     return {
       tables: [
         printSingles(singles, singleResults, others),
-        printTable(['64 calls at once, µs of CPU (commands, round trips)', ...all], rows),
+        printTable(['64 concurrent calls, µs of CPU (commands, round trips)', ...all], rows),
       ],
       cases: casesOf([...singles, ...cases], [...singleResults, ...results]),
       versions: { ...versions, 'redis-server': await redisVersion() },
