@@ -166,6 +166,7 @@ test('what is no client, or one that cannot serve, is refused when the engine is
   assert.throws(() => redisEngine({ client }), /keyPrefix/);
   end();
   const plain = LIBRARIES['node-redis'].single(1).client;
+  assert.throws(() => redisEngine(plain), /pass { client, prefix }/);
   assert.throws(() => redisEngine({ client: plain, prefix: '' }), TypeError);
   assert.throws(() => redisEngine({ client: plain, bucket: 'b' }), TypeError);
   assert.deepEqual(redisEngine({ client: plain }).capabilities, {

@@ -139,6 +139,19 @@ for (const library of longer(['node-redis', 'ioredis'], Object.keys(LIBRARIES)))
       await rideOut(open(HASTY), other, kill, restart);
     });
 
+    test('get and connect name ECONNREFUSED until Redis runs', async (t) => {
+      const { server, open } = await startRedis(t, library);
+      await server.stop();
+      const cache = open({ timeout: HASTY.timeout });
+      const isNamed = (error) => /fails with ECONNREFUSED; check the server/.test(error.message);
+      await until('get names the cause', () => cache.get('k').catch(isNamed));
+      await assert.rejects(cache.connect(), /no connection to Redis \(ECONNREFUSED\)/);
+      await server.start();
+      await until('it is connected', () => resolves(cache.connect()));
+      await freeze(server.child);
+      await assert.rejects(cache.get('k'), /did not answer within 300 ms; a write/);
+    });
+
     test('a wrong password is not hidden, nor one that has changed', async (t) => {
       const { server, open } = await startRedis(t, library, ['requirepass first']);
       await assertRefused(open(HASTY, { password: 'wrong' }), /WRONGPASS/);

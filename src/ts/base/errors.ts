@@ -202,7 +202,8 @@ export function describe(value: unknown): string {
   if (value === null || typeof value !== 'object') {
     return typeof value === 'function' ? 'a function' : String(value);
   }
-  return Array.isArray(value) ? 'an array' : 'an object';
+  const isPromise = Object.prototype.toString.call(value) === '[object Promise]';
+  return Array.isArray(value) ? 'an array' : isPromise ? 'a Promise' : 'an object';
 }
 
 /** Returns the type of a value, for messages about values that may be secret. */

@@ -132,7 +132,7 @@ export function readTags(
   }
   for (const tag of tags as readonly unknown[]) {
     if (typeof tag !== 'string') {
-      throw wrongType(`a tag is ${describe(tag)}; pass strings`);
+      throw wrongType(`a tag is ${describe(tag)}; pass strings, one for each tag`);
     }
   }
   const all = before.length === 0 ? (tags as readonly string[]).slice() : before.concat(tags);

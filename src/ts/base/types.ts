@@ -234,7 +234,7 @@ export interface CacheEvents<V = unknown> {
   /** An entry was removed or refused. */
   remove: { readonly key: Key; readonly value: V; readonly reason: RemovalReason };
   /**
-   * A key was deleted or expired, or changed in another tab, whether or not it had an entry.
+   * A key was deleted, passed to `expire` or changed in another tab, even if it had no entry.
    * Without a `key`, the cache or this namespace was cleared or closed.
    */
   invalidate: { readonly key?: Key };

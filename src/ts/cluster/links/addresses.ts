@@ -140,7 +140,8 @@ function readUrl(
   text: string,
   findSocket: () => WebSocketConstructor | undefined,
 ): { endpoint: Endpoint; id: string; url: string } {
-  const url = parseUrl(text, 'an address', '[host, port], or a ws:, wss:, http: or https: URL');
+  const wanted = '[host, port], or a ws:, wss:, http: or https: URL (for Redis, use redisEngine)';
+  const url = parseUrl(text, 'an address', wanted);
   const path = url.pathname.replace(/\/+$/, '');
   const id = `${url.hostname}:${url.port || PORTS[url.protocol]!}${path}`;
   const WebSocket = url.protocol.startsWith('ws') ? findSocket() : undefined;

@@ -194,3 +194,8 @@ test('what a loader names wrongly by setOptions fails the load, and nothing is s
     assert.equal(cache.size, 0);
   }
 });
+
+test('getOrSet says so if it gets the Promise of a loader instead of the loader', async () => {
+  const loading = new TTLCache().getOrSet('k', Promise.resolve(1));
+  await assert.rejects(loading, /the loader is a Promise; pass a function/);
+});

@@ -171,6 +171,12 @@ test('a value that cannot be carried is named, and nothing is written', async ()
   });
 });
 
+test('dump names the class and the path of an instance that it cannot save', async () => {
+  const cache = new TTLCache();
+  await cache.set('order', { buyer: new (class User {})() });
+  await assert.rejects(dump(cache), /it holds an instance of User at ".buyer"; pass plain data$/);
+});
+
 test("dump rejects a value of Temporal's polyfill if there is no global to read it", async (t) => {
   const { Temporal } = globalThis;
   t.after(() => (globalThis.Temporal = Temporal));

@@ -78,7 +78,7 @@ export function gatewayEngine(options: GatewayOptions, limits: EngineLimits): En
 
 /** Parses the address of a gateway, which is a WebSocket or an HTTP URL. */
 function readAddress(given: string | URL): GatewayAddress {
-  const wanted = "the address of tidecache-node --engine, such as wss://HOST, or a Redis 'client'";
+  const wanted = "a Redis 'client', or the address of tidecache-node --engine, such as wss://HOST";
   const url = parseUrl(String(given), 'url', wanted);
   return { url: socketUrl(url), id: url.host, address: String(given) };
 }

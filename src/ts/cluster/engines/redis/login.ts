@@ -1,13 +1,15 @@
 /**
- * Notices that a server refuses the login of a client. The libraries then keep connecting, so that
- * calls only time out, as they do in an outage.
+ * Notices why a client cannot connect, or that a server refuses its login. The libraries keep
+ * trying in both cases, so that calls only time out.
  */
 
 import { messageOf } from './link.js';
 
-/** Why the last attempt of a client to connect was refused, if it was. */
+/** Why the last attempt of a client to connect has failed, if it has. */
 export interface Login {
   refusal: Error | undefined;
+  /** The code of the socket's error, such as `ECONNREFUSED`. Its message may hold a secret. */
+  socketCode: string | undefined;
 }
 
 const logins = new WeakMap<object, Login>();
@@ -18,13 +20,15 @@ export function loginOf(client: object): Login {
   if (known !== undefined) {
     return known;
   }
-  const login: Login = { refusal: undefined };
+  const login: Login = { refusal: undefined, socketCode: undefined };
   const note = (error?: { lastNodeError?: unknown; cause?: unknown; error?: unknown }): void => {
-    const text = [error, error?.lastNodeError, error?.cause, error?.error]
-      .map(messageOf)
-      .find((message) => /^(?:NOAUTH|WRONGPASS) /.test(message));
+    const errors = [error, error?.lastNodeError, error?.cause, error?.error];
+    const text = errors.map(messageOf).find((message) => /^(?:NOAUTH|WRONGPASS) /.test(message));
     // The library's own error may hold the password.
     login.refusal = text === undefined ? undefined : new Error(text);
+    login.socketCode = errors
+      .map((one) => (Object(one) as { code?: unknown }).code)
+      .find((code) => typeof code === 'string');
   };
   // A Sentinel client of node-redis reports the errors of its master as `client-error`.
   for (const event of ['error', 'client-error', 'ready']) {

@@ -9,6 +9,7 @@ import { defaultParseOperations, type ParseOptions, type StringifyOptions } from
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
 import {
   decodeStructured,
+  describeInstance,
   encodeStructured,
   READING,
   reason,
@@ -194,10 +195,10 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
     writer.u8(flags);
     writer.bytes(bytes);
   } catch (cause) {
-    const key = path.join(':');
+    const [key, why] = [path.join(':'), describeInstance(cause) ?? reason(cause)];
     throw new CacheSerializationError(
       'ERR_CACHE_SERIALIZATION',
-      `the value for ${describe(key)} cannot be saved: ${reason(cause)}; pass plain data`,
+      `the value for ${describe(key)} cannot be saved: ${why}; pass plain data`,
       { key, cause },
     );
   }
