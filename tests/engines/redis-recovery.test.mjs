@@ -104,7 +104,8 @@ describe('a client that gives up', { concurrency: true }, () => {
       const client = create(redis.port);
       const quit = client.quit.bind(client);
       const { cache } = open(t, client);
-      await cache.connect();
+      // Not `connect`, whose fixed limit can pass while the other tests create their clients.
+      await cache.delete('k', { timeout: ENDLESS_TIMEOUT_MS, whenUnavailable: 'fail' });
       await Promise.all([new Promise((resolve) => client.once('end', resolve)), quit()]);
       assert.equal(await cache.get('k'), undefined);
       assert.equal(isOpen(client), false);
