@@ -5,6 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { longer } from '../js/lib/random.mjs';
 import { run, write } from '../package/lib/project.mjs';
 import { load, project } from './lib/apps.mjs';
 
@@ -32,12 +33,13 @@ const TRACERS = {
   },
 };
 
-for (const [name, options] of Object.entries(TRACERS)) {
+// Only the plain tracer parses all our code, which takes it many seconds.
+for (const name of longer(["Nitro's tracer"], Object.keys(TRACERS))) {
   test(`${name} finds the file of each entry that Node imports`, async () => {
     const { fileList } = await nodeFileTrace([path.join(project, 'traced/app.mjs')], {
       base: project,
       ignore: (file) => file !== 'traced/app.mjs' && !file.startsWith('node_modules/tidecache/'),
-      ...options,
+      ...TRACERS[name],
     });
     const files = loaded.map((url) => path.relative(project, fileURLToPath(url)));
     assert.deepEqual(

@@ -112,10 +112,11 @@ async function readOwnCodec({ nodes }) {
   for (const client of clients) await client.close();
 }
 
-/** Checks that each client reads all that was written. */
+/** Checks that each client reads its own values and today's, and in a long search all. */
 async function readAll({ clients }, round, when) {
+  const all = Object.keys(clients);
   for (const [reader, client] of Object.entries(clients)) {
-    for (const writer of Object.keys(clients)) {
+    for (const writer of reader === 'today' ? all : longer([reader, 'today'], all)) {
       const kinds = Object.keys(VALUES);
       const inside = await client.getMany(kinds.map((kind) => `${writer}:${kind}`));
       const alone = await client.getMany(kinds.map((kind) => `${writer}:${kind}, by itself`));
