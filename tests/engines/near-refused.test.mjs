@@ -123,6 +123,9 @@ test('a NATS user that may not create consumers is warned, also by a gateway', a
   const gateway = await startGateway(`nats://a:b@127.0.0.1:${server.port}/b`, { prefix: '' });
   t.after(() => gateway.end());
   const behind = open(t, redisEngine({ url: gateway.ws }));
+  // The gateway learns of it by a timeout, after about as long as its clients wait for a reply.
+  await behind.read();
+  await until('it is logged', () => gateway.lines.some((line) => line.includes('no_changes')));
   await assert.rejects(behind.cache.connect(), /allow a consumer/);
 
   await writeFile(server.config, String(await readFile(server.config)).replace(denied, 'nothing'));
