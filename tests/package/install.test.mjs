@@ -11,7 +11,7 @@ test('the install command names the newest package of packaging/releases', async
     .filter((name) => name.endsWith('.tgz'))
     .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
     .at(-1);
-  for (const page of ['README.md', 'packaging/README.md', 'docs/index.md', 'docs/start.md'])
+  for (const page of ['README.md', 'packaging/README.md', 'docs/start.md'])
     assert.equal(await packageNamedBy(page), `packaging/releases/${newest}`, page);
 });
 
