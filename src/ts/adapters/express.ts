@@ -219,7 +219,9 @@ class Recording {
   }
 
   #writeHead(given: unknown[]): unknown {
-    const [response, made, old] = [this.#response, this.#made!, this.#beforeHooks];
+    const response = this.#response;
+    const made = this.#made!;
+    const old = this.#beforeHooks;
     if (old !== undefined) {
       // Later middleware does not run for a hit, so its fields count as the handler's.
       const hooked = withGiven(fieldsOf(response), given);
@@ -237,7 +239,8 @@ class Recording {
   }
 
   #write(method: 'write' | 'end', given: unknown[]): unknown {
-    const [run, [chunk, encoding]] = [this.#run, given];
+    const run = this.#run;
+    const [chunk, encoding] = given;
     if (this.#isGone()) {
       // The handler may cut its body short.
       run.disconnect();
@@ -254,7 +257,8 @@ class Recording {
 
   /** Holds back a failure, and then sends either a stale page or the failure. */
   async #replace(status: number): Promise<void> {
-    const [response, run] = [this.#response, this.#run];
+    const response = this.#response;
+    const run = this.#run;
     const held: [Method, unknown[]][] = (this.#held = []);
     const failed = { status, headers: fieldsOf(response) };
     Object.defineProperty(response, 'headersSent', { value: true, configurable: true });

@@ -103,7 +103,8 @@ function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): vo
   }
   const { method, protocol: scheme, headers } = request;
   const controlSoFar = (): string => String((reply as Reply).getHeader('cache-control') ?? '');
-  const [host, target] = [hostOf(request), targetOf(request)];
+  const host = hostOf(request);
+  const target = targetOf(request);
   const asked = { method, scheme, host, target, headers, controlSoFar };
   // Express middleware in Fastify gets `raw`.
   const finding = pages.find(request, asked, request.raw);

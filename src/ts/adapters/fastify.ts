@@ -166,7 +166,8 @@ export async function responseCache(
   { cache }: FastifyCacheOptions,
 ): Promise<void> {
   const whole = app as unknown as App;
-  const [first, last] = [hookOf(copyReply), hookOf(offerReply)];
+  const first = hookOf(copyReply);
+  const last = hookOf(offerReply);
   const preHandler: EarlyHook = (request, reply, done) => {
     const isServed = serveIfCached(app, cache, request, reply);
     if (typeof isServed !== 'boolean') {
@@ -559,7 +560,8 @@ export function targetOf(request: FastifyRequestLike): string {
  * Returns the URL of a request. With `isExact`, `undefined` if normalising would change the path.
  */
 function urlOf(request: FastifyRequestLike, isExact = true): string | undefined {
-  const [{ protocol }, host] = [request, hostOf(request)];
+  const { protocol } = request;
+  const host = hostOf(request);
   const target = targetOf(request);
   const whole = `${protocol}://${host}${target}`;
   if (host === valid.host && protocol === valid.protocol && PLAIN_TARGET.test(target)) {

@@ -132,7 +132,8 @@ export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddl
     if (isWrite(raw.method)) {
       await next();
       if (context.finalized !== false && canCopy(context.res)) {
-        const [head, execution] = [headOf(context.res), executionOf(context)];
+        const head = headOf(context.res);
+        const execution = executionOf(context);
         report(context, await invalidate(cache, raw.url, () => raw.headers, head, execution));
       }
       return;

@@ -552,7 +552,8 @@ class Builds {
 
   #read(fs: Required<HandlerOptions>['fs'], folder: string): Ids {
     const read = (name: string): string => fs.readFileSync(`${folder}/../${name}`, 'utf8');
-    let [build, deployment] = ['', ''];
+    let build = '';
+    let deployment = '';
     try {
       build = read('BUILD_ID').trim();
       const { config } = JSON.parse(read('required-server-files.json')) as ServerFiles;

@@ -63,7 +63,8 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
   const names = new Set([before, headers, caching].flatMap(({ values }) => [...values.keys()]));
   names.delete(NOTE);
   for (const name of names) {
-    const [old, value] = [before.get(name), headers.get(name)];
+    const old = before.get(name);
+    const value = headers.get(name);
     const hasOld = value === old || (old !== null && value?.startsWith(`${old}, `) === true);
     const isOwn = hasOld && !OF_THE_BODY.test(name);
     const kept = OF_CACHING.test(name) ? caching.get(name) : isOwn ? null : value;

@@ -196,9 +196,11 @@ export class PageCache<R extends object> {
 
   /** Looks a key up by `getOrSet`. Resolves with a run as soon as the cache calls the loader. */
   #load(visit: Visit, began: number): Promise<Step> {
-    const [entries, askedAt] = [this.#entries, Date.now()];
+    const entries = this.#entries;
+    const askedAt = Date.now();
     return new Promise((resolve, reject) => {
-      let [isWaiting, isBackground] = [true, false];
+      let isWaiting = true;
+      let isBackground = false;
       let run: Run | undefined;
       let clearTimer: (() => void) | undefined;
       const endWait = (next: () => Step | Promise<Step>): void => {
@@ -410,7 +412,8 @@ export class Run {
     }
     this.#isJudged = true;
     const { status } = sent;
-    const [visit, { notes }] = [this.#visit, this.#entries];
+    const visit = this.#visit;
+    const { notes } = this.#entries;
     const whole = status === 304 ? { ...sent, status: 200 } : sent;
     const terms = termsOf(visit, whole, visit.rules.ttl);
     if (status >= 500) {
@@ -432,7 +435,8 @@ export class Run {
       this.refuse(true);
     } else {
       const vary = varyOf(made, sent);
-      const [variant, fields] = [variantOf(vary, visit.headers), changesOf(made)];
+      const variant = variantOf(vary, visit.headers);
+      const fields = changesOf(made);
       this.#head = { status, fields, kind: made.kind ?? 'bytes', vary, variant, ...terms };
       for (const head of [made, sent]) {
         this.#lateTags.push(...members(head.headers.get('cache-tag') ?? ''));
@@ -522,7 +526,8 @@ export class Run {
   }
 
   #storeIfWhole(): void {
-    const [head, load] = [this.#head, this.#load];
+    const head = this.#head;
+    const load = this.#load;
     if (head === undefined || load === undefined || !this.#isEnded) {
       return;
     }

@@ -34,7 +34,8 @@ export class PageNotes {
 
   /** Records a response that may not be stored. */
   recordUnstored(visit: Visit, isFirm: boolean, is304: boolean): void {
-    const [notes, now] = [this.#notesOf(visit), Date.now()];
+    const notes = this.#notesOf(visit);
+    const now = Date.now();
     const distrustUntil = is304 ? (notes.get(visit.key)?.distrustUntil ?? 0) : now + DISTRUST_MS;
     const note = { unstoredUntil: now + UNSTORED_MS, isFirm, distrustUntil, isRefillDue: false };
     setWithinLimit(notes, visit.key, note);

@@ -83,14 +83,18 @@ const VERSION = 1;
 const KEY_PREFIX = 'page1:';
 const KEY_LENGTH_MAX = 200;
 /** The byte `p`, the version, the checksum, and the length of the head. */
-const [MAGIC, CHECKSUM_AT, LENGTH_AT, HEAD_AT] = [0x70, 2, 6, 10];
+const MAGIC = 0x70;
+const CHECKSUM_AT = 2;
+const LENGTH_AT = 6;
+const HEAD_AT = 10;
 const YEAR_MS = 365 * 86_400_000;
 
 /** The statuses that depend on the URL alone. Others, such as 403 or 429, concern one client. */
 const STATUSES = [200, 203, 204, 300, 301, 302, 303, 307, 308, 404, 410];
 const HOST = /^(?:[\w.~-]+|\[[\da-f:.]+\])(?::(\d{0,5}))?$/i;
 const DIRECTIVE = /([^\s,=]+)\s*(?:=\s*("(?:[^"\\]|\\.)*"?|[^,]*))?/g;
-const [FIELD_NAME, FIELD_VALUE] = [/^[a-z\d!#$%&'*+.^_`|~-]+$/, /^[\t -~\x80-\xff]*$/];
+const FIELD_NAME = /^[a-z\d!#$%&'*+.^_`|~-]+$/;
+const FIELD_VALUE = /^[\t -~\x80-\xff]*$/;
 
 /** Fields of a request that only its handler can obey. */
 const FOR_HANDLER = ['range', 'upgrade', 'if-match', 'if-unmodified-since', 'transfer-encoding'];
@@ -301,7 +305,8 @@ export function changesOf({ before, headers }: HandlerResponse): Change[] {
     if (OF_CONNECTION.has(name)) {
       continue;
     }
-    const [old, value] = [before.get(name), headers.get(name)];
+    const old = before.get(name);
+    const value = headers.get(name);
     if (old !== null && value?.startsWith(`${old}, `) === true) {
       changes.push([name, value.slice(old.length + 2), true]);
     } else if (value !== old || OF_THE_BYTES.includes(name)) {

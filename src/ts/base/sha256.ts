@@ -11,7 +11,8 @@ export function sha256(bytes: Uint8Array): string {
   padded.set(bytes);
   padded[bytes.length] = 0x80;
   view.setBigUint64(padded.length - 8, BigInt(8 * bytes.length));
-  const [hash, words] = [start.slice(), new Int32Array(64)];
+  const hash = start.slice();
+  const words = new Int32Array(64);
   for (let block = 0; block < padded.length; block += 64) {
     for (let at = 0; at < 64; at++) {
       words[at] = at < 16 ? view.getInt32(block + 4 * at) : nextWord(words, at);
@@ -22,7 +23,8 @@ export function sha256(bytes: Uint8Array): string {
 }
 
 function nextWord(words: Int32Array, at: number): number {
-  const [x, y] = [words[at - 15]!, words[at - 2]!];
+  const x = words[at - 15]!;
+  const y = words[at - 2]!;
   const first = rotated(x, 7) ^ rotated(x, 18) ^ (x >>> 3);
   const second = rotated(y, 17) ^ rotated(y, 19) ^ (y >>> 10);
   return words[at - 16]! + first + words[at - 7]! + second;

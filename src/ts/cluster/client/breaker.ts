@@ -41,7 +41,8 @@ export class Breaker {
    * no call succeeded meanwhile: an overloaded or partly available cache is still useful.
    */
   watch(call: Promise<unknown>, timeoutMs: number): void {
-    const [answers, start] = [this.#answers, performance.now()];
+    const answers = this.#answers;
+    const start = performance.now();
     call.then(
       () => {
         this.answered();

@@ -215,7 +215,8 @@ export class Coordinator implements SessionListener, FrameSource {
     }
     const options = encodeOptions(this.#config, membership);
     const output = this.#core.reconfigure(performance.now(), Date.now(), ...options);
-    const [former, wasStarted] = [this.links, this.#isStarted];
+    const former = this.links;
+    const wasStarted = this.#isStarted;
     this.#membership = membership;
     this.#ids = idsOf(membership);
     this.links = this.#linksTo(membership);
@@ -386,7 +387,8 @@ export class Coordinator implements SessionListener, FrameSource {
     if (this.#isClosed) {
       return undefined;
     }
-    const [now, wall] = [performance.now(), Date.now()];
+    const now = performance.now();
+    const wall = Date.now();
     const output = this.#core.tell(now, wall, kind, node, number, status, bytes);
     if (this.links[node]?.readGreeting(bytes, kind === FRAME_DONE) === true) {
       this.links[node].noteConflict(this.#ids[node]!, this.#core.conflict(node));
@@ -598,7 +600,8 @@ function readTurn(
     }
   }
   const flags = reader.byte();
-  const [wakeAt, longestMs] = [reader.number(), reader.number()];
+  const wakeAt = reader.number();
+  const longestMs = reader.number();
   const dials = reader.word();
   const checks = reader.word();
   const pending: number[] = [];
@@ -642,8 +645,10 @@ function readOutcome(
   if (tag === STORED) {
     return { result: { stored: version, removed: reader.byte() !== 0 } };
   }
-  const [expiresAtMs, createdAtMs] = [reader.number(), reader.number()];
-  const [flags, mayFillNear] = [reader.word(), reader.byte() !== 0];
+  const expiresAtMs = reader.number();
+  const createdAtMs = reader.number();
+  const flags = reader.word();
+  const mayFillNear = reader.byte() !== 0;
   const value = reader.viewOf(turn);
   // Only the release of a lease is sent without a pending request.
   const readAt = request!.at;
@@ -656,7 +661,8 @@ function readFailure(reader: Reader, tag: number, ids: readonly string[]): Failu
     return { kind, limit: reader.number() };
   }
   const operation = reader.byte() === 0 ? 'read' : 'write';
-  const [required, received] = [reader.byte(), reader.byte()];
+  const required = reader.byte();
+  const received = reader.byte();
   const causes = Array.from({ length: reader.byte() }, () => ({
     node: ids[reader.byte()] ?? '',
     state: causeOf(reader.byte()),

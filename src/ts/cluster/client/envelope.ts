@@ -14,7 +14,9 @@ import type { Key } from '../../base/types.js';
 import { ENVELOPE, MARK, TAGS_MAX, TAIL_MS_MAX } from '../../wasm/numbers/envelope.js';
 import type { FoundEntry } from './backend.js';
 
-const [SPANS_AT, COUNT_AT, TAGS_AT] = [3, 35, 37];
+const SPANS_AT = 3;
+const COUNT_AT = 35;
+const TAGS_AT = 37;
 
 /** The length of a token in bytes. */
 export const TOKEN_BYTES = 8;

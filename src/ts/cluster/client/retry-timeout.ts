@@ -23,7 +23,8 @@ export class RetryTimeout {
 
   /** Calls `send` with the timeout, and `read` too unless an earlier read is still under way. */
   run<T>(send: (ms: number) => Promise<T>, read: (ms: number) => Promise<unknown>): Promise<T> {
-    const [{ ms }, start] = [this, performance.now()];
+    const { ms } = this;
+    const start = performance.now();
     const times = (factor: number): number => Math.max(ms, Math.min(factor * ms, TIMEOUT_MS_MAX));
     const end = (isAnswered: boolean): boolean => {
       this.#reading = undefined;

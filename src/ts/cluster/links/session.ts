@@ -383,14 +383,16 @@ function openRequests(
   ask: (frame: Uint8Array, signal: AbortSignal) => Promise<FrameReply>,
 ): void {
   const underWay = new Set<AbortController>();
-  let [number, bytes] = [0, 0];
+  let number = 0;
+  let bytes = 0;
   session.close = () => {
     for (const controller of underWay) {
       controller.abort();
     }
   };
   const send = async (frame: Uint8Array): Promise<void> => {
-    const [at, { length }] = [number++, frame];
+    const at = number++;
+    const { length } = frame;
     const controller = new AbortController();
     underWay.add(controller);
     bytes += length;

@@ -398,7 +398,8 @@ async function keyByPlugins(exchange: Exchange, mode: 'read' | 'write'): Promise
 
 /** Returns a function that tells whether the body of a request or of a clone was read. */
 function watchBody(request: Request): () => boolean {
-  const [all, clone] = [[request], request.clone.bind(request)];
+  const all = [request];
+  const clone = request.clone.bind(request);
   const value = (): Request => all[all.push(clone()) - 1]!;
   Object.defineProperty(request, 'clone', { value, configurable: true });
   return () => all.some(({ bodyUsed }) => bodyUsed);

@@ -119,7 +119,8 @@ async function cacheCheck(url: string): Promise<(headers: Headers) => boolean> {
   if (/AppleWebKit\/6/.test((globalThis.navigator as Navigator | undefined)?.userAgent ?? '')) {
     const oldest = Date.now() - CLOCK_SKEW_MS;
     return (headers) => {
-      const [before, date] = [pageDates.get(url), Date.parse(headers.get('date') ?? '')];
+      const before = pageDates.get(url);
+      const date = Date.parse(headers.get('date') ?? '');
       pageDates.set(url, date);
       return LIFETIME.test(headText(headers)) && (date === before || date < oldest);
     };

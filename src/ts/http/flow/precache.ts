@@ -324,7 +324,9 @@ class WorkerFiles extends PrecacheStore {
 
   protected override async save(file: ListedFile, found: Candidate): Promise<void> {
     const { response, bytes, askedAt } = found;
-    const [state, key, { url }] = [this.#state, keyUrl(file), file];
+    const state = this.#state;
+    const key = keyUrl(file);
+    const { url } = file;
     const tags = response.headers.get('cache-tag')?.split(/\s*,\s*/) ?? [];
     const note = { key, url, bytes: bytes.byteLength, tags };
     const request = new Request(key, { headers: { [NOTE]: JSON.stringify(note) } });

@@ -48,7 +48,8 @@ export function networkRule(list: PrecacheList, prefixes: readonly RoutePrefix[]
     const fixed = pathname.replace(/[:*+?(){}]/g, '\\$&');
     return { urlPattern: { baseURL: origin, pathname: fixed + rest, search: '*' }, requestMethod };
   };
-  const [names, origins] = [new Set<string>(), new Set<string>()];
+  const names = new Set<string>();
+  const origins = new Set<string>();
   for (const { url } of list.all()) {
     if (url.startsWith(base)) {
       // A folder with its slash, or a file up to its extension.

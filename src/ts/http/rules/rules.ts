@@ -286,7 +286,8 @@ export class Rules {
     const [one = end, two = end, three = end, four = end] = ends;
     const result = core.ask(call, one, two, three, four, a, b, c, d);
     if (this.#numbers.length === 0) {
-      const [memory, board] = [httpModule.linearMemory!.buffer, core.board()];
+      const memory = httpModule.linearMemory!.buffer;
+      const board = core.board();
       this.#numbers = new Float64Array(memory, board, 2);
       this.#text = new Uint32Array(memory, board + 4 * codes.TEXT, 2);
     }

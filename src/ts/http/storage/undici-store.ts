@@ -192,7 +192,8 @@ export class UndiciStore<Result = never, Stream = never> {
   #put(request: UndiciKey, given: UndiciValue, body: readonly Uint8Array[], bytes: number): void {
     const variant = this.#variantOf(request.method, varyOf(given), given.vary);
     if (variant !== undefined && !isOfUser(request, given)) {
-      const [key, value] = [urlOf(request), withoutCookies(given)];
+      const key = urlOf(request);
+      const value = withoutCookies(given);
       const texts = fieldsText(value.headers).length + `${key} ${variant}`.length;
       const entry = { key, variant, value, body, receivedAt: ++this.#last };
       this.#entries.add(entry, bytes + texts + OVERHEAD_BYTES);

@@ -70,7 +70,8 @@ export async function makeManifest(build: Build, settings: Settings): Promise<Ma
   }
   const kept = new Set(wanted);
   for (const name of wanted) {
-    const [{ size }, url] = [files.get(name)!, urlOf(name, base)];
+    const { size } = files.get(name)!;
+    const url = urlOf(name, base);
     if (size > settings.maxFileBytes && !needed.has(name) && !Object.values(pages).includes(url)) {
       warn(
         `${name} is not precached: it has ${size} bytes, and maxFileBytes is ` +
@@ -157,7 +158,8 @@ async function identify(file: string): Promise<{ revision: string; digest?: stri
   const page = isPage(file) && fs.readFileSync(file, 'latin1').replace(STAMP, '');
   const bytes = page ? Uint8Array.from(page, (one) => one.charCodeAt(0)) : fs.readFileSync(file);
   const hash = hashes.createHash('sha256').update(bytes).digest('hex');
-  const [revision, digest] = [hash.slice(0, REVISION_LENGTH), await digestOf(file, bytes)];
+  const revision = hash.slice(0, REVISION_LENGTH);
+  const digest = await digestOf(file, bytes);
   if (!page) {
     return { revision, ...(!CONVERTED.test(file) && { digest: digest.slice(0, DIGEST_LENGTH) }) };
   }

@@ -120,7 +120,8 @@ export function* fileWarnings(
   for (const given of patterns) {
     const subject = `${show(given)} in ${option}`;
     const pattern = typeof given === 'string' ? given.replace(/^!(?!\(|\.?[\\/]?$)/, '') : given;
-    const [isNamed, isOther] = [matcher(pattern), matcher(...patterns.filter((o) => o !== given))];
+    const isNamed = matcher(pattern);
+    const isOther = matcher(...patterns.filter((o) => o !== given));
     const missed = names.filter((name) => !isOther(name));
     // The list is a union, so the other patterns of a `!` make sense on one side of it only.
     const isMisread =
@@ -167,7 +168,8 @@ function corrections(glob: string, outDir: string, base: string): string[] {
   const partsOf = (text: string): string[] => text.split(/[\\/]/).filter((o) => !/^\.?$/.test(o));
   const parts = partsOf(glob.replace(/(\w)\/\.?\*$/, '$1/**'));
   return parts.flatMap((part, at) => {
-    const [head, rest] = [parts.slice(0, at).join('/'), parts.slice(at).join('/')];
+    const head = parts.slice(0, at).join('/');
+    const rest = parts.slice(at).join('/');
     // Frameworks copy the files of these two folders into the build.
     const roots = [outDir, base, ...(part.startsWith('*') ? [] : ['public', 'static'])];
     const isRoot = roots.some((root) => `/${partsOf(root).join('/')}`.endsWith(`/${head}`));

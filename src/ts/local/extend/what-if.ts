@@ -283,7 +283,8 @@ class Simulation implements SharedSimulation {
 
   /** Returns the real reads and misses since `before`. */
   #counts(before = this.#before): { reads: number; misses: number } {
-    const [hits, misses] = [this.#store?.hits ?? 0, this.#store?.counters.misses ?? 0];
+    const hits = this.#store?.hits ?? 0;
+    const misses = this.#store?.counters.misses ?? 0;
     return { reads: hits + misses - before.reads, misses: misses - before.misses };
   }
 
@@ -319,7 +320,8 @@ class Simulation implements SharedSimulation {
       }
     });
     for (const slot of held.sort((a, b) => slots.markOf(a)! - slots.markOf(b)!)) {
-      const [key, fresh] = [slots.keyAt(slot), table.freshUntil(slot)];
+      const key = slots.keyAt(slot);
+      const fresh = table.freshUntil(slot);
       const extra = table.extras.of(slot);
       const { slide = 0, whileRevalidate = 0, tags = [] } = extra ?? {};
       const how = { sliding: slide !== 0, whileRevalidate, tags, window: windowOf(extra) };

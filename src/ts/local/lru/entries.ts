@@ -392,7 +392,8 @@ class Ages {
 
   /** Writes the TTL of `slot` into a status, if it has one. */
   report(slot: number, status: LRUStatus<unknown, unknown>): void {
-    const [ttl, start] = [this.ttlOf(slot), this.startOf(slot)];
+    const ttl = this.ttlOf(slot);
+    const start = this.startOf(slot);
     if (ttl) {
       const now = this.#now();
       Object.assign(status, { ttl, start, now, remainingTTL: ttl - (now - start) });

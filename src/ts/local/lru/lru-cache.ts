@@ -231,7 +231,8 @@ export class LRUCache<K, V, FC = unknown> {
   /** Returns all entries for {@link load}, the least recently used first. */
   dump(): [K, LRUEntry<V>][] {
     const { ages, slots } = this.#entries;
-    const [date, now] = [Date.now(), ages ? this.perf.now() : 0];
+    const date = Date.now();
+    const now = ages ? this.perf.now() : 0;
     const pairs = slots.inOrder().map((slot) => {
       const start = ages && Math.floor(date - (now - ages.startOf(slot)));
       return pairOf(this.#entries.keyAt(slot), this.#entryAt(slot, ages?.ttlOf(slot), start));

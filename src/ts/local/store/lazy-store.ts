@@ -295,7 +295,8 @@ export function hostOf(root: LazyStore<unknown>, store: Store<unknown>): Extensi
 /** Returns the fresh and stale entries in the `wanted` slots, in the order of eviction. */
 function savedEntries<V>(store: Store<V>, wanted: Iterable<number>): SavedEntry<V>[] {
   const { callbacks, slots, table } = store;
-  const [offset, now] = [table.offset(), table.now()];
+  const offset = table.offset();
+  const now = table.now();
   const found: { mark: number; entry: SavedEntry<V> }[] = [];
   for (const slot of wanted) {
     const value = slots.isFree(slot) ? undefined : table.stored(slot);
@@ -315,7 +316,8 @@ function savedEntries<V>(store: Store<V>, wanted: Iterable<number>): SavedEntry<
 /** Stores the entries that have not expired, after all have passed all checks. */
 function load<V>(store: Store<V>, entries: readonly SavedEntry<V>[]): number {
   const { callbacks, table } = store;
-  const [now, offset] = [table.exactNow(), table.offset()];
+  const now = table.exactNow();
+  const offset = table.offset();
   const alive = entries.filter((entry) => entry.expiresAt + offset + windowOf(entry) > now);
   const { defaultTtl, ifAbsent, clock } = store.config;
   const ready = alive.map((entry) => {

@@ -80,7 +80,8 @@ export class FetchLink implements GatewayTransport {
     signal: CallSignal,
     repeats = isRead(args) ? Math.max(1, this.#addresses.length - 1) : 0,
   ): Promise<Reply> {
-    const [address, start] = [this.#addresses[0]!, performance.now()];
+    const address = this.#addresses[0]!;
+    const start = performance.now();
     const answer = this.#askOnce(args, signal);
     if (repeats === 0) {
       return answer;

@@ -441,7 +441,8 @@ class Connection {
 
   /** Returns its pending commands, and closes it when they are answered or have timed out. */
   retire(): Command[] {
-    const [commands, now] = [this.#pending.map(({ command }) => command), performance.now()];
+    const commands = this.#pending.map(({ command }) => command);
+    const now = performance.now();
     const end = commands.reduce((last, { signal }) => Math.max(last, signal?.endsAt ?? 0), now);
     this.#isRetired = true;
     this.onPush = undefined;

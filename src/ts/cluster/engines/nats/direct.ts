@@ -90,7 +90,8 @@ export class DirectReads {
       const [message, end] = await this.#read(subject, signal);
       if (Number(end?.headers.get('Nats-UpTo-Sequence')) >= info.state.last_seq) {
         const { headers, data } = message!;
-        const [sequence, time] = [headers.get('Nats-Sequence'), headers.get('Nats-Time-Stamp')];
+        const sequence = headers.get('Nats-Sequence');
+        const time = headers.get('Nats-Time-Stamp');
         const isMirror = headers.get('Nats-Stream') !== this.#link.subjects.stream;
         if (isMirror && Date.parse(time) <= Date.parse(info.created)) {
           // It still has the messages of an earlier bucket of this name.

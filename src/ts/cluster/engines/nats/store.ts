@@ -178,7 +178,8 @@ export class NatsStore implements EngineStore {
       const ticket = await putIfAbsent(session, subject, undefined, guardHeaders(GUARD_MS), signal);
       const guard: StoreGuard = {
         fill: async (bytes, { flags, ttlMs }, next) => {
-          const [stored, ttl] = [this.#values.wrap(bytes, flags), ttlHeaders(ttlMs)];
+          const stored = this.#values.wrap(bytes, flags);
+          const ttl = ttlHeaders(ttlMs);
           return (await session.publish(subject, stored, ttl, next, ticket)) !== undefined;
         },
         isHeld: async (next) => (await session.last(subject, next))?.sequence === ticket,

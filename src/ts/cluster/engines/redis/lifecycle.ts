@@ -10,7 +10,8 @@
 /** The methods that close a client, in all libraries. */
 const CLOSING = ['close', 'destroy', 'disconnect', 'quit', 'QUIT'];
 /** The time from one attempt to connect to the next: after a failure, and after a success. */
-const [FAILED_MS, CONNECTED_MS] = [1000, 100];
+const FAILED_MS = 1000;
+const CONNECTED_MS = 100;
 
 /** Whether the cache may connect a client. All caches on that client share it. */
 export class Lifecycle {

@@ -56,7 +56,8 @@ export class Recovery {
 
   /** Looks for a new master if the error of a call comes from a replica. A cluster redirects. */
   checkFailure(error: unknown): void {
-    const [link, now] = [this.#plain, performance.now()];
+    const link = this.#plain;
+    const now = performance.now();
     const isDue = now - (searches.get(link) ?? -Infinity) >= SEARCH_MS;
     if (isDue && !this.#isClosed && link.isCluster !== true && isReadOnly(error)) {
       searches.set(link, now);

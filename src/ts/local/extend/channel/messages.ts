@@ -107,7 +107,8 @@ function readBody(reader: Reader, type: Message['type'], from: number): Message 
     case 'fetch':
       return { type, from, to: reader.f64() };
     case 'state': {
-      const [to, snapshot] = [reader.f64(), reader.bytes()];
+      const to = reader.f64();
+      const snapshot = reader.bytes();
       return { type, from, to, snapshot, versions: reader.list(() => readVersion(reader)) };
     }
   }
@@ -129,7 +130,9 @@ function withExpires(listed: readonly Change[]): Change[] {
 }
 
 function readChange(reader: Reader): Change {
-  const [kind, version, text] = [KINDS[reader.u8()], readVersion(reader), reader.text()];
+  const kind = KINDS[reader.u8()];
+  const version = readVersion(reader);
+  const text = reader.text();
   if (kind === undefined) {
     throw new RangeError('the kind of a change is unknown');
   }

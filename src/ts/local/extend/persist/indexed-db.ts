@@ -305,7 +305,8 @@ class PartVersions {
   /** Returns the part for a write, its highest version, and a callback for when it is stored. */
   make(batch: Batch): [part: Part, highest: number, onStored: () => void] {
     const { keys, remoteRemovals, removals: own } = batch.changes;
-    const [floor, now] = [this.#floor, batch.now()];
+    const floor = this.#floor;
+    const now = batch.now();
     const raisedOwn = new Map([...own].map(([name, at]) => [name, Math.max(at, floor)]));
     const removals = joinRemovals([raisedOwn, remoteRemovals]);
     const times = new Map<string, number>();

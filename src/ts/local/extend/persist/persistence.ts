@@ -407,7 +407,8 @@ export class Persistence implements Extension, Persisted {
     if (this.#answered !== undefined || !(mayOverlap || this.#isIdle())) {
       return this.#writeSoon();
     }
-    const [before, written] = [this.#written, this.#write()];
+    const before = this.#written;
+    const written = this.#write();
     return (this.#written = mayOverlap && before ? before.then(() => written) : written);
   }
 
@@ -417,7 +418,9 @@ export class Persistence implements Extension, Persisted {
 
   async #write(): Promise<Failure> {
     this.#disarm();
-    const [changes, isLast, isOver] = [this.#pending, this.#isLast, this.#isOver];
+    const changes = this.#pending;
+    const isLast = this.#isLast;
+    const isOver = this.#isOver;
     this.#isLast = false;
     this.#isOver = this.#isClosed;
     if (!changes.isDue && !(isLast && (changes.hasDeadlines || this.#target.hasJournal === true))) {

@@ -195,7 +195,8 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
     writer.u8(flags);
     writer.bytes(bytes);
   } catch (cause) {
-    const [key, why] = [path.join(':'), describeInstance(cause) ?? reason(cause)];
+    const key = path.join(':');
+    const why = describeInstance(cause) ?? reason(cause);
     throw new CacheSerializationError(
       'ERR_CACHE_SERIALIZATION',
       `the value for ${describe(key)} cannot be saved: ${why}; pass plain data`,
