@@ -52,6 +52,40 @@ const UNSTEADY = [
   { selector: 'CallExpression[callee.property.name=waitForTimeout]', message: NO_PAUSE },
 ];
 
+/** Forms that hide a step or a condition in an expression. */
+const PUZZLES = [
+  {
+    selector:
+      ':matches(VariableDeclarator[id.type=ArrayPattern] > ArrayExpression.init, ' +
+      'AssignmentExpression[left.type=ArrayPattern] > ArrayExpression.right)',
+    message: 'Write a statement for each variable.',
+  },
+  {
+    selector:
+      ':matches(AwaitExpression, UnaryExpression[operator=void]) > ' +
+      'LogicalExpression[operator!="??"]',
+    message: 'Write the condition with `if`.',
+  },
+  {
+    selector:
+      'CallExpression[callee.property.name=forEach] > :function > ' +
+      'LogicalExpression.body[operator!="??"]',
+    message: 'Write the loop with `for` and `if`.',
+  },
+];
+
+/** Forbids `x = c ? y : x`, which no selector can express. */
+const noConditionalSelfAssignment = {
+  create: (context) => ({
+    'AssignmentExpression > ConditionalExpression.right'(node) {
+      const textOf = (part) => context.sourceCode.getText(part);
+      if ([node.consequent, node.alternate].map(textOf).includes(textOf(node.parent.left))) {
+        context.report({ node, message: 'Write the condition with `if`.' });
+      }
+    },
+  }),
+};
+
 export default [
   { ignores: ['**/target/**', '**/pkg/**', 'www/dist/**', '**/node_modules/**', 'fuzz/**'] },
   ...configs.strictTypeChecked.map((config) => ({
@@ -94,7 +128,18 @@ export default [
         { selector: 'ExportDefaultDeclaration', message: 'Export by name.' },
         { selector: 'ImportExpression', message: 'Service workers refuse import().' },
         { selector: 'AwaitExpression:not(:function *)', message: 'No top-level await.' },
+        ...PUZZLES,
       ],
+    },
+  },
+  {
+    files: ['src/ts/**/*.ts'],
+    plugins: { own: { rules: { 'no-conditional-self-assignment': noConditionalSelfAssignment } } },
+    rules: {
+      'max-lines-per-function': ['error', { max: 70 }],
+      'no-multi-assign': 'error',
+      'no-sequences': ['error', { allowInParentheses: false }],
+      'own/no-conditional-self-assignment': 'error',
     },
   },
   // Panels are loaded when they are asked for.

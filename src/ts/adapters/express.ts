@@ -225,10 +225,16 @@ class Recording {
     if (old !== undefined) {
       // Later middleware does not run for a hit, so its fields count as the handler's.
       const hooked = withGiven(fieldsOf(response), given);
-      old.values.forEach((_, name) => hooked.values.has(name) || made.headers.values.delete(name));
-      hooked.values.forEach(
-        (it, name) => it === old.get(name) || made.headers.values.set(name, it),
-      );
+      for (const name of old.values.keys()) {
+        if (!hooked.values.has(name)) {
+          made.headers.values.delete(name);
+        }
+      }
+      for (const [name, value] of hooked.values) {
+        if (value !== old.get(name)) {
+          made.headers.values.set(name, value);
+        }
+      }
     }
     const result = this.#outer.writeHead.apply(response, given);
     const hasTrailers = response.getHeaders()['trailer'] !== undefined;
@@ -259,7 +265,8 @@ class Recording {
   async #replace(status: number): Promise<void> {
     const response = this.#response;
     const run = this.#run;
-    const held: [Method, unknown[]][] = (this.#held = []);
+    const held: [Method, unknown[]][] = [];
+    this.#held = held;
     const failed = { status, headers: fieldsOf(response) };
     Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
     const page = await run.fallback(status);
@@ -332,8 +339,16 @@ function withGiven(fields: FieldMap, [, second, third]: unknown[]): FieldMap {
 /** Gives a response this head. Of the fields that are `present`, equal ones stay untouched. */
 function setHead(response: Response, { status, headers }: Head, present: FieldMap): void {
   response.statusCode = status;
-  present.values.forEach((_, name) => headers.values.has(name) || response.removeHeader(name));
-  headers.values.forEach((it, name) => it === present.get(name) || response.setHeader(name, it));
+  for (const name of present.values.keys()) {
+    if (!headers.values.has(name)) {
+      response.removeHeader(name);
+    }
+  }
+  for (const [name, value] of headers.values) {
+    if (value !== present.get(name)) {
+      response.setHeader(name, value);
+    }
+  }
   if (!present.hasCookiesOf(headers)) {
     response.setHeader('set-cookie', [...headers.cookies]);
   }

@@ -260,7 +260,8 @@ class FastifyClient implements ClientRequest {
   }
 
   toRequest(): Request {
-    const { signal } = (this.#disconnect ??= new AbortController());
+    this.#disconnect ??= new AbortController();
+    const { signal } = this.#disconnect;
     return new Request(this.url, { headers: headPairs(this.headers), signal });
   }
 
@@ -331,7 +332,10 @@ function serve(
 ): true {
   const payload = payloadOf(status, body, fromCache(headers, before));
   // The first `onSend` hook sets the payload: `send` would guess a type and serialize a string.
-  hits.set(request, () => (setHead(reply, status, headers), payload));
+  hits.set(request, () => {
+    setHead(reply, status, headers);
+    return payload;
+  });
   reply.send(payload === undefined ? undefined : (noBytes ??= Buffer.from(new Uint8Array(0))));
   return true;
 }
@@ -594,8 +598,16 @@ export function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
 export function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): void {
   reply.code(status);
   const present = FieldMap.ofNode(reply.getHeaders());
-  present.values.forEach((_, name) => headers.values.has(name) || reply.removeHeader(name));
-  headers.values.forEach((value, name) => value === present.get(name) || reply.header(name, value));
+  for (const name of present.values.keys()) {
+    if (!headers.values.has(name)) {
+      reply.removeHeader(name);
+    }
+  }
+  for (const [name, value] of headers.values) {
+    if (value !== present.get(name)) {
+      reply.header(name, value);
+    }
+  }
   if (!present.hasCookiesOf(headers)) {
     reply.removeHeader('set-cookie');
     if (headers.cookies.length > 0) {

@@ -191,7 +191,10 @@ function record(context: Context, run: Run, made: HandlerResponse, outer: Outer)
     if (reading === undefined) {
       run.abandon();
     } else {
-      const storing = reading.then(() => (run.end(), run.done));
+      const storing = reading.then(() => {
+        run.end();
+        return run.done;
+      });
       (outgoingOf(context) ? undefined : executionOf(context))?.waitUntil?.(storing);
     }
   });

@@ -196,7 +196,8 @@ function watch(app: HonoApp): CallOf {
   const nameOf = ({ url, headers }: Request): string => `${url} ${headers.get(BACKGROUND_HEADER)}`;
   const end = (call: Call, response?: Response): ReturnType<Finish> => {
     const { finish } = call;
-    call.request = call.finish = undefined;
+    call.request = undefined;
+    call.finish = undefined;
     open.delete(call);
     return finish?.(response);
   };

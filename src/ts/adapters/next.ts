@@ -595,7 +595,9 @@ function builtPages(options: unknown): BuiltPages | undefined {
   if (dev === true || fs === undefined || folder === undefined) {
     return undefined;
   }
-  internals = internals === undefined ? loadInternals(folder) : internals;
+  if (internals === undefined) {
+    internals = loadInternals(folder);
+  }
   if (internals === null) {
     return undefined;
   }

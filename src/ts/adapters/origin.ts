@@ -378,7 +378,9 @@ export class BodyCopy {
       } else {
         const isWanted = this.add(value);
         controller.enqueue(value);
-        await (isWanted || cancel());
+        if (!isWanted) {
+          await cancel();
+        }
       }
     };
     return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });

@@ -106,7 +106,11 @@ export function fromCache(stored: FieldMap, before: FieldMap, replaced?: Head): 
   const { values } = stored;
   const [kind = 'bytes', ...changes] = JSON.parse(values.get(NOTE) ?? '[]') as Note;
   values.delete(NOTE);
-  before.values.forEach((value, name) => values.has(name) || values.set(name, value));
+  for (const [name, value] of before.values) {
+    if (!values.has(name)) {
+      values.set(name, value);
+    }
+  }
   for (const [name, value, isAppended] of changes) {
     const first = isAppended ? before.get(name) : value;
     if (first === null) {

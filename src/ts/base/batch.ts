@@ -71,7 +71,8 @@ export class Batch<V, C extends { readonly key: Key; readonly signal: AbortSigna
   async #load(): Promise<Map<Key, V | undefined>> {
     await this.ready;
     const contexts = this.#contexts;
-    [this.#contexts, this.#found] = [new Map<Key, C>(), undefined];
+    this.#contexts = new Map<Key, C>();
+    this.#found = undefined;
     this.#counted.delete('loads');
     let signal: AbortSignal | undefined;
     const keys = this.#keys.filter((key) => contexts.has(key));

@@ -5,7 +5,8 @@ let constants: readonly [start: Int32Array, rounds: Int32Array] | undefined;
 
 /** Returns the SHA-256 of bytes in hexadecimal. */
 export function sha256(bytes: Uint8Array): string {
-  const [start, rounds] = (constants ??= [rootsOfPrimes(8, 2n), rootsOfPrimes(64, 3n)]);
+  constants ??= [rootsOfPrimes(8, 2n), rootsOfPrimes(64, 3n)];
+  const [start, rounds] = constants;
   const padded = new Uint8Array(64 * Math.ceil((bytes.length + 9) / 64));
   const view = new DataView(padded.buffer);
   padded.set(bytes);
@@ -36,7 +37,14 @@ function compress(hash: Int32Array, words: Int32Array, rounds: Int32Array): void
     const choice = (rotated(e, 6) ^ rotated(e, 11) ^ rotated(e, 25)) + ((e & f) ^ (~e & g));
     const majority = (rotated(a, 2) ^ rotated(a, 13) ^ rotated(a, 22)) + ((a & b) | (c & (a | b)));
     const sum = h + choice + rounds[at]! + words[at]!;
-    [a, b, c, d, e, f, g, h] = [(sum + majority) | 0, a, b, c, (d + sum) | 0, e, f, g];
+    h = g;
+    g = f;
+    f = e;
+    e = (d + sum) | 0;
+    d = c;
+    c = b;
+    b = a;
+    a = (sum + majority) | 0;
   }
   hash.set([a, b, c, d, e, f, g, h].map((word, at) => word + hash[at]!));
 }

@@ -136,7 +136,8 @@ export class KeyedQueue {
 
   /** Runs `work` after all earlier work for `key` has settled. Settles as `work` does. */
   run<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const last = (this.#last ??= new Map<string, Promise<unknown>>());
+    this.#last ??= new Map<string, Promise<unknown>>();
+    const last = this.#last;
     const before = last.get(key);
     const result = before === undefined ? work() : before.then(work);
     // The caller handles the error.

@@ -100,9 +100,12 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
       }
       if (!self.linearMemory) {
         const own = compile(load).finally(() => {
-          self.compiling = self.compiling === own ? undefined : self.compiling;
+          if (self.compiling === own) {
+            self.compiling = undefined;
+          }
         });
-        await (self.compiling = own);
+        self.compiling = own;
+        await own;
       }
     },
   };

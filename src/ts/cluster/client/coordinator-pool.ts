@@ -43,7 +43,8 @@ export class CoordinatorPool {
   /** Returns the coordinator for the calls of this turn of the event loop. */
   take(): Coordinator {
     if (this.#current === undefined) {
-      const taken = (this.#current = this.#idle.pop() ?? this.#make());
+      const taken = this.#idle.pop() ?? this.#make();
+      this.#current = taken;
       for (const link of taken.links) {
         link.dial();
       }
@@ -93,7 +94,8 @@ export class CoordinatorPool {
       this.#retire(one);
     }
     this.#idle = [];
-    this.#current = this.#informed = undefined;
+    this.#current = undefined;
+    this.#informed = undefined;
   }
 
   /** Closes all coordinators. */

@@ -359,7 +359,8 @@ export class Coordinator implements SessionListener, FrameSource {
       const node = this.#ids.indexOf(member.id);
       const former = this.links[node];
       if (former !== undefined && !this.#isClosed && !former.leadsTo(member.endpoint)) {
-        const next = (this.links[node] = new NodeLink(this, node, member));
+        const next = new NodeLink(this, node, member);
+        this.links[node] = next;
         if (this.#isStarted) {
           former.stop();
           this.lost(node);
@@ -459,7 +460,8 @@ export class Coordinator implements SessionListener, FrameSource {
     const isAwaited = isBlocked || hasRequests;
     if (at < this.#timerAt || at === Infinity || isAwaited !== this.#isTimerAwaited) {
       clearTimeout(this.#timer);
-      [this.#timerAt, this.#isTimerAwaited] = [at, isAwaited];
+      this.#timerAt = at;
+      this.#isTimerAwaited = isAwaited;
       const wake = (): void => {
         this.#timerAt = Infinity;
         this.#sender.checkBuffers();

@@ -122,7 +122,9 @@ export class Debts {
     const names = this.#inOrder();
     const work = async (): Promise<void> => {
       for (let next = names.next(); next.done !== true; next = names.next()) {
-        await (this.#has(next.value) && this.#pay(next.value, isAnew));
+        if (this.#has(next.value)) {
+          await this.#pay(next.value, isAnew);
+        }
       }
     };
     await Promise.allSettled(Array.from({ length: Math.min(CALLS_MAX, this.size) }, work));
@@ -203,7 +205,9 @@ export class Debts {
   #mergeFullest(): void {
     let fullest: Namespace | undefined;
     for (const namespace of this.#namespaces.values()) {
-      fullest = namespace.count > (fullest?.count ?? 1) ? namespace : fullest;
+      if (namespace.count > (fullest?.count ?? 1)) {
+        fullest = namespace;
+      }
     }
     if (fullest !== undefined) {
       this.#add(fullest.marker, undefined, false);

@@ -342,7 +342,8 @@ export class FrameSender {
     const { links } = this.#source;
     let sent = 0;
     for (let at = 0; at < links.length && sent < TURN_BYTES; at++) {
-      const node = (this.#last = (this.#last + 1) % links.length);
+      const node = (this.#last + 1) % links.length;
+      this.#last = node;
       const { session } = links[node]!;
       const writer = session?.writer;
       try {

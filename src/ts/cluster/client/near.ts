@@ -189,7 +189,8 @@ const RESERVED = /* @__PURE__ */ Symbol.for('tidecache.near');
 /** Reserves a store. Returns a function that releases it; `undefined` if it is reserved already. */
 function reserve(store: object): (() => void) | undefined {
   const scope = globalThis as { [RESERVED]?: WeakMap<object, Set<string>> };
-  const reserved = (scope[RESERVED] ??= new WeakMap<object, Set<string>>());
+  scope[RESERVED] ??= new WeakMap<object, Set<string>>();
+  const reserved = scope[RESERVED];
   const { of, prefix } = placeOf(store);
   const prefixes = reserved.get(of) ?? new Set<string>();
   if (prefixes.has(prefix)) {

@@ -73,7 +73,8 @@ export class Outage<V> {
     this.debts = new Debts(!settings.isolatesRequests, () => {
       this.breaker.answered();
       if (this.debts.size === 0) {
-        this.#timeouts = this.debts.failure = undefined;
+        this.#timeouts = undefined;
+        this.debts.failure = undefined;
         this.#endWaits();
       }
     });
@@ -120,7 +121,9 @@ export class Outage<V> {
   checkBreaker(key: EncodedKey | undefined): void {
     this.#probeKey = key ?? this.#probeKey;
     if (this.breaker.isOpen) {
-      void (this.#isProbeDue() && this.#probe());
+      if (this.#isProbeDue()) {
+        void this.#probe();
+      }
       throw this.breaker.failure!;
     }
   }
@@ -256,7 +259,9 @@ export class Outage<V> {
         resolve();
       };
       const round = async (isDue: boolean): Promise<void> => {
-        await (isDue && !this.#isOver && this.debts.payAll(true));
+        if (isDue && !this.#isOver) {
+          await this.debts.payAll(true);
+        }
         if (this.debts.size === 0 || this.#isOver) {
           end();
         }
@@ -278,7 +283,9 @@ export class Outage<V> {
 
   #isProbeDue(): boolean {
     const isDue = performance.now() >= this.#probeAt;
-    this.#probeAt = isDue ? performance.now() + PROBE_MS : this.#probeAt;
+    if (isDue) {
+      this.#probeAt = performance.now() + PROBE_MS;
+    }
     return isDue;
   }
 

@@ -30,10 +30,11 @@ export class RetryTimeout {
       this.#reading = undefined;
       return isAnswered;
     };
-    const reading = (this.#reading ??= read(times(PATIENCE)).then(
+    this.#reading ??= read(times(PATIENCE)).then(
       () => end(true),
       () => end(false),
-    ));
+    );
+    const reading = this.#reading;
     const sending = send(ms);
     sending.catch(async () => {
       if (performance.now() - start >= ms / 2 && (await reading)) {

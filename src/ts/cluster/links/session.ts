@@ -275,15 +275,16 @@ function openSocket(
   };
   socket.onopen = () => {
     clearTimeout(timer);
-    socket.onclose = socket.onerror = (event) => {
+    socket.onerror = (event) => {
       endSocket(session, event);
     };
+    socket.onclose = socket.onerror;
     session.up({ send: socket.send.bind(socket), buffered: () => socket.bufferedAmount }, ORDERED);
   };
   socket.onmessage = ({ data }) => {
     session.receive(data);
   };
-  socket.onclose = socket.onerror = (event) => {
+  socket.onerror = (event) => {
     if (url.endsWith('/')) {
       clearTimeout(timer);
       muteSocket(socket);
@@ -292,6 +293,7 @@ function openSocket(
       endSocket(session, mainFailure(failure, event));
     }
   };
+  socket.onclose = socket.onerror;
 }
 
 /** Ends the session of a socket that has closed or failed, and records why. */

@@ -26,7 +26,8 @@ export function tokenOption(
     throw wrongType('token and tokenFor are both given; pass one of them');
   }
   return async ({ id, address }) => {
-    let [text, cause]: [string?, unknown?] = [];
+    let text: string | undefined;
+    let cause: unknown;
     try {
       // Asking a silent gateway for a ticket must not hold up the failover for ever.
       text = plainToken(await within(HANDSHAKE_MS, Promise.resolve(tokenFor({ id, address }))));

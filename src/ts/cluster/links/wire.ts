@@ -153,7 +153,9 @@ export function newSocket(
 
 /** Removes the listeners of a socket that is about to be closed. */
 export function muteSocket(socket: ClientSocket): void {
-  socket.onopen = socket.onmessage = socket.onclose = null;
+  socket.onopen = null;
+  socket.onmessage = null;
+  socket.onclose = null;
   // `ws` emits an error if a socket is closed before it is open; without a listener that ends the
   // process.
   socket.onerror = () => undefined;

@@ -177,7 +177,8 @@ export class NodeHost {
     // A new node refuses versions that a previous node may have acknowledged: all up to its start
     // plus the maximum drift. The start is backdated by 1 ms unless a node was open then, or the
     // node would refuse its own first writes for the rest of this millisecond.
-    const core = (this.core = new NodeCore(settings, Math.max(Date.now() - 1, endedMs)));
+    const core = new NodeCore(settings, Math.max(Date.now() - 1, endedMs));
+    this.core = core;
     core.setNodes(this.#nodes);
     for (const [connection, trust] of this.#early) {
       this.#admit(core, connection, trust);

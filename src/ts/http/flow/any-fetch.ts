@@ -70,7 +70,9 @@ export async function callFetch(
   } catch (error) {
     const text = String(error);
     if (offer.isRefused && /^TypeError.*URL/.test(text)) {
-      return await byUrl().then((response) => (takeUrls.add(network), response));
+      const response = await byUrl();
+      takeUrls.add(network);
+      return response;
     }
     // This is only a guess, so the request is repeated only if it is a read or was not sent.
     const isUnsent = network.length > 1 && request.body !== null && !request.bodyUsed;
@@ -96,8 +98,14 @@ function offerOf(
   let isFilled = false;
   const target: RequestInit = { ...extras };
   const init = new Proxy(target, {
-    get: (...all): unknown => ((isInTime = isFilled), Reflect.get(...all)),
-    ownKeys: () => ((isInTime = isFilled), Reflect.ownKeys(target)),
+    get: (...all): unknown => {
+      isInTime = isFilled;
+      return Reflect.get(...all);
+    },
+    ownKeys: () => {
+      isInTime = isFilled;
+      return Reflect.ownKeys(target);
+    },
   });
   const offer = { init, isRefused: false };
   const value = (): string => {

@@ -486,7 +486,9 @@ export class CacheState implements BucketHost {
     // Opening rewrites the journal and deletes unknown bodies, also those of the next cache.
     await Promise.all(Array.from(this.buckets.values(), (bucket) => bucket.opened()));
     await this.#maintenance;
-    await (this.#isMaintenanceScheduled && !this.isClosed && this.#maintain());
+    if (this.#isMaintenanceScheduled && !this.isClosed) {
+      await this.#maintain();
+    }
     this.isClosed = true;
     this.#channel?.close();
   }

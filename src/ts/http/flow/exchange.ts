@@ -206,7 +206,9 @@ export class Exchange {
   async lookup(): Promise<StoredRecord | undefined> {
     const { bucket } = this;
     const changing = bucket.changes.wait(this.key);
-    await (bucket.isReady || this.waitFor(bucket.ready()));
+    if (!bucket.isReady) {
+      await this.waitFor(bucket.ready());
+    }
     if (changing !== undefined) {
       await this.waitFor(changing);
     }
@@ -280,7 +282,9 @@ export class Exchange {
 
   /** Removes responses that an unsafe request has made invalid, from all buckets. */
   async forgetOutdated({ response }: Answer): Promise<void> {
-    await (this.isQuery || this.state.forgetOutdated(this.rules, this.request, response));
+    if (!this.isQuery) {
+      await this.state.forgetOutdated(this.rules, this.request, response);
+    }
   }
 
   /** Returns the plugins that have `hook`. */

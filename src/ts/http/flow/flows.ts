@@ -182,7 +182,9 @@ export function refresh(exchange: Exchange, work: () => Promise<Answer | undefin
     try {
       if (!turn.hasWaited) {
         const answer = await work();
-        await (answer && storeQuietly(exchange, answer, turn));
+        if (answer) {
+          await storeQuietly(exchange, answer, turn);
+        }
       }
     } finally {
       turn.leave();

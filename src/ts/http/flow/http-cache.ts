@@ -451,7 +451,9 @@ export class HttpCache {
       const work = this.#state.forgetOutdated(rules, request, response);
       context?.waitUntil?.(work);
       // If the module is still being compiled, the response does not wait for it.
-      await (httpModule.compiling === undefined && work);
+      if (httpModule.compiling === undefined) {
+        await work;
+      }
     }
     return response;
   }

@@ -22,7 +22,10 @@ export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
   const text = match
     .replace(/[.+?^${}()|[\]\\]/g, '\\$&')
     .replaceAll('*', '.*')
-    .replace(/\/:([a-z_]\w*)/gi, (_, name: string) => (names.push(name), '/([^/?]+)'));
+    .replace(/\/:([a-z_]\w*)/gi, (_, name: string) => {
+      names.push(name);
+      return '/([^/?]+)';
+    });
   const pattern = new RegExp(`^${text}$`);
   const test = (part: string): unknown => {
     const found = pattern.exec(part);

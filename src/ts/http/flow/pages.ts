@@ -82,7 +82,10 @@ export class Pages {
   #redirected({ mode, method, url }: Request): Response | undefined {
     const at = url.split('#', 1)[0]!;
     const page = mode === 'navigate' && method === 'GET' ? this.#awaited.get(at) : undefined;
-    return page && (this.#awaited.delete(at), page);
+    if (page !== undefined) {
+      this.#awaited.delete(at);
+    }
+    return page;
   }
 
   /**

@@ -169,7 +169,9 @@ export class Precache {
       return isThere ? new Response(body.body, { headers: headPairs(record!.headers) }) : undefined;
     };
     const isChanged = (url: string): boolean => updated.includes(url);
-    await (this.#name && this.#state.track(copyPages(this.#name, pages, isChanged, read)));
+    if (this.#name) {
+      await this.#state.track(copyPages(this.#name, pages, isChanged, read));
+    }
     return { updated: updated.length, kept: files.length - updated.length };
   }
 
@@ -186,7 +188,9 @@ export class Precache {
   async #dropCopies(before: readonly StoredRecord[], now: readonly StoredRecord[]): Promise<void> {
     const isGone = (url: string): boolean =>
       before.some((one) => one.url === url) && !now.some((one) => one.url === url);
-    await (this.#name && dropCopies(this.#name, isGone));
+    if (this.#name) {
+      await dropCopies(this.#name, isGone);
+    }
   }
 
   /** In a page, resolves with a file that a service worker has stored. */

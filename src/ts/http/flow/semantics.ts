@@ -190,8 +190,12 @@ async function conclude(
   if (exchange.request.method === 'HEAD') {
     // It updates or removes the stored response to GET (RFC 9111, 4.3.5).
     const verdict = exchange.rules.head(record, answer);
-    await (verdict === 'update' && update(exchange, record, answer));
-    await (verdict === 'invalidate' && exchange.waitFor(exchange.bucket.remove([record])));
+    if (verdict === 'update') {
+      await update(exchange, record, answer);
+    }
+    if (verdict === 'invalidate') {
+      await exchange.waitFor(exchange.bucket.remove([record]));
+    }
   }
   return store(exchange, answer, fwd);
 }

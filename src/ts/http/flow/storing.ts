@@ -150,7 +150,9 @@ export async function storeQuietly(exchange: Exchange, answer: Answer, turn?: Tu
   const original = status !== 0 && mustNotCopy(response) ? response.clone() : undefined;
   const source = original ? response.body : answer.body;
   const body = source && new SplitBody(source, false);
-  void (body && exchange.watch(answer, body));
+  if (body) {
+    void exchange.watch(answer, body);
+  }
   await write(
     exchange,
     { ...answer, original },
@@ -165,7 +167,9 @@ async function refuse(exchange: Exchange, answer: Answer, reason: string): Promi
   reportRefusal(exchange, reason, isOfApp(answer));
   if (replaces(exchange, answer)) {
     const outdated = await exchange.lookup();
-    await (outdated && exchange.bucket.remove([outdated]));
+    if (outdated) {
+      await exchange.bucket.remove([outdated]);
+    }
   }
 }
 
@@ -356,7 +360,9 @@ async function write(
     reportRefusal(exchange, reason, isInApp);
     // As in `refuse`, but without a lookup, which would wait for this write.
     const outdated = reason === TOO_LONG && replaces(exchange, answer) && whole();
-    await (outdated && bucket.remove([outdated]));
+    if (outdated) {
+      await bucket.remove([outdated]);
+    }
   }
 }
 

@@ -268,7 +268,8 @@ export class Rules {
 
   /** Makes a call with up to four texts and four numbers. Returns the number of the result. */
   #call(call: number, texts: readonly string[], a = 0, b = 0, c = 0, d = 0): number {
-    const core = (this.#core ??= this.#open());
+    this.#core ??= this.#open();
+    const core = this.#core;
     let end = 0;
     // Assumes one byte for each character, which is nearly always right.
     let ends = texts.map(({ length }) => (end += length));
@@ -307,7 +308,8 @@ export class Rules {
     let reason = reasons[code];
     if (reason === undefined) {
       this.#call(codes.REASON, []);
-      reason = reasons[code] = this.#resultText();
+      reasons[code] = this.#resultText();
+      reason = reasons[code];
     }
     return reason;
   }

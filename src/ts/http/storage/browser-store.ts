@@ -50,7 +50,8 @@ export class BrowserStore implements ResponseStore {
   }
 
   async open(): Promise<readonly StoredRecord[]> {
-    const journal = (this.#unopened ??= new Journal(this.#name));
+    this.#unopened ??= new Journal(this.#name);
+    const journal = this.#unopened;
     const loading = journal.load().catch((error: unknown) => {
       if (hasDatabase() && !isForbidden(error)) {
         throw error;
@@ -90,11 +91,15 @@ export class BrowserStore implements ResponseStore {
     // These steps would create again what a program has deleted.
     if ((hints !== undefined || before > 0) && !(await this.isDeleted())) {
       this.#sweepBefore = 0;
-      await (hints !== undefined && this.#journal?.writeHints(hints));
+      if (hints !== undefined) {
+        await this.#journal?.writeHints(hints);
+      }
       // An id without a time is foreign and deleted.
       const sweep = (cache: Cache, request: Request) =>
         requestTimeOf({ id: idOf(request) }) > before || cache.delete(request);
-      await (before > 0 && this.#forOthers(records, sweep));
+      if (before > 0) {
+        await this.#forOthers(records, sweep);
+      }
       // The next start reads a record of the snapshot several times faster than an entry.
       await this.#journal?.compactBeyond(Math.max(IDLE_JOURNAL_MAX, records.length / 8));
     }
@@ -256,7 +261,8 @@ class Journal {
       made.createObjectStore('journal', { autoIncrement: true });
       made.createObjectStore('snapshot');
       // The numbers of entries in a new database start at 1.
-      this.#seen = this.#length = 0;
+      this.#seen = 0;
+      this.#length = 0;
     });
   }
 

@@ -136,7 +136,9 @@ export class Bucket {
 
   /** Like `open` and `ready`, but does not take the failure of an old attempt for its own. */
   async reopen(): Promise<void> {
-    await (this.isReady && this.#opening);
+    if (this.isReady) {
+      await this.#opening;
+    }
     await Promise.all([this.open(), this.ready()]);
   }
 
@@ -147,7 +149,9 @@ export class Bucket {
 
   /** Resolves when a running attempt to open the store has ended, or is late. */
   async opened(): Promise<void> {
-    await (this.#opening && within(STORAGE_WAIT_MS, this.#opening));
+    if (this.#opening) {
+      await within(STORAGE_WAIT_MS, this.#opening);
+    }
   }
 
   /** Returns the valid records of a key, the newest first; see {@link Records.find}. */
@@ -176,7 +180,9 @@ export class Bucket {
         this.#noteUse();
         return body;
       }
-      await ((await this.isDeleted()) || this.remove([record]));
+      if (!(await this.isDeleted())) {
+        await this.remove([record]);
+      }
     } catch (error) {
       this.#report(error, record.url);
     }
@@ -186,7 +192,9 @@ export class Bucket {
   /** Resolves with whether a program has deleted the storage. If so, removes all entries. */
   async isDeleted(): Promise<boolean> {
     const isDeleted = (await this.#store.isDeleted?.().catch(() => false)) === true;
-    await (isDeleted && this.purge(removalOf({ prefix: '' })).catch(this.#report));
+    if (isDeleted) {
+      await this.purge(removalOf({ prefix: '' })).catch(this.#report);
+    }
     return isDeleted;
   }
 
@@ -198,14 +206,18 @@ export class Bucket {
     body: BufferedBody | Response,
     { bytes: opaqueBytes, maxEntries } = { bytes: 0, maxEntries: Infinity },
   ): Promise<string> {
-    await (this.isOpen || Promise.all([this.#opening, this.ready()]));
+    if (!this.isOpen) {
+      await Promise.all([this.#opening, this.ready()]);
+    }
     const store = this.#store;
     if (isRemoved(this.#removals, draft, true)) {
       cancel(body);
       return REMOVED;
     }
     try {
-      await (store.isDeleted && this.isDeleted());
+      if (store.isDeleted) {
+        await this.isDeleted();
+      }
       const bytes = Math.max(await this.#writeBody(store, draft, body, opaqueBytes), opaqueBytes);
       return await this.#enqueue({ ...draft, bytes }, store, maxEntries);
     } catch (error) {
@@ -539,7 +551,9 @@ export class Bucket {
     if (this.isOpen && removed.length + put.length > 0) {
       this.#host.broadcast(this.name, { removed, put });
     }
-    await (removed.length > 0 && this.#delete(removed).catch(this.#report));
+    if (removed.length > 0) {
+      await this.#delete(removed).catch(this.#report);
+    }
   }
 
   /** Deletes responses from the store in use, or rejects. It also repeats failed deletions. */

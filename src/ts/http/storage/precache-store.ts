@@ -84,7 +84,9 @@ export class PrecacheStore {
           const stored = await this.#read(file);
           if (stored) {
             // An installation that has failed may have left it doubtful.
-            await (isDoubtful(stored) && this.#checkAgain(file, stored).catch(() => undefined));
+            if (isDoubtful(stored)) {
+              await this.#checkAgain(file, stored).catch(() => undefined);
+            }
             continue;
           }
           const old = await readOld!(keyUrl(file));
@@ -399,7 +401,9 @@ export async function emptyBucket(
     indexedDB.deleteDatabase(name);
     const selected = requests.filter((_, at) => isOwn(keys[at]!) || !metaOf(bodies[at]!));
     await Promise.all(selected.map((request) => cache.delete(request)));
-    await (selected.length === keys.length && timed(caches).delete(name));
+    if (selected.length === keys.length) {
+      await timed(caches).delete(name);
+    }
   }
   return own;
 }

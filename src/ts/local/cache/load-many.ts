@@ -89,8 +89,10 @@ class BatchCall<V> implements Batcher<V> {
 
   add(load: SharedLoad<V>): boolean {
     const isFirst = this.#batch === undefined;
-    const batch = (this.#batch ??= new LoadBatch());
-    load.done = batch.done ??= this.#load(batch);
+    this.#batch ??= new LoadBatch();
+    const batch = this.#batch;
+    batch.done ??= this.#load(batch);
+    load.done = batch.done;
     load.isInBatch = true;
     batch.loads.push(load);
     return isFirst;

@@ -308,7 +308,8 @@ class Simulation implements SharedSimulation {
   #resample(now: number): void {
     const { slots, table } = this.#store!;
     const known = this.#sample.byKey;
-    const sample = (this.#sample = new Sample(this.#wantedRate()));
+    const sample = new Sample(this.#wantedRate());
+    this.#sample = sample;
     this.#models = this.#rows().map((row, at) => {
       this.#models[at]?.slots.close();
       return new Model(this.#root, row, sample, this.#models[at]?.misses ?? 0);

@@ -47,7 +47,9 @@ export class Order {
     const newest = log[OLDER]!;
     log[place + SLOT] = slot;
     log[place + OLDER] = newest;
-    log[newest + NEWER] = log[OLDER] = this.#places[slot] = place;
+    log[newest + NEWER] = place;
+    log[OLDER] = place;
+    this.#places[slot] = place;
     this.#end += FIELDS;
     return this.#end < log.length;
   }

@@ -147,7 +147,8 @@ export class LazyStore<V> {
   }
 
   #publish(store: Store<V>): void {
-    this.store = this.loaded = store;
+    this.store = store;
+    this.loaded = store;
     this.callbacks.observer?.start();
     if (this.#stopped) {
       store.table.stopSweeping();
@@ -208,7 +209,8 @@ export class LazyStore<V> {
   async #end(): Promise<void> {
     let { store } = this;
     this.callbacks.observer?.stop();
-    this.store = this.loaded = undefined;
+    this.store = undefined;
+    this.loaded = undefined;
     if (this.#starting !== undefined) {
       store = await this.#starting.catch(() => undefined);
       await afterWaitingCalls();

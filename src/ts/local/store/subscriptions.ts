@@ -105,7 +105,9 @@ export class Subscriptions<V> {
     const now = table?.exactNow() ?? 0;
     const slot = table?.slots.index.find(one.key);
     one.clearTimer?.();
-    one.value = one.until = one.clearTimer = undefined;
+    one.value = undefined;
+    one.until = undefined;
+    one.clearTimer = undefined;
     one.early = 0;
     if (table !== undefined && slot !== undefined && table.isFresh(slot, now)) {
       one.value = table.stored(slot);

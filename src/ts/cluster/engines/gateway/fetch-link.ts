@@ -113,13 +113,15 @@ export class FetchLink implements GatewayTransport {
       body.commands.length === CALLS_MAX ||
       body.length + command.length > BATCH_BYTES_MAX
     ) {
-      const [commands, signals]: [Uint8Array[], AbortSignal[]] = [[], []];
+      const commands: Uint8Array[] = [];
+      const signals: AbortSignal[] = [];
       // Sent when this turn is over, with all its commands.
       const answers = Promise.resolve().then(() => {
         this.#body = undefined;
         return this.#send(commands, signals);
       });
-      body = this.#body = { commands, signals, answers, length: 0 };
+      this.#body = { commands, signals, answers, length: 0 };
+      body = this.#body;
     }
     const at = body.commands.push(command) - 1;
     body.signals.push(signal);

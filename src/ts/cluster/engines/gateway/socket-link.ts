@@ -152,7 +152,9 @@ export class SocketLink implements GatewayTransport {
   #send(command: Command): void {
     let connection = this.#connection;
     for (const retired of this.#retired) {
-      connection = retired.isAheadOf(command.args) ? retired : connection;
+      if (retired.isAheadOf(command.args)) {
+        connection = retired;
+      }
     }
     if (command.signal?.aborted === true) {
       command.reject(reasonOf(command.signal));
@@ -169,7 +171,8 @@ export class SocketLink implements GatewayTransport {
     if (this.#opening === undefined || performance.now() > this.#openingAt + ATTEMPT_MS) {
       this.#unsent = this.#unsent.filter(({ signal }) => signal?.aborted !== true);
       const opening = this.#connect();
-      [this.#opening, this.#openingAt] = [opening, performance.now()];
+      this.#opening = opening;
+      this.#openingAt = performance.now();
       opening.catch((error: unknown) => {
         if (this.#opening === opening) {
           this.#opening = undefined;
@@ -215,7 +218,10 @@ export class SocketLink implements GatewayTransport {
     if (this.#isClosed) {
       throw engineClosed();
     }
-    [this.#opening, this.refusal, this.#failures, this.#nextAt] = [undefined, undefined, 0, 0];
+    this.#opening = undefined;
+    this.refusal = undefined;
+    this.#failures = 0;
+    this.#nextAt = 0;
     if (this.#connection !== undefined && this.#connection.answeredAt > start) {
       connection.end(connectionError(LOST));
       this.#next = this.#addresses.indexOf(this.#used) + 1;
@@ -240,7 +246,8 @@ export class SocketLink implements GatewayTransport {
       }
     };
     this.#retire();
-    [this.#connection, this.#used] = [connection, address];
+    this.#connection = connection;
+    this.#used = address;
     for (const command of this.#unsent.splice(0)) {
       this.#send(command);
     }
@@ -359,9 +366,10 @@ class Connection {
     socket.onmessage = ({ data }) => {
       this.#receive(data);
     };
-    socket.onclose = socket.onerror = () => {
+    socket.onerror = () => {
       this.end(connectionError(LOST));
     };
+    socket.onclose = socket.onerror;
   }
 
   /** Opens a connection. `failure` is that of the same URL with a final slash. */
@@ -388,7 +396,7 @@ class Connection {
         clearTimeout(timer);
         resolve(new Connection(socket));
       };
-      socket.onclose = socket.onerror = (event) => {
+      socket.onerror = (event) => {
         close();
         if (url.endsWith('/')) {
           resolve(Connection.open(url.slice(0, -1), token, WebSocket, event));
@@ -396,6 +404,7 @@ class Connection {
           reject(handshakeError(statusOf(mainFailure(failure, event))));
         }
       };
+      socket.onclose = socket.onerror;
     });
   }
 
@@ -496,7 +505,8 @@ class Connection {
     for (const command of this.#unsent.splice(0)) {
       if (length + command.length > FRAME_BYTES_MAX && length > 0) {
         this.#sendFrame(frame);
-        [frame, length] = [[], 0];
+        frame = [];
+        length = 0;
       }
       frame.push(command);
       length += command.length;

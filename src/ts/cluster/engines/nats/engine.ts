@@ -131,7 +131,8 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
   let socket: ClientSocket | undefined;
   let dialedAt = 0;
   const wsFactory = async (url: string): Promise<{ socket: unknown; encrypted: boolean }> => {
-    [socket, dialedAt] = [new WebSocket!(url) as ClientSocket, performance.now()];
+    socket = new WebSocket!(url) as ClientSocket;
+    dialedAt = performance.now();
     return { socket, encrypted: url.startsWith('wss:') };
   };
   return {

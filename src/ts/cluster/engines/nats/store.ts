@@ -425,7 +425,8 @@ export class NatsSession {
       if (answer.error === undefined) {
         this.#publishedBytes += bytes;
         if (this.#publishedBytes > this.#bucket.maxBytes / OLD_PART) {
-          [this.#oldBefore, this.#publishedBytes] = [answer.seq, 0];
+          this.#oldBefore = answer.seq;
+          this.#publishedBytes = 0;
         }
         return answer.seq;
       }

@@ -320,7 +320,11 @@ function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnec
     connect: () => own.connect(),
     call,
     subscribe: () => Promise.reject(new Error('a Sentinel client cannot subscribe to changes')),
-    close: () => void (own.isOpen && Promise.resolve(own.destroy()).catch(() => undefined)),
+    close: () => {
+      if (own.isOpen) {
+        Promise.resolve(own.destroy()).catch(() => undefined);
+      }
+    },
   };
 }
 

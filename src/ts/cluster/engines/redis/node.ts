@@ -238,7 +238,9 @@ function readFrame(frame: Uint8Array): { epoch: string; commands: Argument[][] }
   let epoch = '';
   const commands = (decodeAll(frame) as Uint8Array[][]).map(([name, ...args]) => {
     const letter = LETTERS[textOf(name)];
-    epoch = letter === 'H' ? textOf(args[1]) : epoch;
+    if (letter === 'H') {
+      epoch = textOf(args[1]);
+    }
     if (letter === undefined || !/^\d{1,16}$/.test(epoch)) {
       throw new TypeError('a frame must be a greeting followed by versioned commands');
     }

@@ -146,7 +146,8 @@ export class Member implements Extension {
 
   /** Loads what a new cache would load, except for the entries that are changed meanwhile. */
   async #refill(): Promise<void> {
-    const overruled = (this.#overruled = new Map<string, number>());
+    const overruled = new Map<string, number>();
+    this.#overruled = overruled;
     const isKept = (entry: SavedEntry): boolean => !isRemoved(entry, overruled);
     // If the page was left again during a read, the result may be older than a sign-out.
     for (let returns = 0; returns !== this.#returns;) {
@@ -163,7 +164,8 @@ export class Member implements Extension {
         await this.#warm();
       }
     }
-    this.#refilled = this.#overruled = undefined;
+    this.#refilled = undefined;
+    this.#overruled = undefined;
     this.#pasts = [];
   }
 

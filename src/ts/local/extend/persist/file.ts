@@ -100,7 +100,8 @@ export class FileStore implements Target {
     this.#paths = paths;
     // Resolved now, because the program may change its working directory.
     this.#snapshot = paths.resolve(path);
-    this.#journal = this.#journalAtPath = this.#snapshot + JOURNAL;
+    this.#journalAtPath = this.#snapshot + JOURNAL;
+    this.#journal = this.#journalAtPath;
   }
 
   get hasJournal(): boolean {

@@ -96,7 +96,9 @@ export class IndexedDbStore implements Target {
         onStored();
       }
     } finally {
-      this.#onStored = this.#onStored === onStored ? undefined : this.#onStored;
+      if (this.#onStored === onStored) {
+        this.#onStored = undefined;
+      }
     }
   }
 

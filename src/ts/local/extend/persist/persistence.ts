@@ -150,7 +150,8 @@ export class Persistence implements Extension, Persisted {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = this.#isLast = true;
+    this.#isClosed = true;
+    this.#isLast = true;
     this.#stopListening?.();
     this.#disarm();
     this.#isOver = !this.#needsLastWrite(this.#pending.hasDeadlines);
@@ -250,14 +251,15 @@ export class Persistence implements Extension, Persisted {
 
   /** Starts no write until `answered` resolves, and then the write that is due. */
   #holdWrites(answered: Promise<unknown>): void {
-    const held = (this.#answered = answered.then(() => {
+    const held = answered.then(() => {
       if (this.#answered === held) {
         this.#answered = undefined;
         if (this.#pending.isDue) {
           void this.#writeSoon();
         }
       }
-    }));
+    });
+    this.#answered = held;
   }
 
   /** Loads entries into the cache. They displace no entry that `sync` has set during the read. */
@@ -397,7 +399,8 @@ export class Persistence implements Extension, Persisted {
         await this.#answered;
         await this.#written;
       } while (this.#running.length > 0 || this.#answered !== undefined);
-      this.#queued = this.#queuedWithLimit = undefined;
+      this.#queued = undefined;
+      this.#queuedWithLimit = undefined;
       return (this.#written = this.#write());
     })());
   }
