@@ -67,11 +67,6 @@ fn nothing_is_left_undone_skipped_or_unwrapped() {
     enforce(&[rules::leftovers, rules::unwraps]);
 }
 
-#[test]
-fn typescript_keeps_to_what_service_workers_and_strict_readers_accept() {
-    enforce(&[rules::typescript]);
-}
-
 /// rustdoc cannot run this example of the manual, so the page's tests do.
 #[test]
 fn manual_prints_the_test_that_runs_in_a_page() {

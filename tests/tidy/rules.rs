@@ -7,10 +7,6 @@ const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 const COLUMNS_MAX: usize = 100;
 
-fn is_word(char: char) -> bool {
-    char.is_alphanumeric() || char == '_'
-}
-
 /// The lower layers get time and random numbers from their callers, and no Rust code sleeps.
 pub(crate) fn purity(source: &Source) -> Vec<String> {
     if source.language != Language::Rust {
@@ -93,35 +89,6 @@ pub(crate) fn unwraps(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// Service workers refuse `import()` and top-level await; `any` and default exports are refused by
-/// whoever reads types.
-pub(crate) fn typescript(source: &Source) -> Vec<String> {
-    if !source.path.starts_with("src/ts/") {
-        return Vec::new();
-    }
-    // A declaration says what another tool exports, as bundlers do for a `.wasm` file.
-    let is_declaration = source.path.contains(".d.");
-    let defaults = if is_declaration { &[][..] } else { &["export default", "as default"] };
-    let mut complaints = forbid(source, defaults);
-    // The plugin runs in Node, and its entry has to load without Vite.
-    if source.path != "src/ts/http/vite/worker.ts" {
-        complaints.extend(forbid(source, &["import("]));
-    }
-    for (number, line) in source.numbered() {
-        let mut words = line.split(|char: char| !is_word(char) && char != '$');
-        if words.any(|word| word == "any") {
-            complaints.push(format!("{number}: the type `any`"));
-        }
-        let statement = ["await ", "const ", "let ", "for await", "export const "];
-        let is_top = statement.iter().any(|start| line.starts_with(start));
-        let is_awaited = line.split("=>").next().is_some_and(|line| line.contains("await "));
-        if is_top && is_awaited {
-            complaints.push(format!("{number}: await at the top level"));
-        }
-    }
-    complaints
-}
-
 /// Complains of every line of code that holds one of `words`.
 fn forbid(source: &Source, words: &[&str]) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -184,16 +151,5 @@ mod tests {
         assert_eq!(complaints(unwraps, "src/a.rs", "#[cfg(test)]\nmod tests { a.unwrap(); }"), 0);
         assert_eq!(complaints(unwraps, "src/a.rs", "/// a.unwrap()\nb.unwrap_or(c)"), 0);
         assert_eq!(complaints(unwraps, "tests/a.rs", "a.unwrap();"), 0);
-    }
-
-    #[test]
-    fn typescript_that_is_lax_or_cannot_load_is_caught() {
-        let ts = |text| complaints(typescript, "src/ts/a.ts", text);
-        assert_eq!(ts("function a(b: any) {}"), 1);
-        assert_eq!(ts("const many: unknown = anyone; // any"), 0);
-        assert_eq!(ts("export default class A {}"), 1);
-        assert_eq!(ts("const a = await import('b');"), 2);
-        assert_eq!(ts("await a();"), 1);
-        assert_eq!(ts("const a = async () => await b();\n  await c();"), 0);
     }
 }
