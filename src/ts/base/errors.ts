@@ -206,6 +206,11 @@ export function describe(value: unknown): string {
   return Array.isArray(value) ? 'an array' : isPromise ? 'a Promise' : 'an object';
 }
 
+/** Describes what a callback has returned instead of a valid number: it may be the cached value. */
+export function numberOrKind(result: unknown): string {
+  return typeof result === 'number' ? String(result) : kindOf(result);
+}
+
 /** Returns the type of a value, for messages about values that may be secret. */
 export function kindOf(value: unknown): string {
   return /^[bns]/.test(typeof value) ? `a ${typeof value}` : describe(value);

@@ -36,6 +36,20 @@ test('an LRUCache made before fake timers goes by them', async () => {
   });
 });
 
+test('an LRUCache keeps an entry for exactly its TTL, whenever the fake timers came', async () => {
+  for (let run = 0; run < 16; run++) {
+    // Rounding errors arise where adding the TTL passes a power of two.
+    const ttl = 2 ** (8 + run);
+    const cache = new LRUCache({ max: 10, ttl });
+    cache.set('before', 1).get('before');
+    await faked(TIME, (clock) => {
+      cache.set('a', 1);
+      clock.tick(ttl);
+      assert.deepEqual([cache.getRemainingTTL('a'), cache.get('a')], [0, 1]);
+    });
+  }
+});
+
 virtualTest('an LRUCache read under fake timers expires after them', async () => {
   const cache = new LRUCache({ max: 10, ttl: 1_000 });
   await faked(TIME, (clock) => {

@@ -6,7 +6,7 @@
  */
 
 import { platformDateNow, setIdleTimer } from '../../base/clock.js';
-import { describe, wrongType } from '../../base/errors.js';
+import { numberOrKind, wrongType } from '../../base/errors.js';
 import { nodeBuiltin } from '../../base/platform.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
@@ -256,7 +256,7 @@ export class Entries<K, V> {
     }
     const size = calculate(kept, key);
     if (!isPositive(size)) {
-      throw wrongType(`sizeCalculation gave ${describe(size)}; pass a positive integer`);
+      throw wrongType(`sizeCalculation gave ${numberOrKind(size)}; pass a positive integer`);
     }
     return size;
   }
@@ -474,7 +474,9 @@ function platformNow(hasReading: boolean): number {
       own = perf;
       times.ownLatest = own.now();
     }
-    times.offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
+    // A fraction would add rounding errors to a fake clock, and expire entries at exactly the TTL.
+    const offset = perf === own ? Math.max(0, times.latest - times.ownLatest) : times.latest;
+    times.offset = Math.ceil(offset);
   }
   if (perf !== own && own !== undefined) {
     times.ownLatest = own.now();
