@@ -8,7 +8,7 @@ const USES = `
 import { ApolloServer } from '@apollo/server';
 import { createCache as createManager } from 'cache-manager';
 import express from 'express';
-import { fastify } from 'fastify';
+import { fastify, type FastifyRequest, type preHandlerHookHandler } from 'fastify';
 import { Hono, type Context } from 'hono';
 import { Keyv, type KeyvStoreAdapter } from 'keyv';
 import { Keyv as Keyv6 } from 'keyv6';
@@ -64,6 +64,16 @@ fastify().get<{ Params: { id: string } }>(
   { preHandler: fastifyRoute(pages, { tags: (request) => [request.params.id] }) },
   async (request) => request.params.id,
 );
+const byId = fastifyRoute(pages, {
+  tags: (request: FastifyRequest<{ Params: { id: string } }>) => [request.params.id],
+});
+const exceptDrafts: typeof byId = (request, reply, done) =>
+  request.params.id === 'draft' ? done() : byId(request, reply, done);
+fastify().addHook('preHandler', exceptDrafts);
+export const onAnyRoute: preHandlerHookHandler = (request, reply, done) => byId(request, reply, done);
+export const inferred: preHandlerHookHandler = fastifyRoute(pages, {
+  tags: (request) => [String(request.params)],
+});
 `;
 
 test('each adapter is what its framework asks for', async () => {

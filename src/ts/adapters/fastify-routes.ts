@@ -41,6 +41,15 @@ type Request = FastifyRequestLike & {
   [CACHES]?: Pick<PageCache<object>, 'find'>[];
 };
 
+/**
+ * The hook accepts every request, whatever type its options ask for. A wrapper that is declared
+ * with the hook's type can still read the fields of `R`, such as `params`.
+ */
+type OtherRequest<R> = AnyFastifyRequest & {
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- only `any` allows both
+  readonly [Field in Exclude<keyof R, keyof AnyFastifyRequest>]?: any;
+};
+
 type Reply = FastifyReplyLike & { getHeader(name: string): NodeFields[string] };
 
 const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
@@ -73,7 +82,7 @@ const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
 export function routeCache<R extends AnyFastifyRequest = FastifyRequestLike>(
   cache: RouteStore,
   options?: RouteCacheOptions<R>,
-): (request: R | AnyFastifyRequest, reply: FastifyReplyLike, done: () => void) => void {
+): (request: R | OtherRequest<R>, reply: FastifyReplyLike, done: () => void) => void {
   const pages = new PageCache(cache, options);
   let key: symbol | undefined;
   return (request, _, done) => {
