@@ -3,7 +3,7 @@
  * uses {@link Batch}, where each key goes through `getOrSet` and the loads share a loader's call.
  */
 
-import { describe, wrongType } from './errors.js';
+import { describe, kindOf, wrongType } from './errors.js';
 import { checkPair } from './inputs.js';
 import { isA } from './platform.js';
 import type { Key } from './types.js';
@@ -133,7 +133,7 @@ export function forEachFound<V>(
   }
   for (const pair of pairs) {
     if (!Array.isArray(pair) || pair.length !== 2) {
-      throw wrongType(`the loader returned ${describe(pair)}; return a Map or an object`);
+      throw wrongType(`the loader returned ${kindOf(pair)}; return a Map or an object`);
     }
     ignoreRejection(pair[1]);
     checkPair(pair[0], null);

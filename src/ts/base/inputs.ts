@@ -1,7 +1,7 @@
 /** Checks and conversions of what callers pass: keys, pairs, durations, numbers and tokens. */
 
 import type { MonotonicClock } from './clock.js';
-import { describe, outOfRange, wrongKey, wrongNumber, wrongType } from './errors.js';
+import { describe, kindOf, outOfRange, wrongKey, wrongNumber, wrongType } from './errors.js';
 import type { Duration, Key } from './types.js';
 import { warnOnce, warnUnlessPlain } from './warning.js';
 
@@ -57,12 +57,12 @@ export function readPairs<V>(
   entries: Iterable<readonly [Key, V]> | Readonly<Record<string, V>>,
 ): (readonly [Key, V])[] {
   if (typeof entries !== 'object' || entries === null) {
-    throw wrongType(`the entries are ${describe(entries)}; pass an object, a Map or pairs`);
+    throw wrongType(`the entries are ${kindOf(entries)}; pass an object, a Map or pairs`);
   }
   const pairs = Symbol.iterator in entries ? [...entries] : Object.entries(entries);
   for (const pair of pairs) {
     if (!Array.isArray(pair)) {
-      throw wrongType(`${describe(pair)} is among the entries; pass pairs like ['key', value]`);
+      throw wrongType(`${kindOf(pair)} is among the entries; pass pairs like ['key', value]`);
     }
     if (pair.length > 2) {
       warnOnce('the third item of a pair is ignored; pass a TTL as in setMany(pairs, ttl)');

@@ -1,7 +1,7 @@
 /** Reads the options of a `set`, adds the defaults, and computes jitter and weight. */
 
 import { checkAvailability } from './availability.js';
-import { describe, outOfRange, wrongNumber, wrongType } from './errors.js';
+import { describe, numberOrKind, outOfRange, wrongNumber, wrongType } from './errors.js';
 import { asOptions, milliseconds, readWindow, spanOf } from './inputs.js';
 import { checkNames, readFlag, type Config } from './options.js';
 import type { Duration, SetHow, SetOptions, Version } from './types.js';
@@ -160,7 +160,7 @@ export function weightOf<V>({ weigh }: Config<V>, key: string, value: V): number
   if (typeof weight !== 'number' || !(weight >= 0 && weight < Infinity)) {
     throw wrongNumber(
       weight,
-      `weigh returned ${describe(weight)} for ${describe(key)}; return a finite number >= 0`,
+      `weigh returned ${numberOrKind(weight)} for ${describe(key)}; return a finite number >= 0`,
     );
   }
   return weight;

@@ -4,16 +4,18 @@
  * name fails.
  */
 
-import { defaultStringifyOperations as plain, parse, stringify } from 'devalue';
+import { defaultStringifyOperations as plain, parse } from 'devalue';
 
 import { BYTES, STRUCTURED } from '../../base/codec-numbers.js';
 import {
   decodeStructured,
   encodeStructured,
+  quotingNoValue,
   READING,
   reason,
   REDUCERS,
   REVIVERS,
+  stringifyValue,
   WRITING,
   type Converters,
   type Encoded,
@@ -59,7 +61,7 @@ export class ValueTypes implements TypedCodec {
     this.#revivers = this.#converters(REVIVERS, (name, type, data) => {
       const value = inType(name, () => type.decode(data));
       if (value === undefined) {
-        throw new TypeError(`decode of the type ${describe(name)} gave undefined`);
+        throw quotingNoValue(new TypeError(`decode of the type ${describe(name)} gave undefined`));
       }
       return value;
     });
@@ -108,7 +110,7 @@ export class ValueTypes implements TypedCodec {
       const data = inType(name, () => type.encode(item));
       return data ? data : new Falsy(data);
     });
-    const text = stringify(value, reducers, {
+    const text = stringifyValue(value, reducers, {
       operations: {
         ...WRITING.operations,
         typeOf: (item) => plain.typeOf(unwrapped(item)),
@@ -189,6 +191,7 @@ function inType<R>(name: string, call: () => R): R {
   try {
     return call();
   } catch (cause) {
-    throw new TypeError(`the type ${describe(name)} failed: ${reason(cause)}`, { cause });
+    const message = `the type ${describe(name)} failed: ${reason(cause)}`;
+    throw quotingNoValue(new TypeError(message, { cause }));
   }
 }

@@ -7,7 +7,13 @@
  */
 
 import { ByteCore, initSync } from '../../../../target/wasm/bytes/bytes.js';
-import { CacheError, CacheSerializationError, describe, wrongKey } from '../../base/errors.js';
+import {
+  CacheError,
+  CacheSerializationError,
+  describe,
+  kindOf,
+  wrongKey,
+} from '../../base/errors.js';
 import type { PairStore } from '../../base/storage.js';
 import {
   KEY_LENGTH,
@@ -265,7 +271,7 @@ function notBytes(value: unknown, key?: string): CacheSerializationError {
   const where = key === undefined ? '' : ` for ${describe(key)}`;
   return new CacheSerializationError(
     'ERR_CACHE_SERIALIZATION',
-    `bytes mode needs a string or Uint8Array, but the value${where} is ${describe(value)}`,
+    `bytes mode needs a string or Uint8Array, but the value${where} is ${kindOf(value)}`,
     key === undefined ? {} : { key },
   );
 }

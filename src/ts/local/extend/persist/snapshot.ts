@@ -15,7 +15,7 @@ import {
   reason,
   WRITING,
 } from '../../../base/codec.js';
-import { CacheSerializationError, describe, wrongType } from '../../../base/errors.js';
+import { CacheSerializationError, describe, kindOf, wrongType } from '../../../base/errors.js';
 import { pathOf, textOf, type Path, type SavedEntry } from '../../../base/extension.js';
 import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
 import { buffers, isBuffer } from '../../../base/platform.js';
@@ -123,7 +123,7 @@ export function writeSnapshot(
 export function readSnapshot(snapshot: Uint8Array, isCopied = false): SavedEntry[] {
   const bytes = plainBytes(snapshot);
   if (bytes === undefined) {
-    throw wrongType(`the snapshot is ${describe(snapshot)}; pass the Uint8Array that dump made`);
+    throw wrongType(`the snapshot is ${kindOf(snapshot)}; pass the Uint8Array that dump made`);
   }
   try {
     return readAll(bytes, isCopied);
