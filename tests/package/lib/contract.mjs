@@ -117,6 +117,15 @@ export const REDIS_NAMES = ['redisEngine'];
 /** What `tidecache/redis-node` exports. */
 export const REDIS_NODE_NAMES = ['redisNode'];
 
+/** What `tidecache/engine` exports. */
+export const ENGINE_NAMES = ['checkDriver', 'customEngine'];
+
+/** What `tidecache/sqlite` exports. */
+export const SQLITE_NAMES = ['sqliteEngine'];
+
+/** What `tidecache/postgres` exports. */
+export const POSTGRES_NAMES = ['postgresEngine'];
+
 /** Uses a little of everything and returns what came of it, as JSON can hold it. */
 export async function contract(tidecache) {
   const { CacheError, EvictionPolicy, TTLCache, TTLLFUCache, TTLLRUCache } = tidecache;

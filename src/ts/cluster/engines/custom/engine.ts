@@ -1,0 +1,58 @@
+/** `customEngine`: an engine over any storage that can compare and set. */
+
+import { describe, kindOf, wrongNumber, wrongType } from '../../../base/errors.js';
+import type { Engine } from '../../client/backend.js';
+import { hasMethods } from '../../links/addresses.js';
+import { makeEngine } from '../backend.js';
+import type { Driver } from './driver.js';
+import { DriverStore } from './store.js';
+
+const VALUE_BYTES_MIN = 1024;
+const VALUE_BYTES_MAX = 1024 * 1024;
+
+/**
+ * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads and
+ * writes rows. The engine adds the rest: tags, stale values, timeouts, the order of a key's calls,
+ * and one load for all processes. It does not support the option `near`.
+ *
+ * A call of the cache rejects with `ERR_CACHE_CONNECTION` if the driver throws or does not answer
+ * in time, and with `ERR_CACHE_DRIVER` if its answer has the wrong shape.
+ *
+ * ```ts no-run needs a driver
+ * const cache = new DistributedCache({ engine: customEngine(driver) });
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: the driver lacks a method.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: its `maxValueBytes` is out of range.
+ */
+export function customEngine(driver: Driver): Engine {
+  const { name, maxValueBytes } = readDriver(driver);
+  const limits = { watch: false, minTtlMs: 1, maxValueBytes };
+  return makeEngine(name, limits, new DriverStore(name, driver));
+}
+
+/** Returns the properties of a driver with their defaults. Throws unless it is a driver. */
+export function readDriver(driver: Driver): { name: string; maxValueBytes: number } {
+  const missing = ['get', 'set', 'delete', 'clear'].find((method) => !hasMethods(driver, method));
+  if (missing !== undefined) {
+    throw wrongType(
+      `the driver is ${kindOf(driver)} without the method ${missing}; pass an object with get, ` +
+        'set, delete and clear',
+    );
+  }
+  if (driver.close !== undefined && !hasMethods(driver, 'close')) {
+    throw wrongType("the driver's close is not a function; pass one, or leave it out");
+  }
+  const { name = 'custom', maxValueBytes = VALUE_BYTES_MAX } = driver;
+  if (typeof name !== 'string' || name === '') {
+    throw wrongType(`the driver's name is ${describe(name)}; pass a string that is not empty`);
+  }
+  const isWhole = Number.isInteger(maxValueBytes) || maxValueBytes === Infinity;
+  if (!isWhole || maxValueBytes < VALUE_BYTES_MIN) {
+    throw wrongNumber(
+      maxValueBytes,
+      `the driver's maxValueBytes is ${describe(maxValueBytes)}; pass a whole number, at ` +
+        `least ${VALUE_BYTES_MIN}`,
+    );
+  }
+  return { name, maxValueBytes: Math.min(maxValueBytes, VALUE_BYTES_MAX) };
+}

@@ -1,0 +1,184 @@
+/**
+ * The driver for PostgreSQL. A read or a write is one statement, and only the server's clock counts.
+ *
+ * A write checks its deadline in `RETURNING`, which runs after every wait for a lock. If it is late,
+ * a cast fails there, and the server undoes the write.
+ */
+
+import { buffers } from '../../../base/platform.js';
+import type { Driver, DriverCall, DriverRow, DriverWrite } from '../custom/driver.js';
+import { Sweeper, type SweptTable } from '../sql/sweeper.js';
+import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
+import type { PostgresPool, Query, Result } from './pool.js';
+import { codeOf, LOCK_MS, LOCK_TIMEOUT, NO_PERMISSION, NOW, Server } from './server.js';
+
+/** Node's `Buffer`, which `pg` needs too. */
+interface Buffers {
+  from(text: string, encoding: 'utf8' | 'hex'): Uint8Array;
+  from(buffer: ArrayBufferLike, offset: number, length: number): Uint8Array;
+}
+
+/** The code of the cast that fails in a late write. */
+const TOO_LATE = '22P02';
+/** How long `TRUNCATE` waits for its lock. All other statements wait behind it meanwhile. */
+const TRUNCATE_LOCK_MS = 100;
+/** The time for a statement of a sweep. */
+const SWEEP_MS = 5000;
+
+/** A condition that is always true, and limits the statement's waits for rows. */
+const LIMITED = `(SELECT set_config('lock_timeout', '${LOCK_MS}', true)) IS NOT NULL`;
+
+function statementsOf({ quoted: table }: Table) {
+  const inTime = `
+    RETURNING (CASE WHEN ${NOW} < $5::float8 THEN '0' ELSE 'tidecache: the write is late' END)::int`;
+  const upsert = `
+    INSERT INTO ${table} AS held (key, version, value, expires, used)
+    SELECT $1::bytea, $2::text, $3::bytea, ${NOW} + $4::float8, ${NOW} WHERE ${LIMITED}
+    ON CONFLICT (key) DO UPDATE SET
+      version = excluded.version, value = excluded.value, expires = ${NOW} + $4::float8,
+      used = excluded.used`;
+  // A sweep waits for no row, so it cannot deadlock.
+  const some = (condition: string, limit: string): string =>
+    `key = ANY(ARRAY(SELECT key FROM ${table} WHERE ${condition} ${limit} FOR UPDATE SKIP LOCKED))`;
+  // An index can be searched only for a time that stands still.
+  const expired = "expires <= date_part('epoch', now()) * 1000";
+  return {
+    select: `
+      SELECT array_position($1::bytea[], key)::text, version, (expires - ${NOW})::text,
+        encode(value, 'hex')
+      FROM ${table} WHERE key = ANY($1::bytea[])`,
+    upsert: `${upsert} ${inTime}`,
+    insert: `${upsert} WHERE held.expires <= ${NOW} ${inTime}`,
+    update: `
+      UPDATE ${table} SET version = $2, value = $3, expires = ${NOW} + $4::float8, used = ${NOW}
+      WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMITED} ${inTime}`,
+    delete: `DELETE FROM ${table} WHERE key = $1 AND ${LIMITED} RETURNING (expires > ${NOW})::text`,
+    truncate: `SET LOCAL lock_timeout = ${TRUNCATE_LOCK_MS}; TRUNCATE ${table}`,
+    deleteAll: `SET LOCAL lock_timeout = ${LOCK_MS}; DELETE FROM ${table}`,
+    removeExpired: `DELETE FROM ${table} WHERE ${some(expired, 'ORDER BY expires LIMIT $1')}`,
+    markUsed: `UPDATE ${table} SET used = ${NOW} WHERE ${some('key = ANY($1::bytea[])', '')}`,
+    findCutoff: `SELECT (SELECT used FROM ${table} ORDER BY used DESC LIMIT 1 OFFSET $1)::text`,
+    removeUsedBefore: `DELETE FROM ${table} WHERE ${some('used < $1', 'ORDER BY used LIMIT $2')}`,
+  };
+}
+
+/** The rows of a table of PostgreSQL. */
+export class PostgresDriver implements Driver {
+  readonly name = 'postgres';
+  readonly #server: Server;
+  readonly #sql: ReturnType<typeof statementsOf>;
+  readonly #sweeper: Sweeper;
+  readonly #buffers = buffers() as unknown as Buffers;
+
+  constructor(pool: PostgresPool, table: Table) {
+    this.#server = new Server(pool, table);
+    this.#sql = statementsOf(table);
+    this.#sweeper = new Sweeper(this.#swept(), table.maxSize);
+  }
+
+  async get(keys: readonly string[], { signal }: DriverCall): Promise<(DriverRow | undefined)[]> {
+    const { rows } = await this.#send(signal, this.#sql.select, [this.#bytesOfAll(keys)]);
+    const found = keys.map((): DriverRow | undefined => undefined);
+    for (const [position, version, leftMs, hex] of rows) {
+      const at = Number(position) - 1;
+      const ttl = remainingTtl(Number(leftMs));
+      if (ttl > 0) {
+        found[at] = { value: this.#buffers.from(hex!, 'hex'), version: version!, ttl };
+        this.#sweeper.noteHit(keys[at]!);
+      }
+    }
+    return found;
+  }
+
+  async set(key: string, value: Uint8Array, write: DriverWrite): Promise<string | undefined> {
+    const version = crypto.randomUUID();
+    const bytes = this.#buffers.from(value.buffer, value.byteOffset, value.length);
+    const row = [this.#bytesOf(key), version, bytes, storedTtl(write.ttl)];
+    if (!(await this.#server.run(write.signal, (query) => this.#write(query, row, write)))) {
+      return undefined;
+    }
+    this.#sweeper.noteWrite();
+    return version;
+  }
+
+  async delete(key: string, { signal }: DriverCall): Promise<boolean> {
+    const { rows } = await this.#send(signal, this.#sql.delete, [this.#bytesOf(key)]);
+    return rows[0]?.[0] === 'true';
+  }
+
+  clear({ signal }: DriverCall): Promise<void> {
+    return this.#server.run(signal, async (query) => {
+      // These statements name no column, so they would also empty a table that has replaced ours.
+      if (!(await this.#server.hasTable(query))) {
+        return;
+      }
+      try {
+        await query(this.#sql.truncate);
+      } catch (error) {
+        // `DELETE` takes longer, but needs no further permission, and no backup holds it up.
+        if (![NO_PERMISSION, LOCK_TIMEOUT].includes(codeOf(error))) {
+          throw error;
+        }
+        await query(this.#sql.deleteAll);
+      }
+    });
+  }
+
+  /** The pool is the application's, which may end it now. */
+  close(): Promise<void> {
+    return this.#sweeper.idle();
+  }
+
+  /** Resolves with whether the row was written. */
+  async #write(query: Query, row: readonly unknown[], write: DriverWrite): Promise<boolean> {
+    const { ifAbsent, ifVersion, deadline } = write;
+    const { update, insert, upsert } = this.#sql;
+    while (Date.now() < deadline) {
+      const values = [...row, await this.#server.toServerTime(query, deadline)];
+      try {
+        const { rowCount } = await (ifVersion === undefined
+          ? query(ifAbsent ? insert : upsert, values)
+          : query(update, [...values, ifVersion]));
+        return rowCount === 1;
+      } catch (error) {
+        if (codeOf(error) !== TOO_LATE) {
+          throw error;
+        }
+        // If there is time left, the reading of the server's clock was slow or is outdated.
+        this.#server.forgetClock();
+      }
+    }
+    return false;
+  }
+
+  #send(signal: AbortSignal, text: string, values: readonly unknown[]): Promise<Result> {
+    return this.#server.run(signal, (query) => query(text, values));
+  }
+
+  /** Keys are bytes, because `text` cannot hold U+0000 and depends on the database's encoding. */
+  #bytesOf(key: string): Uint8Array {
+    return this.#buffers.from(key, 'utf8');
+  }
+
+  #bytesOfAll(keys: readonly string[]): Uint8Array[] {
+    return keys.map((key) => this.#bytesOf(key));
+  }
+
+  #swept(): SweptTable {
+    const sql = this.#sql;
+    const send = (text: string, ...values: unknown[]): Promise<Result> =>
+      this.#send(AbortSignal.timeout(SWEEP_MS), text, values);
+    return {
+      removeExpired: async (most) => (await send(sql.removeExpired, most)).rowCount ?? 0,
+      markUsed: async (keys) => {
+        await send(sql.markUsed, this.#bytesOfAll(keys));
+      },
+      findCutoff: async (count) => {
+        const used = (await send(sql.findCutoff, count - 1)).rows[0]?.[0];
+        return typeof used === 'string' ? Number(used) : undefined;
+      },
+      removeUsedBefore: async (cutoff, most) =>
+        (await send(sql.removeUsedBefore, cutoff, most)).rowCount ?? 0,
+    };
+  }
+}

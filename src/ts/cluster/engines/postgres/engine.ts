@@ -1,0 +1,61 @@
+/** `postgresEngine`: an engine over a table of PostgreSQL. */
+
+import { kindOf, wrongType } from '../../../base/errors.js';
+import { checkNames } from '../../../base/options.js';
+import type { Engine } from '../../client/backend.js';
+import { hasMethods } from '../../links/addresses.js';
+import { customEngine } from '../custom/engine.js';
+import { readTable, type TableOptions } from '../sql/table.js';
+import { PostgresDriver } from './driver.js';
+import type { PostgresPool } from './pool.js';
+
+/** Options of `postgresEngine`. */
+export interface PostgresOptions extends TableOptions {
+  /**
+   * A `Pool` of the package `pg`, connected to the primary server. The engine uses up to four of its
+   * connections at a time, and never ends it. Give the cache its own pool: in a shared one, slow
+   * queries can take all connections, so that even hits time out.
+   */
+  readonly pool: PostgresPool;
+}
+
+const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
+
+/**
+ * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that use
+ * the table share its entries, tags and loads. A hit is one query. The engine works behind PgBouncer
+ * in transaction mode, and does not support the option `near`.
+ *
+ * The first call creates the table. It is unlogged, so a crash or a failover of the server empties
+ * it, and never brings a deleted entry back.
+ *
+ * Calls reject with `ERR_CACHE_CONNECTION` if the server is unavailable or refuses the login, and
+ * with `ERR_CACHE_FORMAT` if the table belongs to another program or a newer version.
+ *
+ * ```ts no-run needs a PostgreSQL server
+ * const pool = new pg.Pool({ connectionString, max: 4, connectionTimeoutMillis: 5000 });
+ * pool.on('error', (error) => console.error(error.message));
+ * const cache = new DistributedCache({ engine: postgresEngine({ pool }) });
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` is out of range.
+ */
+export function postgresEngine(options: PostgresOptions): Engine {
+  return customEngine(postgresDriver(options));
+}
+
+/** Returns the driver of {@link postgresEngine}. */
+export function postgresDriver(options: PostgresOptions): PostgresDriver {
+  // The names of a pool's own fields would make a confusing message.
+  if (hasMethods(options, 'connect')) {
+    throw wrongType('the options are a pool or a client; pass { pool }');
+  }
+  checkNames(options, NAMES);
+  const { pool } = options;
+  // A single client may be in a transaction, which would hide or undo the writes of the cache.
+  if (!hasMethods(pool, 'connect', 'on') || typeof pool.idleCount !== 'number') {
+    const given = hasMethods(pool, 'connect') ? 'a single client' : kindOf(pool);
+    throw wrongType(`pool is ${given}; pass a Pool of the package pg`);
+  }
+  return new PostgresDriver(pool, readTable(options, true));
+}

@@ -1,0 +1,185 @@
+/**
+ * Runs statements on the cache's table: creates and checks it, repeats statements that lose a
+ * conflict, and says what an error means.
+ *
+ * Nothing is kept in a session, so PgBouncer may give each statement another one. Statements are
+ * not prepared by name either: a plan from when the table was small would scan it once it has grown.
+ *
+ * The server does not notice that a client has left while its statement waits for a lock. So
+ * statements limit their wait for a row. They cannot limit that for the table; therefore, after a
+ * connection was dropped, no statement is sent until a probe with a limit has got that lock.
+ */
+
+import { isError } from '../../../base/platform.js';
+import { warnOnce } from '../../../base/warning.js';
+import type { DriverError } from '../custom/driver.js';
+import { checkComment, driverError, TABLE_COMMENT, type Table } from '../sql/table.js';
+import { Connections, isRolledBack, type PostgresPool, type Query } from './pool.js';
+
+/** The server's clock in milliseconds. `now()` would stand still while a statement waits. */
+export const NOW = "(date_part('epoch', clock_timestamp()) * 1000)";
+/** The longest wait for a lock. A statement is sent again while its call has time left. */
+export const LOCK_MS = 1000;
+
+/** How long a reading of the server's clock is used. Clocks drift, and may be set. */
+const CLOCK_MS = 10_000;
+
+const NO_TABLE = '42P01';
+export const NO_PERMISSION = '42501';
+export const LOCK_TIMEOUT = '55P03';
+/** Another process has created the table first. */
+const CREATED = ['23505', '42P07', '42710'];
+/** A statement was undone because of another one, as at the isolation level `serializable`. */
+const CONFLICTS = ['40001', '40P01', LOCK_TIMEOUT];
+/** An unknown role, a wrong password, an unknown database. */
+const REFUSED = ['28000', '28P01', '3D000'];
+/** The same from PgBouncer, which has one code for all its errors, and from `pg` itself. */
+const REFUSED_TEXT = /authentication failed|no such (?:user|database)|^SASL: /;
+
+/** Returns the SQLSTATE of an error, or the code of a socket's error. */
+export function codeOf(error: unknown): string {
+  return String((Object(error) as DriverError).code);
+}
+
+/** The server with the cache's table. */
+export class Server {
+  readonly #connections: Connections;
+  readonly #table: Table;
+  #phase: 'unchecked' | 'suspect' | 'ready' = 'unchecked';
+  /** A reading of the server's clock, and when it arrived by `performance.now()`. */
+  #clock: { readonly serverMs: number; readonly arrivedAt: number } | undefined;
+
+  constructor(pool: PostgresPool, table: Table) {
+    this.#table = table;
+    this.#connections = new Connections(pool, () => {
+      this.#phase = 'suspect';
+      this.#clock = undefined;
+    });
+  }
+
+  /**
+   * Calls `work` with a connection, and again after a conflict. An error says `written: false`
+   * unless a statement of `work` may have taken effect.
+   */
+  async run<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
+    let isUnwritten = true;
+    const attempt = async (query: Query): Promise<T> => {
+      if (this.#phase !== 'ready') {
+        await this.#setUp(query);
+      }
+      return work((text, values) => {
+        signal.throwIfAborted();
+        return query(text, values).catch((error: unknown) => {
+          isUnwritten &&= isRolledBack(error);
+          throw error;
+        });
+      });
+    };
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#connections.use(signal, attempt);
+      } catch (error) {
+        if (codeOf(error) === NO_TABLE && tries === 1) {
+          this.#phase = 'unchecked';
+        } else if (!CONFLICTS.includes(codeOf(error))) {
+          throw this.#explained(error, isUnwritten);
+        }
+      }
+    }
+  }
+
+  /**
+   * Converts a time of `Date.now()` to the server's clock. The result is early by the time that the
+   * reading took to arrive, and never late, however much the two clocks differ.
+   */
+  async toServerTime(query: Query, time: number): Promise<number> {
+    let clock = this.#clock;
+    if (clock === undefined || performance.now() - clock.arrivedAt > CLOCK_MS) {
+      const { rows } = await query(`SELECT ${NOW}::text`);
+      clock = { serverMs: Number(rows[0]![0]), arrivedAt: performance.now() };
+      this.#clock = clock;
+    }
+    return clock.serverMs + (performance.now() - clock.arrivedAt) + (time - Date.now());
+  }
+
+  /** Makes the next conversion read the clock again. */
+  forgetClock(): void {
+    this.#clock = undefined;
+  }
+
+  /** Resolves with whether the table exists. Rejects if it is not ours. */
+  async hasTable(query: Query): Promise<boolean> {
+    const { rows } = await query(
+      `SELECT coalesce(obj_description(oid, 'pg_class'), ''), relpersistence::text
+       FROM pg_catalog.pg_class WHERE oid = to_regclass($1)`,
+      [this.#table.quoted],
+    );
+    if (rows[0] === undefined) {
+      return false;
+    }
+    const [comment, persistence] = rows[0];
+    checkComment(this.#table, comment!);
+    if (persistence === 'p') {
+      const { quoted } = this.#table;
+      warnOnce(
+        `the table ${quoted} is logged, so a failover may bring deleted entries back; ` +
+          `run ALTER TABLE ${quoted} SET UNLOGGED`,
+      );
+    }
+    return true;
+  }
+
+  async #setUp(query: Query): Promise<void> {
+    if (!(await this.hasTable(query))) {
+      await this.#create(query);
+    }
+    if (this.#phase === 'suspect') {
+      const { quoted } = this.#table;
+      await query(`SET LOCAL lock_timeout = ${LOCK_MS}; LOCK ${quoted} IN ROW EXCLUSIVE MODE`);
+    }
+    this.#phase = 'ready';
+  }
+
+  async #create(query: Query): Promise<void> {
+    try {
+      // Statements that are sent together are one transaction.
+      await query(`SET LOCAL lock_timeout = ${LOCK_MS}; ${schemaOf(this.#table)}`);
+    } catch (error) {
+      if (codeOf(error) === NO_PERMISSION) {
+        const message =
+          `the role may not create the table ${this.#table.quoted}; let an administrator run ` +
+          `${schemaOf(this.#table)}; ${this.#grant()}`;
+        throw driverError(message, 'ERR_CACHE_AUTH', true);
+      }
+      const isCreated = CREATED.includes(codeOf(error)) && (await this.hasTable(query));
+      if (!isCreated) {
+        throw error;
+      }
+    }
+  }
+
+  #grant(): string {
+    return `GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ${this.#table.quoted} TO the_role`;
+  }
+
+  #explained(error: unknown, isUnwritten: boolean): DriverError {
+    const { code } = Object(error) as DriverError;
+    // If a host has several addresses, Node's error has only a code.
+    const message = isError(error) && error.message !== '' ? error.message : codeOf(error);
+    if (code === NO_PERMISSION) {
+      return driverError(`${message}; run ${this.#grant()}`, 'ERR_CACHE_AUTH', isUnwritten);
+    }
+    const isRefused = REFUSED.includes(codeOf(error)) || REFUSED_TEXT.test(message);
+    return driverError(message, isRefused ? 'ERR_CACHE_AUTH' : code, isUnwritten);
+  }
+}
+
+function schemaOf({ quoted }: Table): string {
+  return [
+    `CREATE UNLOGGED TABLE ${quoted} (key bytea PRIMARY KEY, version text NOT NULL, ` +
+      'expires float8 NOT NULL, used float8 NOT NULL, value bytea NOT NULL)',
+    `CREATE INDEX ON ${quoted} (expires)`,
+    `CREATE INDEX ON ${quoted} (used)`,
+    `COMMENT ON TABLE ${quoted} IS '${TABLE_COMMENT}'`,
+  ].join('; ');
+}

@@ -1,0 +1,86 @@
+/** What the tables of SQLite and PostgreSQL have in common: options, format and errors. */
+
+import { describe, wrongType } from '../../../base/errors.js';
+import { FORMAT, newer } from '../../../base/format.js';
+import { checkCount } from '../../../base/options.js';
+import type { DriverError } from '../custom/driver.js';
+
+/** The options of both SQL engines. */
+export interface TableOptions {
+  /**
+   * The name of the cache's table: up to 50 letters, digits and `_`. On PostgreSQL it may follow a
+   * schema and a dot. Each cache needs its own table, which is created if it does not exist.
+   * @defaultValue `'tidecache'`
+   */
+  readonly table?: string | undefined;
+  /**
+   * An approximate limit on the rows of the table. Each entry, tag and namespace has one. Beyond it,
+   * the rows that were used least recently are removed. Each process checks the limit after it has
+   * written a twentieth of it.
+   * @defaultValue no limit
+   */
+  readonly maxSize?: number | undefined;
+}
+
+/** The comment by which a table says that it is ours, and which version it has. */
+export const TABLE_COMMENT = `tidecache format ${FORMAT}`;
+
+/** The TTL of a row that never expires: 142,000 years. Sums with it are still exact. */
+const ENDLESS_MS = 2 ** 52;
+
+/** Leaves room for the suffixes of indexes within PostgreSQL's 63 bytes. */
+const NAME = /^[a-z_]\w{0,49}$/i;
+const SCHEMA = /^[a-z_]\w{0,62}$/i;
+
+/** The checked options of a table. */
+export interface Table {
+  /** The name without a schema. */
+  readonly name: string;
+  /** The whole name, as a statement needs it. */
+  readonly quoted: string;
+  readonly maxSize: number;
+}
+
+/** Checks the options of a table. */
+export function readTable(options: TableOptions, allowsSchema: boolean): Table {
+  const { table = 'tidecache', maxSize = Infinity } = options;
+  checkCount(maxSize, 'maxSize', 1);
+  const parts = typeof table === 'string' ? table.split('.') : [];
+  const name = parts.at(-1) ?? '';
+  const hasSchema = allowsSchema && parts.length === 2 && SCHEMA.test(parts[0]!);
+  if (!NAME.test(name) || (parts.length > 1 && !hasSchema)) {
+    throw wrongType(
+      `table is ${describe(table)}; pass up to 50 letters, digits and _, not starting with a digit`,
+    );
+  }
+  return { name, quoted: parts.map((part) => `"${part}"`).join('.'), maxSize };
+}
+
+/** Throws unless a text from the definition of a table has the comment of this version. */
+export function checkComment({ quoted }: Table, text: string): void {
+  const version = Number(/\btidecache format (\d+)\b/.exec(text)?.[1]);
+  if (version !== FORMAT) {
+    const what =
+      version > FORMAT
+        ? `${newer(version)}, or`
+        : `lacks the comment '${TABLE_COMMENT}', so it belongs to another program:`;
+    const message = `the table ${quoted} ${what} pass another name as the option table`;
+    throw driverError(message, 'ERR_CACHE_FORMAT', true);
+  }
+}
+
+/** Returns an error of a driver. It has no cause, whose fields might hold a password or a value. */
+export function driverError(message: string, code: unknown, isUnwritten: boolean): DriverError {
+  const unwritten = isUnwritten ? { written: false as const } : {};
+  return Object.assign(new Error(message), { code }, unwritten);
+}
+
+/** Returns a TTL as a number that a table can hold. */
+export function storedTtl(ttl: number): number {
+  return Math.min(ttl, ENDLESS_MS);
+}
+
+/** Returns the TTL of a row that has `leftMs` until its stored expiry. */
+export function remainingTtl(leftMs: number): number {
+  return leftMs > ENDLESS_MS / 2 ? Infinity : leftMs;
+}

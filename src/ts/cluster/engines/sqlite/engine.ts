@@ -1,0 +1,82 @@
+/** `sqliteEngine`: an engine over a file of SQLite, for the processes of one machine. */
+
+import { CacheError, describe, wrongType } from '../../../base/errors.js';
+import { checkFunction, checkNames } from '../../../base/options.js';
+import { nodeBuiltin } from '../../../base/platform.js';
+import type { Engine } from '../../client/backend.js';
+import { customEngine } from '../custom/engine.js';
+import { readTable, type TableOptions } from '../sql/table.js';
+import { SqliteFile, type SqliteDatabase } from './file.js';
+import { SqliteDriver } from './driver.js';
+
+/** Options of `sqliteEngine`. */
+export interface SqliteOptions extends TableOptions {
+  /**
+   * The database file, which must be on a local disk. The file and its folder are created if they do
+   * not exist. Use a separate file for the cache: the engine switches it to WAL mode, and each write
+   * briefly locks all of it.
+   */
+  readonly path: string;
+  /**
+   * Opens a new connection to the file, as in `(path) => new Database(path)` for `better-sqlite3`
+   * or `bun:sqlite`. The engine configures and closes it, so never return the application's own
+   * connection.
+   * @defaultValue uses `node:sqlite`
+   */
+  readonly open?: ((path: string) => SqliteDatabase) | undefined;
+}
+
+const NAMES: readonly (keyof SqliteOptions)[] = ['path', 'open', 'table', 'maxSize'];
+
+/**
+ * Returns an engine that keeps a `DistributedCache` in a SQLite file. All processes that use the
+ * file share its entries, tags and loads. The file is opened by the first call, and closed by
+ * `cache.close()`. The engine keeps no process alive, and does not support the option `near`.
+ *
+ * A write that has resolved survives a crash of the process. A power loss may undo the last writes
+ * and deletes, but does not damage the file.
+ *
+ * Calls reject with `ERR_CACHE_CONNECTION` if the file is damaged, read-only, on a full disk or
+ * locked for longer than the timeout. They reject with `ERR_CACHE_FORMAT` if the table belongs to
+ * another program or a newer version.
+ *
+ * ```ts no-run needs node:sqlite, which Node 20 lacks
+ * const cache = new DistributedCache({ engine: sqliteEngine({ path: '.cache/app.db' }) });
+ * ```
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` is out of range.
+ * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no `node:sqlite`, and `open` is
+ * not set.
+ */
+export function sqliteEngine(options: SqliteOptions): Engine {
+  return customEngine(sqliteDriver(options));
+}
+
+/** Returns the driver of {@link sqliteEngine}. */
+export function sqliteDriver(options: SqliteOptions): SqliteDriver {
+  checkNames(options, NAMES);
+  const { path, open } = options;
+  if (typeof path !== 'string' || path === '' || path.includes('\0')) {
+    throw wrongType(`path is ${describe(path)}; pass the name of a file, such as '.cache/app.db'`);
+  }
+  checkFunction(open, 'open');
+  const table = readTable(options, false);
+  if (/^sqlite_/i.test(table.name)) {
+    throw wrongType(`table is ${describe(table.name)}; SQLite reserves that name, so pass another`);
+  }
+  return new SqliteDriver(new SqliteFile(path, open ?? builtinOpen(), table), table);
+}
+
+/** Returns `open` for `node:sqlite`, or throws if the runtime lacks that module. */
+function builtinOpen(): (path: string) => SqliteDatabase {
+  const sqlite = nodeBuiltin('sqlite') as
+    { DatabaseSync: new (path: string) => SqliteDatabase } | undefined;
+  if (sqlite === undefined) {
+    throw new CacheError(
+      'ERR_CACHE_UNSUPPORTED',
+      'this runtime has no node:sqlite; use Node 22.13 or later, or pass the option open, such as ' +
+        'open: (path) => new Database(path) with better-sqlite3 or bun:sqlite',
+    );
+  }
+  return (path) => new sqlite.DatabaseSync(path);
+}

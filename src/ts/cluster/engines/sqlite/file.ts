@@ -1,0 +1,276 @@
+/**
+ * The connection to a SQLite file. All its clients are synchronous, so this file keeps them from
+ * blocking the event loop:
+ *
+ * - SQLite never waits for a lock. A statement that finds one fails, and is repeated after a timer.
+ * - Writes form a queue, so only one of them polls. In WAL mode reads need no lock.
+ * - A long run of statements lets the event loop turn, so that timers can renew leases.
+ */
+
+import { isError, nodeBuiltin } from '../../../base/platform.js';
+import { pause } from '../../../base/waiting.js';
+import { hasMethods } from '../../links/addresses.js';
+import type { DriverError } from '../custom/driver.js';
+import { checkComment, driverError, TABLE_COMMENT, type Table } from '../sql/table.js';
+
+/** A connection of `node:sqlite`, `better-sqlite3` or `bun:sqlite`. */
+export interface SqliteDatabase {
+  /** Runs statements without parameters. */
+  exec(sql: string): unknown;
+  /** Returns a statement with the methods `get` and `run`. */
+  prepare(sql: string): object;
+  /** Closes the connection. */
+  close(): unknown;
+}
+
+type Parameter = Uint8Array | string | number;
+
+interface Statement {
+  get(...parameters: Parameter[]): unknown;
+  run(...parameters: Parameter[]): { readonly changes: number | bigint };
+  /** Bun keeps a file open until its statements are finalized. */
+  finalize?(): void;
+}
+
+interface PathModule {
+  resolve(path: string): string;
+  dirname(path: string): string;
+}
+
+interface FileModule {
+  mkdirSync(path: string, options: { recursive: true }): unknown;
+}
+
+interface TimersModule {
+  readonly setImmediate: (callback: () => void) => unknown;
+}
+
+/** The name of a database that only its own connection sees. */
+const IN_MEMORY = ':memory:';
+/** How long statements may run before the event loop gets a turn. */
+const SLICE_MS = 5;
+/** The longest pause between two tries for a lock. */
+const LOCK_PAUSE_MS_MAX = 10;
+
+/** The clients name SQLite's error codes differently, but pass on its messages. */
+const LOCKED = /database (?:table |schema )?is locked|locking protocol/;
+const NO_TABLE = /no such table/;
+const DAMAGED = /malformed|not a database/;
+const PROBLEMS: readonly (readonly [RegExp, string])[] = [
+  [DAMAGED, 'is damaged, or is not a SQLite database; remove it with its -wal and -shm files'],
+  [/readonly database|\bEROFS\b/, 'is read-only; allow writing to it and its folder'],
+  [/disk is full|\bENOSPC\b/, 'cannot grow, because the disk is full; free space, or set maxSize'],
+  [/disk I\/O error/, 'cannot be read or written; check whether the disk is full or failing'],
+  [/unable to open|\bEACCES\b/, 'cannot be opened; check the path, and that it is not read-only'],
+];
+
+/** An open connection with its prepared statements. */
+export class Session {
+  readonly #database: SqliteDatabase;
+  readonly #statements = new Map<string, Statement>();
+
+  constructor(database: SqliteDatabase) {
+    this.#database = database;
+  }
+
+  /** Returns the first row of a query. */
+  get(sql: string, ...parameters: Parameter[]): Record<string, unknown> | undefined {
+    const row = this.#prepared(sql).get(...parameters) ?? undefined;
+    return row as Record<string, unknown> | undefined;
+  }
+
+  /** Runs a statement, and returns how many rows it has changed. */
+  run(sql: string, ...parameters: Parameter[]): number {
+    return Number(this.#prepared(sql).run(...parameters).changes);
+  }
+
+  exec(sql: string): void {
+    this.#database.exec(sql);
+  }
+
+  /** Calls `work` with the write lock, and commits its statements together. */
+  inTransaction<T>(work: () => T): T {
+    this.exec('BEGIN IMMEDIATE');
+    try {
+      const result = work();
+      this.exec('COMMIT');
+      return result;
+    } catch (error) {
+      try {
+        this.exec('ROLLBACK');
+      } catch {
+        // After some errors, such as a full disk, SQLite has rolled back by itself.
+      }
+      throw error;
+    }
+  }
+
+  /** Returns whether the table exists. Throws if it is not ours. */
+  hasTable(table: Table): boolean {
+    const sql = 'SELECT sql FROM sqlite_master WHERE name = ? COLLATE NOCASE';
+    const found = this.get(sql, table.name);
+    if (found !== undefined) {
+      checkComment(table, String(found['sql']));
+    }
+    return found !== undefined;
+  }
+
+  close(): void {
+    for (const statement of this.#statements.values()) {
+      statement.finalize?.();
+    }
+    this.#database.close();
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#database.prepare(sql) as Statement;
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+/** A file with the cache's table. It is opened by the first call, and again after a failure. */
+export class SqliteFile {
+  readonly #path: string;
+  readonly #open: (path: string) => SqliteDatabase;
+  readonly #table: Table;
+  readonly #paths = nodeBuiltin('path') as PathModule | undefined;
+  /** Fake timers replace the global one later, and would stop all calls. */
+  readonly #setImmediate = (nodeBuiltin('timers') as TimersModule | undefined)?.setImmediate;
+  #phase: 'unopened' | 'opened' | 'ready' | 'closed' = 'unopened';
+  #session: Session | undefined;
+  #lastWrite: Promise<unknown> = Promise.resolve();
+  #sliceEndsAt = 0;
+  #nextTurn: Promise<void> | undefined;
+
+  constructor(path: string, open: (path: string) => SqliteDatabase, table: Table) {
+    // The working directory may change before the first call.
+    this.#path = path === IN_MEMORY ? path : (this.#paths?.resolve(path) ?? path);
+    this.#open = open;
+    this.#table = table;
+  }
+
+  /** Calls `work`, again and again while it meets a lock. */
+  async read<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      if (performance.now() > this.#sliceEndsAt) {
+        await this.#letLoopTurn();
+      }
+      try {
+        signal.throwIfAborted();
+        return work(this.#ready());
+      } catch (error) {
+        this.#recoverOrThrow(error);
+      }
+      await pause(1 + Math.random() * Math.min(tries, LOCK_PAUSE_MS_MAX));
+    }
+  }
+
+  /** The same after the earlier writes. */
+  write<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
+    const writing = this.#lastWrite.then(() => this.read(signal, work));
+    this.#lastWrite = writing.catch(() => undefined);
+    return writing;
+  }
+
+  close(): void {
+    this.#phase = 'closed';
+    this.#session?.close();
+    this.#session = undefined;
+  }
+
+  #letLoopTurn(): Promise<void> {
+    this.#nextTurn ??= new Promise<void>((resolve) => {
+      (this.#setImmediate ?? setTimeout)(resolve);
+    }).then(() => {
+      this.#nextTurn = undefined;
+      this.#sliceEndsAt = performance.now() + SLICE_MS;
+    });
+    return this.#nextTurn;
+  }
+
+  /** Returns the session, after opening the file and creating the table if that is needed. */
+  #ready(): Session {
+    if (this.#phase === 'closed') {
+      throw new Error('the engine is closed');
+    }
+    if (this.#phase === 'unopened') {
+      this.#session = this.#connect();
+      this.#phase = 'opened';
+    }
+    if (this.#phase === 'opened') {
+      setUp(this.#session!, this.#table);
+      this.#phase = 'ready';
+    }
+    return this.#session!;
+  }
+
+  #connect(): Session {
+    const files = nodeBuiltin('fs') as FileModule | undefined;
+    if (this.#path !== IN_MEMORY && this.#paths !== undefined) {
+      files?.mkdirSync(this.#paths.dirname(this.#path), { recursive: true });
+    }
+    const database = this.#open(this.#path);
+    if (!hasMethods(database, 'exec', 'prepare', 'close')) {
+      throw new Error('open must return a connection with exec, prepare and close, not a Promise');
+    }
+    return new Session(database);
+  }
+
+  /** Returns if the statement that has failed can be tried again. */
+  #recoverOrThrow(error: unknown): void {
+    const message = isError(error) ? error.message : String(error);
+    if (LOCKED.test(message)) {
+      return;
+    }
+    if (this.#phase === 'ready' && NO_TABLE.test(message)) {
+      this.#phase = 'opened';
+      return;
+    }
+    // A new connection finds a file that was repaired or replaced meanwhile.
+    if (this.#phase === 'opened' || (this.#phase === 'ready' && DAMAGED.test(message))) {
+      this.close();
+      this.#phase = 'unopened';
+    }
+    const { code } = Object(error) as DriverError;
+    const problem = PROBLEMS.find(([pattern]) => pattern.test(message))?.[1];
+    const text = problem === undefined ? message : `the file ${this.#path} ${problem} (${message})`;
+    throw driverError(text, code, true);
+  }
+}
+
+/** Configures a connection, and creates the table. It changes nothing if the table is not ours. */
+function setUp(session: Session, table: Table): void {
+  session.exec('PRAGMA busy_timeout = 0');
+  const hasTable = session.hasTable(table);
+  // NORMAL flushes only at checkpoints. A flush for each write would block for milliseconds.
+  session.exec(`
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = NORMAL;
+    PRAGMA journal_size_limit = ${32 * 2 ** 20};
+    PRAGMA cache_size = -16000`);
+  if (!hasTable) {
+    session.inTransaction(() => {
+      if (!session.hasTable(table)) {
+        session.exec(schemaOf(table));
+      }
+    });
+  }
+}
+
+/** The value comes last, so that the other columns are read without its overflow pages. */
+function schemaOf({ name, quoted }: Table): string {
+  return `
+    CREATE TABLE ${quoted} ( /* ${TABLE_COMMENT} */
+      key BLOB PRIMARY KEY NOT NULL,
+      version TEXT NOT NULL,
+      expires INTEGER NOT NULL,
+      used INTEGER NOT NULL,
+      value BLOB NOT NULL
+    );
+    CREATE INDEX "${name}:expires" ON ${quoted} (expires);
+    CREATE INDEX "${name}:used" ON ${quoted} (used)`;
+}
