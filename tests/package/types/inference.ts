@@ -19,6 +19,7 @@ import {
   withCache,
 } from 'tidecache';
 import type {
+  CacheEvents,
   CacheOptions,
   CacheStats,
   Clock,
@@ -35,6 +36,7 @@ import type {
   SyncCache,
   Transaction,
   Version,
+  WrapOptions,
   WrapOptions,
   Wrapped,
   WrappingOptions,
@@ -402,6 +404,11 @@ export class Orders {
     return { name: `${id}${page}` };
   }
 }
+
+/** The upgrade notes of 0.6.0 advise these forms for options and events. */
+export const tagsOf = (options: WrapOptions<[id: number], User>): readonly string[] =>
+  options.tags ?? [];
+export const counts: Partial<Record<keyof CacheEvents<User>, number>> = { hit: 0 };
 
 /** The upgrade notes of 0.5.0 advise these forms for methods with overloads. */
 export function facadeOf(cache: TTLCache<User>): Pick<TTLCache<User>, 'has' | 'delete'> {
