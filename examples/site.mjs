@@ -7,16 +7,15 @@ import { build } from 'esbuild';
 
 /** Starts the site of the page in `folder`, a URL; returns its address and what tells it settings. */
 export async function servePage(folder) {
-  const here = (name) => fileURLToPath(new URL(name, folder));
   const { outputFiles } = await build({
     bundle: true,
-    entryPoints: [here('page.mjs')],
+    entryPoints: [fileURLToPath(new URL('gateway-page.mjs', import.meta.url))],
     format: 'esm',
     target: 'es2022',
     write: false,
   });
   const files = {
-    '/': ['text/html; charset=utf-8', await readFile(here('index.html'))],
+    '/': ['text/html; charset=utf-8', await readFile(new URL('index.html', folder))],
     '/page.js': ['text/javascript; charset=utf-8', outputFiles[0].contents],
   };
   const server = createServer(({ url }, response) => {

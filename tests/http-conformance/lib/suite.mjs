@@ -10,10 +10,7 @@
  */
 import tests from 'http-cache-tests/tests/index.mjs';
 
-/** The names of the two editions. */
-export const EDITIONS = ['private', 'shared'];
-
-/** Returns the tests of an edition, each with the group it stands in. */
+/** Returns the tests of the edition `private` or `shared`, each with the group it stands in. */
 export function testsOf(edition) {
   const leftOut = edition === 'private' ? 'browser_skip' : 'browser_only';
   return tests.flatMap(({ name: group, tests: inside }) =>

@@ -88,7 +88,7 @@ mod tests {
             ("xtask/js/size.mjs", "size"),
             ("tests/www/live.test.mjs", "www-more"),
             ("tests/js/local/store/keys.test.mjs", "js-release"),
-            ("src/node/flags.rs", "node-threads"),
+            ("src/node/server.rs", "node-threads"),
             ("examples/nats/main.mjs", "examples-more"),
             ("tests/cluster/wire.rs", "clippy-features"),
             ("tests/package/git-features.test.mjs", "git-features"),
@@ -107,8 +107,8 @@ mod tests {
             !broken_by("src/ts/local/cache/cache.ts").contains(&"schedules"),
             "the crate has no TypeScript"
         );
-        assert!(broken_by("src/node/flags.rs").contains(&"node"));
-        assert!(!broken_by("src/node/flags.rs").contains(&"js"), "the package has no server");
+        assert!(broken_by("src/node/server.rs").contains(&"node"));
+        assert!(!broken_by("src/node/server.rs").contains(&"js"), "the package has no server");
         assert!(
             broken_by("src/cluster/coordinator/node.rs").len() > 15,
             "the core can break nearly all"
