@@ -23,6 +23,11 @@ export class ManagedRedis {
     return this.#line.port;
   }
 
+  /** The network before the address. */
+  get line() {
+    return this.#line;
+  }
+
   /** Swaps the roles. Connections stay on the old master; new ones follow if `movesAddress`. */
   async failOver(movesAddress = true) {
     const [master] = this.servers.reverse();

@@ -221,6 +221,19 @@ export function connectionError(message: string, cause?: unknown): CacheConnecti
   return new CacheConnectionError('ERR_CACHE_CONNECTION', message + reason, { cause });
 }
 
+/** All entries of the package share it. */
+const FINAL = /* @__PURE__ */ Symbol.for('tidecache.final');
+
+/** Returns a connection error that no retry can end: the application has closed its client. */
+export function finalError(message: string): CacheConnectionError {
+  return Object.defineProperty(connectionError(message), FINAL, { value: true });
+}
+
+/** Whether an error is from {@link finalError}. */
+export function isFinal(error: unknown): boolean {
+  return FINAL in Object(error);
+}
+
 /** Returns the error for use after `close`. */
 export function closedError(): CacheError {
   return new CacheError('ERR_CACHE_CLOSED', 'the cache is closed; make a new one');
