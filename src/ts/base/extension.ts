@@ -50,9 +50,15 @@ export interface Persisted {
 /**
  * Called for each write and removal by a user; not for evictions, expirations and `touch`. The path
  * is that of a key or a prefix, or only the tag. A `set` may still be refused. `isLoaded`: the
- * value comes from a load without the option `fresh`.
+ * value comes from a load without the option `fresh`. `loadVersion`: see
+ * {@link ExtensionHost.versionLoads}.
  */
-type ChangeListener = (kind: ChangeKind, path: Path, isLoaded: boolean) => void;
+type ChangeListener = (
+  kind: ChangeKind,
+  path: Path,
+  isLoaded: boolean,
+  loadVersion: number | undefined,
+) => void;
 
 /** A cache as its extensions see it. */
 export interface ExtensionHost<V = unknown> {
@@ -103,6 +109,11 @@ export interface ExtensionHost<V = unknown> {
    * time of their `set`. Neither this listener nor a tap for a `set` may look up keys.
    */
   follow(listener?: (path: Path, createdAt: number, change?: string) => void): void;
+  /**
+   * Sets the one function that is called when a load begins. If the load stores its value, taps get
+   * the result of that call as `loadVersion`.
+   */
+  versionLoads(nextVersion?: () => number | undefined): void;
   /** Emits `error` with a description of the failure, its cause, and the key if it is known. */
   report(what: string, cause: unknown, path?: Path): void;
 }

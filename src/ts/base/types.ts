@@ -234,8 +234,9 @@ export interface CacheEvents<V = unknown> {
   /** An entry was removed or refused. */
   remove: { readonly key: Key; readonly value: V; readonly reason: RemovalReason };
   /**
-   * A key was deleted, passed to `expire` or changed in another tab, even if it had no entry.
-   * Without a `key`, the cache or this namespace was cleared or closed.
+   * A key was deleted, passed to `expire` or changed in another tab, even if it had no entry; or
+   * `invalidateTags` has outdated its running load. Without a `key`, the cache or this namespace
+   * was cleared or closed.
    */
   invalidate: { readonly key?: Key };
   /** A load replaced an entry. */

@@ -8,12 +8,13 @@
 import { isThenable } from '../../base/batch.js';
 import { CacheLoadError } from '../../base/errors.js';
 import { asOptions, milliseconds } from '../../base/inputs.js';
-import { defaultsOf, lifetimeOf, readTtl, SET_NAMES, type Lifetime } from '../../base/lifetime.js';
+import { defaultsOf, lifetimeOf, readTtl, SET_NAMES } from '../../base/lifetime.js';
+import type { Lifetime, Prepared } from '../../base/lifetime.js';
 import type { CheckedLoad } from '../../base/load-rules.js';
 import type { Loader, LoaderContext } from '../../base/load-types.js';
 import { checkNames } from '../../base/options.js';
 import type { Entry, SetOptions } from '../../base/types.js';
-import type { KeyWatch } from '../store/key-watches.js';
+import type { KeyWatch, WatchedLoad } from '../store/key-watches.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
 
@@ -79,7 +80,7 @@ export interface Failure {
 }
 
 /** A load in progress. It ends by {@link finish}, {@link fail} or the last {@link leave}. */
-export class SharedLoad<V> {
+export class SharedLoad<V> implements WatchedLoad {
   readonly starter: Starter<V>;
   readonly key: string;
   /** Resolves when {@link value} or {@link failure} is final, or {@link rest} is set. */
@@ -103,6 +104,8 @@ export class SharedLoad<V> {
   readonly #changes: number;
   readonly #invalidations: number;
   readonly #number: number;
+  /** Its place among the changes of all tabs, if the cache is persisted in IndexedDB. */
+  readonly #version: number | undefined;
   /** From this time of the cache's clock on, callers start another load beside it. */
   #overdueAt: number | undefined;
   /** The result of a loader that {@link startNow} has called. */
@@ -118,6 +121,7 @@ export class SharedLoad<V> {
    */
   constructor(starter: Starter<V>, key: string, refresh: Refresh<V> | undefined) {
     const { watches } = starter.store.table;
+    this.#version = watches.nextLoadVersion?.();
     const watch = watches.begin(starter.scope.keyOf(key));
     const before = watch.load as SharedLoad<V> | undefined;
     const limit = starter.joinLimit();
@@ -151,6 +155,10 @@ export class SharedLoad<V> {
       this.#controller.abort(this.aborted.error);
     }
     return this.#controller.signal;
+  }
+
+  isValid(): boolean {
+    return this.#isCurrent([]);
   }
 
   /** Whether a call with these tags may join. */
@@ -296,10 +304,20 @@ export class SharedLoad<V> {
       const { store } = this.starter;
       const prepared = store.prepare(this.storeKey, value, this.#finalLifetime());
       const now = store.table.exactNow();
-      if (store.put(prepared, now) && this.#refresh?.stale !== undefined) {
+      if (this.#put(prepared, now) && this.#refresh?.stale !== undefined) {
         const durationMs = now - this.#refresh.begun;
         store.callbacks.emit('refresh', { key: this.storeKey, durationMs });
       }
+    }
+  }
+
+  /** Stores a value, and lets the taps of that write see the version of this load. */
+  #put(prepared: Prepared<V>, now: number): boolean {
+    this.#watch.loadVersion = this.#version;
+    try {
+      return this.starter.store.put(prepared, now);
+    } finally {
+      this.#watch.loadVersion = undefined;
     }
   }
 
@@ -333,6 +351,10 @@ export class SharedLoad<V> {
   #end(hasFailed: boolean): void {
     const { store } = this.starter;
     if (!this.isEnded) {
+      // Until now callers could join, so a listener that loads again would have got this value.
+      if (!hasFailed && this.#isOutdatedByAddedTag()) {
+        store.callbacks.emit('invalidate', { key: this.storeKey });
+      }
       this.isEnded = true;
       if (this.#watch.load === this) {
         this.#watch.load = undefined;
@@ -359,6 +381,12 @@ export class SharedLoad<V> {
       !watches.isInvalidated(options.lifetime.tags, this.#invalidations) &&
       !watches.isInvalidated(tags, this.#invalidations)
     );
+  }
+
+  /** Whether it would be valid, except for a tag that the loader has added with `setOptions`. */
+  #isOutdatedByAddedTag(): boolean {
+    const hasOwnOptions = this.#storing !== this.starter.options;
+    return hasOwnOptions && this.isValid() && !this.#isCurrent(this.#storing.lifetime.tags);
   }
 
   /**

@@ -79,6 +79,11 @@ export class Callbacks<V> {
     return this.#reportedReasons?.has(reason) === true;
   }
 
+  /** Whether `event` has a listener. */
+  hasListenerFor(event: EventName): boolean {
+    return this.#listeners.has(event);
+  }
+
   /** Returns the names of a key's namespaces, and its name in the last one. */
   path(key: Key): readonly string[] {
     return this.namespaces?.path(key) ?? [key];

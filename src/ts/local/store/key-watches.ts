@@ -5,14 +5,28 @@
 
 import type { ChangeKind } from '../../base/extension.js';
 
-/** Called with a change, its key, prefix or tag, and whether a load made it. */
-type ChangeListener = (kind: ChangeKind, text: string, isLoaded: boolean) => void;
+/** Called with a change, its key, prefix or tag, whether a load made it, and its load's version. */
+type ChangeListener = (
+  kind: ChangeKind,
+  text: string,
+  isLoaded: boolean,
+  loadVersion: number | undefined,
+) => void;
+
+/** A running load, as the store sees it. */
+export interface WatchedLoad {
+  readonly storeKey: string;
+  /** Whether no change of its key, and no invalidation of its caller's tags, has outdated it. */
+  isValid(): boolean;
+}
 
 /** The changes of a key since the watch began. */
 export interface KeyWatch {
   readonly key: string;
   /** The newest load of the key, while it runs. */
-  load: unknown;
+  load: WatchedLoad | undefined;
+  /** While a load stores its value: its result of {@link KeyWatches.nextLoadVersion}. */
+  loadVersion: number | undefined;
   /** How many loads have begun, and the number of the oldest one that may be stored. */
   loads: number;
   oldestLoad: number;
@@ -45,6 +59,8 @@ export class KeyWatches {
   count = 0;
   /** Whether a change of a key removes results of wrapped functions, see {@link addPrefix}. */
   hasPrefixes = false;
+  /** Set by `persist`. Returns the version for the value of a load that begins now. */
+  nextLoadVersion: (() => number | undefined) | undefined;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
   /** One watch, and all others. A load that runs alone then needs no `Map` and no hash. */
   #first: KeyWatch | undefined;
@@ -74,6 +90,7 @@ export class KeyWatches {
       watched = {
         key,
         load: undefined,
+        loadVersion: undefined,
         loads: 0,
         oldestLoad: 0,
         oldestSince: this.#tags.count,
@@ -108,8 +125,14 @@ export class KeyWatches {
   }
 
   /** Returns the {@link KeyWatch.load} of a key. */
-  loadOf(key: string): unknown {
+  loadOf(key: string): WatchedLoad | undefined {
     return this.#find(key)?.load;
+  }
+
+  /** Returns the running loads that are still valid. O(watched keys). */
+  validLoads(): WatchedLoad[] {
+    const loads = this.#all().flatMap(({ load }) => load ?? []);
+    return loads.filter((load) => load.isValid());
   }
 
   /** How often tags were invalidated. */
@@ -137,7 +160,7 @@ export class KeyWatches {
       watched.writes++;
     }
     if (this.#taps.size !== 0) {
-      this.#notify('set', key, isLoaded);
+      this.#notify('set', key, isLoaded, watched?.loadVersion);
     }
   }
 
@@ -157,8 +180,8 @@ export class KeyWatches {
 
   /** Notes that all keys with `prefix` were deleted. */
   noteClear(prefix: string): void {
-    for (const watched of [this.#first, ...(this.#others?.values() ?? [])]) {
-      if (watched?.key.startsWith(prefix) === true) {
+    for (const watched of this.#all()) {
+      if (watched.key.startsWith(prefix)) {
         watched.deletes++;
       }
     }
@@ -184,9 +207,14 @@ export class KeyWatches {
     return first !== undefined && first.key === key ? first : this.#others?.get(key);
   }
 
-  #notify(kind: ChangeKind, text: string, isLoaded = false): void {
+  #all(): KeyWatch[] {
+    const others = [...(this.#others?.values() ?? [])];
+    return this.#first === undefined ? others : [this.#first, ...others];
+  }
+
+  #notify(kind: ChangeKind, text: string, isLoaded = false, loadVersion?: number): void {
     for (const tap of this.#taps) {
-      tap(kind, text, isLoaded);
+      tap(kind, text, isLoaded, loadVersion);
     }
   }
 }

@@ -273,8 +273,8 @@ export function hostOf(root: LazyStore<unknown>, store: Store<unknown>): Extensi
       }
     },
     tap: (tap) =>
-      table.watches.tap((kind, text, isLoaded) => {
-        tap(kind, kind === 'tag' ? [text] : callbacks.path(text), isLoaded);
+      table.watches.tap((kind, text, isLoaded, loadVersion) => {
+        tap(kind, kind === 'tag' ? [text] : callbacks.path(text), isLoaded, loadVersion);
       }),
     follow(listener) {
       table.onChange =
@@ -286,6 +286,9 @@ export function hostOf(root: LazyStore<unknown>, store: Store<unknown>): Extensi
             change,
           );
         });
+    },
+    versionLoads(nextVersion) {
+      table.watches.nextLoadVersion = nextVersion;
     },
     report(what, cause, path) {
       callbacks.report(what, cause, path && callbacks.keyOf(path));

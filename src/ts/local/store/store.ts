@@ -329,12 +329,13 @@ export class Store<V> implements SyncCache<V> {
   /** Removes all entries with one of these tags, fresh or stale. Returns their number. */
   invalidateTags(tags: readonly string[]): number {
     this.table.checkOpen();
-    const { slots, table } = this;
+    const { callbacks, slots, table } = this;
     const now = table.now();
+    const loads = callbacks.hasListenerFor('invalidate') ? table.watches.validLoads() : [];
     let count = 0;
     this.table.watches.noteTags(tags);
     for (const tag of tags) {
-      this.callbacks.observer?.clear(tag);
+      callbacks.observer?.clear(tag);
       for (const slot of table.extras.slotsOf(tag)) {
         const isHeld = slots.deadlineOf(slot) > now;
         if (isHeld) {
@@ -342,6 +343,12 @@ export class Store<V> implements SyncCache<V> {
           this.table.watches.noteInvalidated(slots.keyAt(slot));
         }
         table.remove(slot, isHeld ? 'invalidated' : 'expired');
+      }
+    }
+    // The callers of these loads get an outdated value, and there may be no entry to emit `remove`.
+    for (const load of loads) {
+      if (!load.isValid()) {
+        callbacks.emit('invalidate', { key: load.storeKey });
       }
     }
     return this.finish(count);

@@ -10,10 +10,13 @@
  * that time or later. So `createdAt` in a part is a version. It is the time of the `set`, raised
  * above earlier writes if the clock has stood still or gone back. An `expire` in any part ends the
  * TTL of the versions up to its time, and keeps them for their stale windows.
+ *
+ * The version of a loaded value is the time when its load began. So another tab's change during the
+ * load wins, even if the loading tab stores the value and closes before it gets that tab's message.
  */
 
 import { beforePageHide, Database, resultOf } from '../../../base/database.js';
-import { textOf, type SavedEntry } from '../../../base/extension.js';
+import { pathOf, textOf, type SavedEntry } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
 import { within } from '../../../base/waiting.js';
 import { expiredAt, isRemoved, joinRemovals, recentRemovals, removedAt } from './removals.js';
@@ -42,6 +45,8 @@ const BYTES_MAX = 1 << 16;
 const REMOVAL_BYTES = 32;
 /** A transaction without an answer is repeated after this time, which then doubles. */
 const SILENCE_MS = 5_000;
+/** Up to this number, the versions of entries that have left the cache are not pruned. */
+const VERSIONS_MIN = 1_000;
 
 /** Closes the connections of caches that were dropped without `close`. */
 let dropped: FinalizationRegistry<Database> | undefined;
@@ -100,6 +105,10 @@ export class IndexedDbStore implements Target {
         this.#onStored = undefined;
       }
     }
+  }
+
+  loadVersion(now: number): number {
+    return this.#versions.ofLoad(now);
   }
 
   close(): void {
@@ -273,8 +282,21 @@ interface Newest {
 class PartVersions {
   /** At least every version that was read or written here, and above every removal time. */
   #floor = 0;
+  /** The same, including the writes that are in progress or have failed. */
+  #highest = 0;
   /** The versions of held entries that differ from the time of their `set`. */
-  readonly #raised = new Map<string, number>();
+  readonly #versionOf = new Map<string, number>();
+  /** The size of that map at which it is pruned. */
+  #pruneAt = VERSIONS_MIN;
+
+  /**
+   * Returns the version for the value of a load that begins at `now`. It is above the versions of
+   * this cache's earlier changes, also of those that are not written yet, and above the removals of
+   * this millisecond, since a load often follows a removal immediately.
+   */
+  ofLoad(now: number): number {
+    return Math.max(now + 1, after(Math.max(this.#floor, this.#highest)));
+  }
 
   /** Calls `load` with the entries of all parts, and `refuse` for each damaged part. */
   read(
@@ -283,7 +305,7 @@ class PartVersions {
     refuse: (cause: unknown) => void,
   ): void {
     const entries: SavedEntry[] = [];
-    const raised = new Map<string, number>();
+    const differing = new Map<string, number>();
     for (const [text, { entry, time, isUpdate }] of join(parts, false, refuse)) {
       this.#floor = Math.max(this.#floor, entry.createdAt);
       if (isUpdate) {
@@ -291,7 +313,7 @@ class PartVersions {
       }
       entries.push(time === undefined ? entry : { ...entry, createdAt: time });
       if (time !== undefined) {
-        raised.set(text, entry.createdAt);
+        differing.set(text, entry.createdAt);
       }
     }
     for (const [, removals] of parts) {
@@ -299,8 +321,8 @@ class PartVersions {
     }
     if (load(entries)) {
       // The store may be read again after another tab has replaced an entry.
-      entries.forEach(({ path }) => this.#raised.delete(textOf(path)));
-      raised.forEach((version, text) => this.#raised.set(text, version));
+      entries.forEach(({ path }) => this.#versionOf.delete(textOf(path)));
+      differing.forEach((version, text) => this.#versionOf.set(text, version));
     }
   }
 
@@ -312,41 +334,55 @@ class PartVersions {
     const raisedOwn = new Map([...own].map(([name, at]) => [name, Math.max(at, floor)]));
     const removals = joinRemovals([raisedOwn, remoteRemovals]);
     const times = new Map<string, number>();
-    const raised = new Map<string, number>();
+    const differing = new Map<string, number>();
     const updates = new Set<string>();
     let highest = floor;
     removals.forEach((at) => (highest = Math.max(highest, after(at))));
     const entries = batch.changed().map((entry) => {
       const text = textOf(entry.path);
       // Only a `set` makes a new version: a new deadline must not undo another tab's removal.
-      const { isSet } = keys.get(text)!;
+      const { isSet, loadVersion = Infinity } = keys.get(text)!;
       const version = isSet
         ? Math.max(
-            entry.createdAt,
-            floor,
+            Math.min(Math.max(entry.createdAt, floor), loadVersion),
             isTombstone(entry) ? 0 : after(removedAt(entry, removals)),
             entry.expiresAt > now ? after(expiredAt(entry, removals)) : 0,
           )
-        : (this.#raised.get(text) ?? entry.createdAt);
+        : (this.#versionOf.get(text) ?? entry.createdAt);
       highest = Math.max(highest, version);
       if (!isSet && !isTombstone(entry)) {
         updates.add(text);
       }
       if (version !== entry.createdAt && !isTombstone(entry)) {
         times.set(text, entry.createdAt);
-        raised.set(text, version);
+        differing.set(text, version);
       }
       return { ...entry, createdAt: version };
     });
+    this.#highest = Math.max(this.#highest, highest);
+    this.#prune(batch);
     const onStored = (): void => {
       this.#floor = Math.max(this.#floor, highest);
       if (own.has('clear')) {
-        this.#raised.clear();
+        this.#versionOf.clear();
       }
-      keys.forEach((_, text) => this.#raised.delete(text));
-      raised.forEach((version, text) => this.#raised.set(text, version));
+      keys.forEach((_, text) => this.#versionOf.delete(text));
+      differing.forEach((version, text) => this.#versionOf.set(text, version));
     };
     return [[batch.encode(entries), removals, times, updates], highest, onStored];
+  }
+
+  /** Forgets the versions of entries that left without a write, as by expiring. Amortised O(1). */
+  #prune(batch: Batch): void {
+    if (this.#versionOf.size < this.#pruneAt || batch.isLast) {
+      return;
+    }
+    for (const text of this.#versionOf.keys()) {
+      if (!batch.changes.keys.has(text) && !batch.isHeld(pathOf(text))) {
+        this.#versionOf.delete(text);
+      }
+    }
+    this.#pruneAt = VERSIONS_MIN + 2 * this.#versionOf.size;
   }
 }
 

@@ -106,9 +106,10 @@ export class Persistence implements Extension, Persisted {
     this.#host = host;
     await this.#readInTime((load, refuse) => this.#target.read(load, refuse));
     host.persisted = this;
-    const removeTap = host.tap((kind, path) => {
-      this.#noteChange(kind, path);
+    const removeTap = host.tap((kind, path, _isLoaded, loadVersion) => {
+      this.#noteChange(kind, path, loadVersion);
     });
+    host.versionLoads(() => this.#target.loadVersion?.(host.now()));
     host.follow((path, createdAt, change) => {
       this.#follow(path, createdAt, change);
     });
@@ -116,6 +117,7 @@ export class Persistence implements Extension, Persisted {
     this.#stopListening = () => {
       removeTap();
       host.follow();
+      host.versionLoads();
     };
   }
 
@@ -283,7 +285,7 @@ export class Persistence implements Extension, Persisted {
   }
 
   /** Notes a set or removal, before it takes effect. */
-  #noteChange(kind: ChangeKind, path: Path): void {
+  #noteChange(kind: ChangeKind, path: Path, loadVersion: number | undefined): void {
     const { elsewhere } = this.#host;
     if (elsewhere?.kind === 'restore') {
       return;
@@ -299,11 +301,17 @@ export class Persistence implements Extension, Persisted {
     if (this.#tracksKeys()) {
       if (kind === 'set') {
         // If the key has an entry, `#noteEntry` has just recorded it, so it is not marked new.
-        changes.of(path, true).isSet = true;
+        const key = changes.of(path, true);
+        key.isSet = true;
+        key.loadVersion = loadVersion;
       } else if (isHeld && !this.#isExpiredElsewhere()) {
         changes.of(path);
-      } else if (kind === 'clear' && path.length === 1 && elsewhere === undefined) {
-        changes.keys.clear();
+      } else if (kind === 'clear' && path.length === 1) {
+        if (elsewhere === undefined) {
+          changes.keys.clear();
+        } else if (this.#target.writes === 'parts') {
+          this.#noteEntriesSince(elsewhere.at);
+        }
       }
       // After a `set` in another tab the persisted entry there is newer than the one removed here.
       if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
@@ -317,6 +325,18 @@ export class Persistence implements Extension, Persisted {
     // If another cache removes a key that is not held, no write is needed for this alone.
     if (elsewhere === undefined || !isOfKey || isHeld || changes.hasManyRemote) {
       this.#arm();
+    }
+  }
+
+  /**
+   * Notes the removal of the entries that were set while another tab's `clear` was on its way. The
+   * stored `clear` is older than they are, and `follow` does not report them.
+   */
+  #noteEntriesSince(clearedAt: number): void {
+    for (const { path, createdAt } of this.#host.entries()) {
+      if (createdAt >= Math.floor(clearedAt)) {
+        this.#noteEntry(path, createdAt);
+      }
     }
   }
 
@@ -470,6 +490,7 @@ export class Persistence implements Extension, Persisted {
           .map(({ path, createdAt }) => tombstone(path, createdAt))
           .concat(held);
       },
+      isHeld: (path) => this.#isHeld(path),
       encode: (entries) => this.#encode(entries, false),
       snapshot: (...first) => {
         const began = Date.now();

@@ -12,6 +12,8 @@ export interface Batch {
   now(): number;
   /** Returns the entry or a tombstone for each changed key. To be called before any `await`. */
   changed(): SavedEntry[];
+  /** Whether the cache has an entry for a key. Must not be called in the final write. */
+  isHeld(path: Path): boolean;
   /** Encodes entries. An entry whose value cannot be encoded becomes a tombstone. */
   encode(entries: readonly SavedEntry[]): Uint8Array;
   /** Encodes `first` and all entries that the cache has now. */
@@ -38,6 +40,8 @@ export interface Target {
    * comes after this one has settled, except for `parts` when the page is hidden.
    */
   write(batch: Batch): Promise<void>;
+  /** Returns the version for the value of a load that begins at `now`, if entries have versions. */
+  loadVersion?(now: number): number;
   /** Resolves with false if the store no longer has what this cache read or wrote last. */
   isUnchanged?(): Promise<boolean>;
   /** Releases what it holds, after the last write. */
@@ -49,6 +53,8 @@ interface ChangedKey {
   readonly path: Path;
   /** Whether it was set. Otherwise its entry only got another deadline, or was removed. */
   isSet: boolean;
+  /** The {@link Target.loadVersion} of its value, if a load has set it last. */
+  loadVersion?: number | undefined;
   /** Whether the store has no entry of the key from this cache. */
   isNew: boolean;
   /** Whether sliding is its only change. */
@@ -114,7 +120,8 @@ export class Changes {
       const createdAt = Math.max(earlier.createdAt, later.createdAt);
       const isSet = earlier.isSet || later.isSet;
       const isOnlySlid = earlier.isOnlySlid && later.isOnlySlid;
-      this.keys.set(text, { ...earlier, isSet, isOnlySlid, createdAt });
+      const { loadVersion } = later.isSet ? later : earlier;
+      this.keys.set(text, { ...earlier, isSet, loadVersion, isOnlySlid, createdAt });
     }
     this.removals = joinRemovals([failed.removals, this.removals]);
     this.remoteRemovals = joinRemovals([failed.remoteRemovals, this.remoteRemovals]);
