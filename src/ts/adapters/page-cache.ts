@@ -20,7 +20,13 @@
  */
 
 import { setTimer } from '../base/clock.js';
-import { IN_REQUEST, WRAP_HOST, type CommonCache, type WrapHost } from '../base/common-cache.js';
+import {
+  IN_REQUEST,
+  WRAP_HOST,
+  type CommonCache,
+  type InRequestContext,
+  type WrapHost,
+} from '../base/common-cache.js';
 import { describe, kindOf, wrongType } from '../base/errors.js';
 import type { Loaded, LoaderContext } from '../base/load-types.js';
 import { isError } from '../base/platform.js';
@@ -72,8 +78,6 @@ export interface RouteStore {
 const WAIT_MS = 10_000;
 /** How many loads of others a request waits for. */
 const JOINS_MAX = 2;
-/** For how long a request counts as new, and so may load after a client has disconnected. */
-const NEW_MS = 250;
 
 /** The property for {@link Passed}. It is global, since an app may load both ESM and CommonJS. */
 const PASSED = /* @__PURE__ */ Symbol.for('tidecache.passedRouteCache');
@@ -197,7 +201,6 @@ export class PageCache<R extends object> {
   /** Looks a key up by `getOrSet`. Resolves with a run as soon as the cache calls the loader. */
   #load(visit: Visit, began: number): Promise<Step> {
     const entries = this.#entries;
-    const askedAt = Date.now();
     return new Promise((resolve, reject) => {
       let isWaiting = true;
       let isBackground = false;
@@ -210,23 +213,23 @@ export class PageCache<R extends object> {
           resolve(next());
         }
       };
-      const loader = (context: LoaderContext<unknown>): unknown => {
+      const loader = (context: LoaderContext<unknown> & InRequestContext): unknown => {
         const stale = readPage(context.stale?.value);
         if (isWaiting && stale !== undefined && !fits(stale, visit)) {
           const { vary, variant, isForGuests, fields } = stale;
           return { vary, variant, isForGuests, fields } satisfies Variant;
         }
         isBackground = context.background;
-        const start = (): unknown =>
-          isWaiting
-            ? new Promise((fulfil, fail) => {
-                const load = { context, fulfil, fail, done };
-                endWait(() => (run = new Run(entries, visit, stale, load)));
-              })
-            : undefined;
-        return entries.wasEmpty === undefined || isBackground || Date.now() - askedAt <= NEW_MS
-          ? start()
-          : entries.wasEmpty(visit.key).then((wasEmpty) => (wasEmpty ? LEFT : start()));
+        if (context.followsEmptyLoad === true) {
+          return LEFT;
+        }
+        if (!isWaiting) {
+          return undefined;
+        }
+        return new Promise((fulfil, fail) => {
+          run = new Run(entries, visit, stale, { context, fulfil, fail, done });
+          endWait(() => run!);
+        });
       };
       const settle = (next: () => Step | Promise<Step>): void => {
         endWait(next);
@@ -287,8 +290,6 @@ export class PageCache<R extends object> {
 class PageEntries {
   readonly cache: CommonCache;
   readonly maxTtl: number;
-  /** Unset in a local cache. */
-  readonly wasEmpty: WrapHost['wasEmpty'];
   /** Options that keep the defaults of a local cache from prolonging a page. */
   readonly fixedTtl: object;
   readonly notes = new PageNotes();
@@ -298,7 +299,6 @@ class PageEntries {
     const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
     this.cache = cache;
     this.maxTtl = host?.maxTtl ?? Infinity;
-    this.wasEmpty = host?.wasEmpty;
     this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
   }
 

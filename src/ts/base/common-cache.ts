@@ -149,11 +149,25 @@ export interface OutageHost {
 }
 
 /**
- * Marks a loader of `routeCache`, which works only while its caller waits. For such a loader a
- * `DistributedCache` returns a stale value only after it has begun the refresh or left it to
- * another, expects added tags, and counts all waiting toward the `timeout`.
+ * Marks a loader of `routeCache`, which works only while its caller waits. A local cache ignores
+ * the mark. For such a loader, a `DistributedCache`:
+ *
+ * 1. counts all waiting toward the `timeout`, not only the loader;
+ * 2. returns a stale value only after it has begun the refresh or left it to another client;
+ * 3. expects that the loader adds tags, so that even its first value can be stored;
+ * 4. keeps no near copy during an outage if the loader has added tags, since it cannot check them;
+ * 5. passes an {@link InRequestContext}.
  */
 export const IN_REQUEST = /* @__PURE__ */ Symbol.for('tidecache.inRequest');
+
+/** What the context of a loader with {@link IN_REQUEST} may have besides its public members. */
+export interface InRequestContext {
+  /**
+   * Set if the call has waited for another client, whose load had nothing to store. If this load
+   * has nothing either, it leaves no note that says so: notes must not keep each other alive.
+   */
+  readonly followsEmptyLoad?: true;
+}
 
 /** What `withCache`, `cached` and `routeCache` need of a cache besides its public methods. */
 export interface WrapHost {
@@ -169,8 +183,6 @@ export interface WrapHost {
   readonly fitKey?: (prefix: string, key: string) => string;
   /** The same for a generated tag. */
   readonly fitTag?: (tag: string) => string;
-  /** Resolves with whether a load of the key has just returned a value that is not for storing. */
-  readonly wasEmpty?: (key: Key) => Promise<boolean>;
   /** The longest TTL that it accepts. */
   readonly maxTtl?: number;
 }
