@@ -32,6 +32,12 @@ export class Writer {
   #view = new DataView(this.#bytes.buffer);
   /** Number of bytes that have been written. */
   length = 0;
+  readonly #bytesMax: number;
+
+  /** A write beyond `bytesMax` throws a `RangeError`, as does one for which there is no memory. */
+  constructor(bytesMax = Infinity) {
+    this.#bytesMax = bytesMax;
+  }
 
   u8(value: number): void {
     const at = this.#claim(1);
@@ -80,8 +86,12 @@ export class Writer {
   #claim(count: number): number {
     const at = this.length;
     this.length += count;
+    if (this.length > this.#bytesMax) {
+      throw new RangeError(`the limit is ${this.#bytesMax} bytes`);
+    }
     if (this.length > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(this.length, 2 * this.#bytes.length));
+      const doubled = Math.min(2 * this.#bytes.length, this.#bytesMax);
+      const grown = new Uint8Array(Math.max(this.length, doubled));
       grown.set(this.#bytes);
       this.#bytes = grown;
       this.#view = new DataView(grown.buffer);

@@ -52,3 +52,9 @@ export async function consoleErrors(work) {
   }
   return errors;
 }
+
+/** Stops `performance.now()` for a test with fake timers, so that a busy machine is no pause. */
+export function stopClock(t) {
+  const now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+}

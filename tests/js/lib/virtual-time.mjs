@@ -22,6 +22,8 @@ const JOBS = [
 /** A test that takes longer waits for a timeout that it must not wait for, or for nothing. */
 const LIMIT_MS = ENDLESS_TIMEOUT_MS / 2;
 
+let current;
+
 /**
  * Resolves with what `work` does while time passes by itself: when the process has nothing to do,
  * it jumps to the next timer. Messages of ports and sockets, files and compiling take no time.
@@ -29,6 +31,7 @@ const LIMIT_MS = ENDLESS_TIMEOUT_MS / 2;
  */
 export async function inVirtualTime(work) {
   const time = new VirtualTime();
+  current = time;
   try {
     return await time.run(work);
   } finally {
@@ -55,6 +58,12 @@ export function elapse(ms) {
   return new Promise((resolve) => {
     setTimeout(resolve, ms, 'it waits');
   });
+}
+
+/** Lets `ms` of virtual time pass in which no timer fires, as in synchronous work. */
+export function block(ms) {
+  checkVirtual();
+  current.block(ms);
 }
 
 function checkVirtual() {
@@ -112,6 +121,10 @@ class VirtualTime {
     return result;
   }
 
+  block(ms) {
+    this.#now += ms;
+  }
+
   /** Gives the real timers back. The clocks stay as far ahead as they are: they never go back. */
   restore() {
     for (const [owner, name, value] of this.#replaced) owner[name] = value;
@@ -162,7 +175,7 @@ class VirtualTime {
     for (const timer of this.#timers) if (timer.at < (first?.at ?? LIMIT_MS)) first = timer;
     if (first === undefined) return false;
     this.#timers.delete(first);
-    this.#now = first.at;
+    this.#now = Math.max(this.#now, first.at);
     first.fire();
     return true;
   }

@@ -5,7 +5,7 @@ import test from 'node:test';
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { load } from '../../lib/package.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
+import { deferred, stopClock, manualClock, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { joinBy } = await load('tidecache/channel');
@@ -270,6 +270,7 @@ test('the cache is empty from the first event of a return, and is emptied once',
 test('loadTimeout: a late read restores nothing', async (t) => {
   const { cache, hold } = await open(t, {}, 1_000);
   t.mock.timers.enable({ apis: ['setTimeout'] });
+  stopClock(t);
   const errors = [];
   cache.on('error', ({ error }) => errors.push(error.message));
   const release = hold('read');

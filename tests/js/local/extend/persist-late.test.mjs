@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { load as loadPackage } from '../../lib/package.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { deferred, stopClock, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await loadPackage();
 const { dump, persistIn } = await loadPackage('tidecache/persist');
@@ -22,6 +22,7 @@ async function snapshotOf(version) {
 /** Returns a cache that has given up its store, the store's answer, and what was written. */
 async function late(t) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
+  stopClock(t);
   const [asked, answered] = [deferred(), deferred()];
   const writes = [];
   const read = () => {

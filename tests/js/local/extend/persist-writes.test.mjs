@@ -25,7 +25,8 @@ import {
 } from '../../lib/persist-files.mjs';
 import { drawCalls, searchPersisted } from '../../lib/persist-search.mjs';
 import { amount, forSeeds } from '../../lib/random.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { deferred, stopClock, turn } from '../../lib/tools.mjs';
+import { block, elapse, inVirtualTime } from '../../lib/virtual-time.mjs';
 
 const { TTLCache, withCache } = await load();
 const { bytes } = await load('tidecache/bytes');
@@ -279,6 +280,7 @@ test('a removal while a late file loads waits for it, and is stored', async (t) 
   const { name, cache } = await filled();
   await cache.close();
   t.mock.timers.enable({ apis: ['setTimeout'] });
+  stopClock(t);
   const [asked, disk, real] = [deferred(), deferred(), promises.readFile];
   t.mock.method(promises, 'readFile', (path) => {
     asked.resolve();
@@ -329,6 +331,30 @@ test('after any calls, a removal or flush leaves the files with exactly what the
     const make = (options) => open(name, { ...options, ...kind() });
     const readers = [{ read: (options) => afterKill(name, options), isExact: true }];
     const result = await searchPersisted(make, readers, drawCalls(chance, amount(150, 400)));
+    assert.ok(result > 20, result);
+  }));
+
+/** Makes the process pause, and the disk take its time, before calls that read a file. */
+function pauseAtReads(t, chance) {
+  const real = promises.readFile;
+  return t.mock.method(promises, 'readFile', async (...args) => {
+    await elapse(1);
+    if (chance.happens(0.1)) block(chance.pick([300, 9_000, 11_000]));
+    await elapse(chance.below(2_000));
+    return real(...args);
+  });
+}
+
+test('so they do if the process pauses while it reads, with the default loadTimeout', (t) =>
+  forSeeds(amount(1, 3), async (chance) => {
+    const name = newFile();
+    const timing = { loadTimeout: undefined };
+    const make = (options) => open(name, options, timing);
+    const readers = [{ read: (options) => open(copyOf(name), options, timing), isExact: true }];
+    const draws = drawCalls(chance, 200);
+    const reads = pauseAtReads(t, chance);
+    const result = await inVirtualTime(() => searchPersisted(make, readers, draws));
+    reads.mock.restore();
     assert.ok(result > 20, result);
   }));
 

@@ -20,11 +20,13 @@ import { Reader, Writer } from '../../../base/bytes-io.js';
 import { textOf, type SavedEntry } from '../../../base/extension.js';
 import { checkFormat, foreign, FORMAT } from '../../../base/format.js';
 import { rename } from '../../../base/rename.js';
+import { warnOnce } from '../../../base/warning.js';
 import { isTombstone, readSnapshot, snapshotLength, tombstone, writeSnapshot } from './snapshot.js';
 import type { Batch, Target } from './target.js';
 
 interface Handle {
   close(): Promise<void>;
+  read(into: Uint8Array, at: number, length: number, from: null): Promise<{ bytesRead: number }>;
   sync(): Promise<void>;
   writeFile(bytes: Uint8Array): Promise<void>;
 }
@@ -40,7 +42,7 @@ interface Stats {
 /** The part of `node:fs/promises` that is used here. */
 export interface FileSystem {
   mkdir(path: string, options: { recursive: true }): Promise<unknown>;
-  open(path: string, flags: string, mode: number): Promise<Handle>;
+  open(path: string, flags: string, mode?: number): Promise<Handle>;
   readFile(path: string): Promise<Uint8Array>;
   readdir(path: string): Promise<string[]>;
   readlink(path: string): Promise<string>;
@@ -70,6 +72,21 @@ interface Known {
   journalBytes: number | undefined;
 }
 
+/**
+ * The files as this cache found or left them, also if it could not use their content. Anything else
+ * on the disk is the work of another cache.
+ */
+interface Seen {
+  /** `undefined` if there was no snapshot. */
+  readonly identity: string | undefined;
+  /** The size that the journal has at most, since a failed write may have added only a part. */
+  journalBytesMax: number;
+}
+
+/** A file is encoded into one array, and Node 20 and Bun have no larger ones. */
+const FILE_BYTES_MAX = 2 ** 32 - 1;
+/** How much is read with one call. */
+const PIECE_BYTES = 512 * 1024;
 /** A draft below this age may still be in use by another process. */
 const DRAFT_AGE_MS = 60_000;
 const DRAFT = '.draft';
@@ -80,10 +97,13 @@ const BLOCK_BYTES = 4096;
 const LINKS_MAX = 40;
 /** The codes of a full disk, an exhausted quota, and a limit on the size of files. */
 const NO_SPACE: readonly unknown[] = ['ENOSPC', 'EDQUOT', 'EFBIG'];
+/** The codes of Node's permission model, and of file systems that cannot sync. */
+const NO_SYNC: readonly unknown[] = ['ERR_ACCESS_DENIED', 'EINVAL', 'ENOSYS', 'ENOTSUP'];
 
 /** Stores the entries at `path`. */
 export class FileStore implements Target {
   readonly writes = 'journal';
+  readonly bytesMax = FILE_BYTES_MAX;
   readonly path: string;
   readonly #files: FileSystem;
   readonly #paths: Paths;
@@ -93,6 +113,7 @@ export class FileStore implements Target {
   #snapshot: string;
   #journal: string;
   #known: Known | undefined;
+  #seen: Seen | undefined;
 
   constructor(files: FileSystem, paths: Paths, path: string) {
     this.path = path;
@@ -108,13 +129,19 @@ export class FileStore implements Target {
     return this.#known?.journalBytes !== undefined;
   }
 
-  async read(load: (entries: SavedEntry[]) => boolean): Promise<void> {
+  async read(
+    load: (entries: SavedEntry[]) => boolean,
+    _refuse: unknown,
+    onProgress: () => void,
+  ): Promise<void> {
     await this.#locate();
     await this.#removeDrafts(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
-    const identity = await this.#identityOf(this.#snapshot);
+    onProgress();
+    const { identity, journalBytes = 0 } = await this.#look();
+    this.#seen = { identity, journalBytesMax: journalBytes };
     // Reads the journal first: if another process compacts meanwhile, the snapshot includes it.
-    const journal = await this.#readFile(this.#journal);
-    const snapshot = await this.#readFile(this.#snapshot);
+    const journal = await this.#readFile(this.#journal, onProgress);
+    const snapshot = await this.#readFile(this.#snapshot, onProgress);
     if (journal !== undefined) {
       checkJournal(journal);
     }
@@ -189,7 +216,9 @@ export class FileStore implements Target {
       if (!NO_SPACE.includes(codeOf(error))) {
         throw error;
       }
+      await this.#warnIfReplacing();
       this.#known = undefined;
+      this.#seen = undefined;
       // Unlike a removal, this keeps the file's permissions.
       await this.#files.truncate(this.#snapshot).catch(() => {
         throw error;
@@ -221,6 +250,9 @@ export class FileStore implements Target {
     if (length > known.snapshotBytes - BLOCK_BYTES || !(await this.#isAsKnown())) {
       return false;
     }
+    if (this.#seen !== undefined) {
+      this.#seen.journalBytesMax = length;
+    }
     await this.#writeFile(this.#journal, bytes === record ? 'a' : 'ax', () => bytes);
     known.journalBytes = length;
     return this.#isAsKnown();
@@ -243,8 +275,11 @@ export class FileStore implements Target {
       const isStillWanted = (await isWanted?.()) !== false;
       this.#known = undefined;
       if (isStillWanted) {
+        const journalBytesMax = await this.#warnIfReplacing();
         await rename(this.#files, draft, this.#snapshot);
+        this.#seen = { identity, journalBytesMax };
         await this.#removeJournal();
+        this.#seen.journalBytesMax = 0;
         this.#known = identity
           ? { identity, mark, snapshotBytes, journalBytes: undefined }
           : undefined;
@@ -256,14 +291,37 @@ export class FileStore implements Target {
 
   /** Whether the files are unchanged: no other process wrote, and no write was interrupted. */
   async #isAsKnown(): Promise<boolean> {
+    const { identity, journalBytes } = await this.#look();
+    const known = this.#known;
+    return (
+      identity !== undefined && identity === known?.identity && journalBytes === known.journalBytes
+    );
+  }
+
+  /** Warns if the files have data of another cache. Resolves with the size of the journal. */
+  async #warnIfReplacing(): Promise<number> {
+    const { identity, journalBytes = 0 } = await this.#look();
+    const seen = this.#seen;
+    if (seen === undefined || identity === undefined) {
+      return journalBytes;
+    }
+    if (identity !== seen.identity || journalBytes > seen.journalBytesMax) {
+      warnOnce(
+        `another process or cache has written to ${this.#snapshot}, and its changes are now ` +
+          'overwritten; use a separate file for each, or share a DistributedCache with ' +
+          'sqliteEngine from tidecache/sqlite',
+      );
+    }
+    return journalBytes;
+  }
+
+  /** Resolves with the identity of the snapshot and the size of the journal, if they exist. */
+  async #look(): Promise<{ identity: string | undefined; journalBytes: number | undefined }> {
     const [identity, journal] = await Promise.all([
       this.#identityOf(this.#snapshot),
       this.#files.stat(this.#journal).catch(() => undefined),
     ]);
-    const known = this.#known;
-    return (
-      identity !== undefined && identity === known?.identity && journal?.size === known.journalBytes
-    );
+    return { identity, journalBytes: journal?.size };
   }
 
   #identityOf(path: string): Promise<string | undefined> {
@@ -273,14 +331,22 @@ export class FileStore implements Target {
     );
   }
 
-  async #readFile(path: string): Promise<Uint8Array | undefined> {
+  async #readFile(path: string, onPiece: () => void): Promise<Uint8Array | undefined> {
     try {
-      return await this.#files.readFile(path);
+      const stats = await this.#files.stat(path);
+      if (stats.isFile() && stats.size <= PIECE_BYTES) {
+        return await this.#files.readFile(path).finally(onPiece);
+      }
+      const handle = await this.#files.open(path, 'r');
+      return await readPieces(handle, stats.size, onPiece).finally(() => handle.close());
     } catch (error) {
       if (codeOf(error) === 'ENOENT') {
         return undefined;
       }
       // The error may be temporary, so the file must not be overwritten.
+      if (error instanceof RangeError) {
+        throw foreign('the file is too large for this runtime or its memory: delete it');
+      }
       throw Object.assign(error as Error, { cause: foreign('make it readable') });
     }
   }
@@ -293,7 +359,7 @@ export class FileStore implements Target {
     try {
       const bytes = make();
       await handle.writeFile(bytes);
-      await handle.sync();
+      await syncIfPossible(handle);
       return bytes.length;
     } finally {
       await handle.close();
@@ -312,6 +378,41 @@ export class FileStore implements Target {
           await this.#files.rm(path, { force: true });
         }
       }
+    }
+  }
+}
+
+/**
+ * Reads a file to its end, and calls `onPiece` after each piece. `readFile` shows no progress, and
+ * fails above 2 GiB. `size` is only a guess, because the file may have been replaced since.
+ */
+async function readPieces(handle: Handle, size: number, onPiece: () => void): Promise<Uint8Array> {
+  const piece = new Uint8Array(PIECE_BYTES);
+  let bytes = new Uint8Array(size);
+  let length = 0;
+  for (;;) {
+    const { bytesRead } = await handle.read(piece, 0, piece.length, null);
+    if (bytesRead === 0) {
+      return bytes.subarray(0, length);
+    }
+    if (length + bytesRead > bytes.length) {
+      const grown = new Uint8Array(Math.min(2 * length + bytesRead, FILE_BYTES_MAX));
+      grown.set(bytes);
+      bytes = grown;
+    }
+    bytes.set(piece.subarray(0, bytesRead), length);
+    length += bytesRead;
+    onPiece();
+  }
+}
+
+/** Syncs a file. Where that is not offered, a write still survives a kill, but no power loss. */
+async function syncIfPossible(handle: Handle): Promise<void> {
+  try {
+    await handle.sync();
+  } catch (error) {
+    if (!NO_SYNC.includes(codeOf(error))) {
+      throw error;
     }
   }
 }

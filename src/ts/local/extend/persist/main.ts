@@ -39,8 +39,9 @@ export interface PersistOptions {
    */
   delay?: Duration;
   /**
-   * How long the first use waits for the store; then the cache starts empty. Also how long a
-   * removal waits for its write. @defaultValue `'10s'`
+   * How long the first use waits for the store; then the cache starts empty. Time in which the
+   * process is blocked or suspended does not count, and with `file` the wait restarts whenever a
+   * piece of the file arrives. Also how long a removal waits for its write. @defaultValue `'10s'`
    */
   loadTimeout?: Duration;
 }
@@ -127,7 +128,8 @@ export function indexedDb(name: string, options?: PersistOptions): Attachable {
 
 /**
  * Returns a `persist` option for a file (Node, Deno, Bun). Until the cache is closed, recent
- * changes may be in `PATH.tidecache-journal`.
+ * changes may be in `PATH.tidecache-journal`. A file holds less than 4 GiB, and belongs to one
+ * process at a time.
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: this runtime has no files.
  */
 export function file(path: string, options?: PersistOptions): Attachable {

@@ -14,8 +14,8 @@
  *    the next removals report that failure instead.
  * 4. The write after a `clear` leaves no bytes of the cleared values, in a form that older versions
  *    of the package read. Other writes cost what has changed, amortised, except in `persistIn`.
- * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, and
- *    nothing over data of a newer version or another program.
+ * 5. Nothing is written before the store has answered or has had twice `loadTimeout` for it, as
+ *    {@link ReadTimer} counts it, and nothing over data of a newer version or another program.
  * 6. When a page reads the store again, its own earlier changes count as older than that read. In
  *    IndexedDB they are written first, so that they cannot undo a removal that the read finds.
  */
@@ -35,6 +35,7 @@ import {
 } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
 import { DELAY_MAX_MS, within } from '../../../base/waiting.js';
+import { ReadTimer } from './read-timer.js';
 import { isRemoved, joinRemovals } from './removals.js';
 import { isAlive, tombstone, writeSnapshot } from './snapshot.js';
 import { Changes, type Batch, type Target } from './target.js';
@@ -104,7 +105,7 @@ export class Persistence implements Extension, Persisted {
 
   async start(host: ExtensionHost): Promise<void> {
     this.#host = host;
-    await this.#readInTime((load, refuse) => this.#target.read(load, refuse));
+    await this.#readInTime(this.#target.read.bind(this.#target));
     host.persisted = this;
     const removeTap = host.tap((kind, path, _isLoaded, loadVersion) => {
       this.#noteChange(kind, path, loadVersion);
@@ -201,7 +202,7 @@ export class Persistence implements Extension, Persisted {
     // A whole snapshot cannot be written from an empty cache, so its entries are kept for later.
     const isUnsaved = !isShared && (this.#pending.isDue || this.#running.length > 0);
     const unsaved = isUnsaved ? this.#host.entries() : undefined;
-    const done = this.#readInTime(async (load, refuse) => {
+    const done = this.#readInTime(async (load, refuse, onProgress) => {
       do {
         await this.#written;
       } while (this.#running.length > 0);
@@ -211,7 +212,7 @@ export class Persistence implements Extension, Persisted {
         const removed = joinRemovals([removals, remoteRemovals]);
         const isValid = (entry: SavedEntry): boolean =>
           !isShared || !(keys.has(textOf(entry.path)) || isRemoved(entry, removed));
-        await target.read((entries) => load(select(entries.filter(isValid))), refuse);
+        await target.read((entries) => load(select(entries.filter(isValid))), refuse, onProgress);
       } else if ((await target.isUnchanged?.()) !== false) {
         load(select(unsaved));
       }
@@ -239,16 +240,17 @@ export class Persistence implements Extension, Persisted {
       }
       return !isLate;
     };
-    const loaded = read(load, refuse).catch((cause: unknown) => {
+    const timer = new ReadTimer(Math.min(this.#loadTimeoutMs, DELAY_MAX_MS));
+    const loaded = read(load, refuse, timer.restart.bind(timer)).catch((cause: unknown) => {
       this.#noteRefusal(cause);
       refuse(cause);
     });
-    const limit = Math.min(this.#loadTimeoutMs, DELAY_MAX_MS);
-    await within(limit, loaded, () => {
+    const isInTime = await timer.wait(loaded);
+    if (!isInTime) {
       isLate = true;
       refuse(this.#timeoutError());
-      this.#holdWrites(within(limit, loaded));
-    });
+      this.#holdWrites(timer.wait(loaded));
+    }
   }
 
   /** Starts no write until `answered` resolves, and then the write that is due. */
@@ -515,14 +517,15 @@ export class Persistence implements Extension, Persisted {
     if (this.#skipped.size !== 0) {
       entries.forEach(({ path }) => this.#skipped.delete(textOf(path)));
     }
-    return writeSnapshot(entries, ({ path, createdAt }, cause) => {
+    const skip = ({ path, createdAt }: SavedEntry, cause: unknown): SavedEntry | undefined => {
       const text = textOf(path);
       this.#skipped.add(text);
       if (!before.has(text)) {
         this.#host.report('the value is not persisted', cause, path);
       }
       return isAll ? undefined : tombstone(path, createdAt);
-    });
+    };
+    return writeSnapshot(entries, skip, this.#target.bytesMax);
   }
 
   #reportFailure(): void {

@@ -14,6 +14,7 @@ import {
   READING,
   reason,
   WRITING,
+  type Encoded,
 } from '../../../base/codec.js';
 import { CacheSerializationError, describe, kindOf, wrongType } from '../../../base/errors.js';
 import { pathOf, textOf, type Path, type SavedEntry } from '../../../base/extension.js';
@@ -74,43 +75,62 @@ class EncodedValue {
   }
 }
 
+/** Called for an entry whose value cannot be encoded. May return an entry to write instead. */
+type Skip = (entry: SavedEntry, cause: unknown) => SavedEntry | undefined;
+
 /**
- * Encodes entries. With `skip`, entries whose values cannot be encoded are left out, and `skip` is
- * called for each; it may return an entry to write instead.
- * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION` with the key of the first value that
- * cannot be encoded.
+ * Encodes entries. With `skip`, entries whose values cannot be encoded are left out.
+ * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: a value cannot be encoded, and the
+ * error has its key; or the snapshot does not fit into `bytesMax` or into memory.
  */
 export function writeSnapshot(
   entries: readonly SavedEntry[],
-  skip?: (entry: SavedEntry, cause: unknown) => SavedEntry | undefined,
+  skip?: Skip,
+  bytesMax = Infinity,
 ): Uint8Array {
-  const body = new Writer();
+  try {
+    return writeAll(new Writer(bytesMax), entries, skip);
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) {
+      throw cause;
+    }
+    throw new CacheSerializationError(
+      'ERR_CACHE_SERIALIZATION',
+      `the entries are too large for one snapshot: ${cause.message}; limit the cache with ` +
+        'maxSize or maxWeight, or use sqliteEngine from tidecache/sqlite',
+      { cause },
+    );
+  }
+}
+
+function writeAll(writer: Writer, entries: readonly SavedEntry[], skip?: Skip): Uint8Array {
+  // The head is filled in when the count and the length are known.
+  writer.raw(new Uint8Array(HEAD_BYTES));
   let count = 0;
   for (const entry of entries) {
-    const before = body.length;
+    let written: SavedEntry | undefined = entry;
+    let value: Encoded | undefined;
     try {
-      writeEntry(body, entry);
-      count++;
+      value = encodeValue(entry);
     } catch (error) {
       if (skip === undefined) {
         throw error;
       }
-      body.length = before;
-      const instead = skip(entry, error);
-      if (instead !== undefined) {
-        writeEntry(body, instead);
-        count++;
-      }
+      written = skip(entry, error);
+    }
+    if (written !== undefined) {
+      writeEntry(writer, written, value ?? encodeValue(written));
+      count++;
     }
   }
-  const all = new Writer();
-  all.raw(MAGIC);
-  all.u32(FORMAT);
-  all.u32(count);
-  all.f64(body.length);
-  all.raw(body.done());
-  all.u32(crc32(all.done()));
-  return all.done().slice();
+  const head = new Writer();
+  head.raw(MAGIC);
+  head.u32(FORMAT);
+  head.u32(count);
+  head.f64(writer.length - HEAD_BYTES);
+  writer.done().set(head.done());
+  writer.u32(crc32(writer.done()));
+  return writer.done().slice();
 }
 
 /**
@@ -167,7 +187,7 @@ function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
   return entries;
 }
 
-function writeEntry(writer: Writer, entry: SavedEntry): void {
+function writeEntry(writer: Writer, entry: SavedEntry, encoded: Encoded): void {
   const { path, value, createdAt, expiresAt, slide, whileRevalidate, ifError, tags } = entry;
   const hasWindows = whileRevalidate !== 0 || ifError !== 0;
   const fields =
@@ -190,10 +210,13 @@ function writeEntry(writer: Writer, entry: SavedEntry): void {
       writer.text(tag);
     });
   }
+  writer.u8(encoded.flags);
+  writer.bytes(encoded.bytes);
+}
+
+function encodeValue({ path, value }: SavedEntry): Encoded {
   try {
-    const { flags, bytes } = copied ?? encodeStructured(value, MARKING);
-    writer.u8(flags);
-    writer.bytes(bytes);
+    return value instanceof EncodedValue ? value : encodeStructured(value, MARKING);
   } catch (cause) {
     const key = path.join(':');
     const why = describeInstance(cause) ?? reason(cause);

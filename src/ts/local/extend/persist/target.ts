@@ -28,13 +28,20 @@ export interface Target {
   readonly writes: 'snapshots' | 'journal' | 'parts';
   /** The path if it is a file. */
   readonly path?: string;
+  /** The size of the largest snapshot that it stores, if it has a limit. */
+  readonly bytesMax?: number;
   /** Whether a last write is needed even without changes. */
   readonly hasJournal?: boolean;
   /**
    * Calls `load` with the stored entries, if there are any; it returns false if they came too late.
-   * Calls `refuse` for each damaged part that is skipped.
+   * Calls `refuse` for each damaged part that is skipped. Each call of `onProgress` restarts
+   * `loadTimeout`.
    */
-  read(load: (entries: SavedEntry[]) => boolean, refuse: (cause: unknown) => void): Promise<void>;
+  read(
+    load: (entries: SavedEntry[]) => boolean,
+    refuse: (cause: unknown) => void,
+    onProgress: () => void,
+  ): Promise<void>;
   /**
    * Stores all changes or none; after a `clear`, a failure may leave the store empty. The next call
    * comes after this one has settled, except for `parts` when the page is hidden.
