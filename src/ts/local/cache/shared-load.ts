@@ -14,6 +14,7 @@ import type { CheckedLoad } from '../../base/load-rules.js';
 import type { Loader, LoaderContext } from '../../base/load-types.js';
 import { checkNames } from '../../base/options.js';
 import type { Entry, SetOptions } from '../../base/types.js';
+import { warnOfGenerator } from '../../base/warning.js';
 import type { KeyWatch, WatchedLoad } from '../store/key-watches.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
@@ -238,6 +239,7 @@ export class SharedLoad<V> implements WatchedLoad {
     const { scope, options } = this.starter;
     this.#voidEarlier();
     try {
+      warnOfGenerator(value);
       // `undefined` is a miss: it is returned and not stored.
       if (value !== undefined && !this.#isSkipped && (options.given.shouldCache?.(value) ?? true)) {
         if (scope.hooks.areOverridden()) {
