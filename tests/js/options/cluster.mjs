@@ -3,6 +3,7 @@ import * as ws from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
 import { Cluster } from '../lib/cluster.mjs';
+import { MapStorage } from '../lib/map-engine.mjs';
 import { load } from '../lib/package.mjs';
 import { consoleErrors } from '../lib/tools.mjs';
 import { elapse } from '../lib/virtual-time.mjs';
@@ -426,8 +427,20 @@ async function overNetworkTwice(options) {
   }
 }
 
+const ON_ENGINES = {
+  maxLoadTime: async (option) => {
+    const storage = new MapStorage();
+    const open = () => new DistributedCache({ engine: storage.engine(), ...option('1s') });
+    const first = open().getOrSet('k', () => elapse(3_000));
+    await elapse(1);
+    const second = await open().getOrSet('k', () => 'its own');
+    await first;
+    return second;
+  },
+};
+
 const TABLE = {
-  DistributedCache: { ...CLIENT, ...NETWORK },
+  DistributedCache: { ...CLIENT, ...NETWORK, ...ON_ENGINES },
   ...METHODS,
   CacheNode: NODE,
   'CacheNode.listen': {

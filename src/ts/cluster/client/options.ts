@@ -7,6 +7,7 @@ import { checkNames, readFlag } from '../../base/options.js';
 import { findWebSocket } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
 import { tokenOption, type Token } from '../links/tokens.js';
 import type { DistributedOptions, NearStore, SharedOptions } from '../links/types.js';
@@ -30,6 +31,8 @@ export interface CacheConfig<V> {
   readonly minTtl: number;
   readonly maxTtl: number;
   readonly timeout: number;
+  /** How long the lease of a load is renewed and waited for. */
+  readonly maxLoadMs: number;
   /** Whether writes can have a condition. */
   readonly canCompare?: boolean;
   readonly near: NearStore<V> | undefined;
@@ -83,6 +86,9 @@ const NAMES: readonly (keyof DistributedOptions<unknown>)[] = [
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: out of range, or quorums that do not overlap.
  */
 export function readClusterOptions<V>(options: DistributedOptions<V>): ClusterConfig<V> {
+  if (Object.hasOwn(Object(options) as object, 'maxLoadTime')) {
+    throw wrongType("the option 'maxLoadTime' needs an engine; nodes renew a lease for a minute");
+  }
   checkNames(options, [...NAMES, ...SHARED_NAMES]);
   const { maxTtl = '24h', epoch = 1, hedge = true, readRepair = 'blocking' } = options;
   if (![false, 'blocking', 'async'].includes(readRepair)) {
@@ -110,7 +116,27 @@ export function readCacheOptions<V>(
     throw wrongType(`codec is ${kindOf(codec)}; pass { encode, decode }`);
   }
   const ttl = readTtl(defaultTtl, 'defaultTtl', maxTtl);
-  return { defaultTtl: ttl, minTtl: 1, maxTtl, timeout: finite(timeout, 'timeout'), near, codec };
+  return {
+    defaultTtl: ttl,
+    minTtl: 1,
+    maxTtl,
+    timeout: finite(timeout, 'timeout'),
+    maxLoadMs: LOAD_MS_MAX,
+    near,
+    codec,
+  };
+}
+
+/** The highest `maxLoadTime`. A load has to end well before its guard, which lasts an hour. */
+const MAX_LOAD_MS_MAX = 30 * 60_000;
+
+/** Returns the milliseconds of the option `maxLoadTime`. */
+export function readMaxLoadTime(span: Duration = LOAD_MS_MAX): number {
+  const ms = milliseconds(span, 'maxLoadTime');
+  if (ms > MAX_LOAD_MS_MAX) {
+    throw outOfRange(`maxLoadTime is ${describe(span)}; pass at most '30m'`);
+  }
+  return ms;
 }
 
 /** Returns the nodes of an epoch and the quorums that `options` ask for. */
