@@ -166,19 +166,36 @@ async function slow(start, t, fields, held = 1) {
 }
 
 function testSlowHandlers(start) {
-  test('routeCache: a request waits ten seconds, and the load goes on', async (t) => {
+  test('routeCache: once a request has waited ten seconds, nobody waits for that load', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(30_000);
-    const early = site.get();
+    const first = site.get();
     await site.isAt(1);
-    t.mock.timers.tick(10_000);
-    assert.equal(await early, '2');
-    t.mock.timers.tick(15_000);
-    const late = site.get();
+    t.mock.timers.tick(6_000);
+    const second = site.get();
     await site.isAt(2);
     t.mock.timers.tick(4_000);
+    assert.deepEqual([await first, await second].sort(), ['2', '3']);
+    t.mock.timers.tick(15_000);
+    assert.deepEqual([await site.get(), await site.get()], ['4', '5']);
     await site.finish();
-    assert.deepEqual([await late, await site.get()], ['1', '1']);
+    assert.equal(await site.get(), '1');
+    await site.cache.invalidateTags('a');
+    assert.deepEqual([await site.get(), await site.get()], ['6', '6']);
+  });
+
+  test('routeCache: after a hit, a stuck handler no longer keeps requests from loading', async (t) => {
+    const site = await slow(start, t);
+    const waiting = site.get();
+    await site.isAt(1);
+    t.mock.timers.tick(10_000);
+    await waiting;
+    await site.cache.invalidateTags('a');
+    const other = await counting(start, t, [{ cache: site.cache, ttl: '1h', tags: ['a'] }]);
+    assert.deepEqual([await other({}), await site.get()], ['1', '1']);
+    await site.cache.invalidateTags('a');
+    assert.deepEqual([await site.get(), await site.get()], ['3', '3']);
+    await site.finish();
   });
 
   test('routeCache: a load ends after a minute', async (t) => {
@@ -201,7 +218,7 @@ function testSlowHandlers(start) {
     const waiting = site.get();
     await site.isAt(1);
     t.mock.timers.tick(10_000);
-    assert.equal(await waiting, '1');
+    assert.deepEqual([await waiting, await site.get(), site.runs], ['1', '1', 2]);
     await site.finish();
   });
 

@@ -33,6 +33,7 @@ import { isError } from '../base/platform.js';
 import { LogLimiter, say, warnOnce } from '../base/warning.js';
 import { members } from '../http/rules/fields.js';
 import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import { LoadWaits, type Waiter } from './load-waits.js';
 import { hasNonce, isFailure, type HandlerResponse, type Head } from './own-fields.js';
 import { PageNotes } from './page-notes.js';
 import {
@@ -151,127 +152,218 @@ export class PageCache<R extends object> {
     }
   }
 
+  /** Takes steps until the request has a response or a run. */
   async #find(passed: Passed, visit: Visit): Promise<Page | Run | undefined> {
+    const entries = this.#entries;
     const { method, headers, key } = visit;
-    const { notes } = this.#entries;
     const mayStore = method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
-    const began = Date.now();
+    let now = Date.now();
+    const deadline = now + WAIT_MS;
+    let joinsLeft = mayStore ? JOINS_MAX : 0;
+    let isLate = false;
     try {
-      for (let joins = mayStore ? 0 : JOINS_MAX, waitedMs = 0, isLate = false; ;) {
-        const mayLoad = joins < JOINS_MAX && waitedMs < WAIT_MS && !notes.isUnstored(visit);
-        const step: Step = await (mayLoad ? this.#load(visit, began) : this.#read(visit, isLate));
+      for (; ; now = Date.now()) {
+        const mayLoad = joinsLeft > 0 && now < deadline && !entries.notes.isUnstored(visit);
+        const isOverdue = mayLoad && entries.waits.isOverdue(visit.key);
+        const step: Step = await (mayLoad && !isOverdue
+          ? new LoadAttempt(entries, visit).start(deadline)
+          : this.#read(visit, isLate || isOverdue));
         if (step instanceof Run) {
-          return (passed.run = step);
+          passed.run = step;
+          return step;
         }
-        if (typeof step === 'string') {
-          joins += step === 'again' ? 1 : JOINS_MAX;
+        if (step === 'again') {
+          joinsLeft--;
+        } else if (step === 'failed' || step === 'late') {
+          joinsLeft = 0;
           isLate = step === 'late';
         } else if ('body' in step && fits(step, visit)) {
-          notes.recordStorable(visit);
+          entries.notes.recordStorable(visit);
           return step;
         } else if (excludes(step, visit)) {
           // The run stores nothing, but warns if only a cookie has kept the page from its request.
-          return (passed.run = new Run(this.#entries, visit, undefined));
+          passed.run = new Run(entries, visit, undefined);
+          return passed.run;
         } else if (visit.key !== key) {
           return undefined;
         } else if (fits(step, visit)) {
           // It has joined a request for another variant, which did not renew this one.
-          joins++;
+          joinsLeft--;
         } else {
           visit.key = variantKey(key, step, headers);
         }
-        waitedMs = Date.now() - began;
       }
     } catch (error) {
-      this.#entries.report(error);
+      entries.report(error);
       return undefined;
     }
   }
 
-  /** Looks a key up without a load. After too long a wait, `stale-if-error` applies. */
+  /** Looks a key up without a load. In place of a load that is late, a stale page will do. */
   async #read(visit: Visit, isLate: boolean): Promise<Step> {
-    const entry = await this.#entries.cache.getEntry(visit.key, { allowStale: true });
+    const entries = this.#entries;
+    const entry = await entries.cache.getEntry(visit.key, { allowStale: true });
     const page = readPage(entry?.value);
-    const isAnswer =
-      page !== undefined &&
-      (entry!.state === 'fresh' || !fits(page, visit) || (isLate && replacesFailure(page)));
-    return isAnswer ? page : new Run(this.#entries, visit, page);
+    if (page === undefined) {
+      return new Run(entries, visit, undefined);
+    }
+    if (entry!.state === 'fresh' || (isLate && isWithin(page, 'whileRevalidate'))) {
+      entries.waits.recordHit(visit.key);
+      return page;
+    }
+    const isAnswer = !fits(page, visit) || (isLate && isWithin(page, 'ifError'));
+    return isAnswer ? page : new Run(entries, visit, page);
+  }
+}
+
+/**
+ * A request waits until the cache answers or calls its loader. In the latter case its handler runs,
+ * either for the call or to refresh a stale page that the call has returned.
+ */
+type AttemptPhase =
+  | {
+      readonly name: 'waiting';
+      readonly resolve: (step: Step | Promise<Step>) => void;
+      readonly reject: (error: unknown) => void;
+    }
+  | { readonly name: 'running'; readonly run: Run }
+  | { readonly name: 'new' | 'refreshing' | 'given up' | 'answered' };
+
+/** One call of `getOrSet` for a request. */
+class LoadAttempt implements Waiter {
+  readonly key: string;
+  readonly #entries: PageEntries;
+  readonly #visit: Visit;
+  #phase: AttemptPhase = { name: 'new' };
+  /** Resolves when the call has ended. */
+  #done: Promise<void> | undefined;
+  #clearTimer: (() => void) | undefined;
+
+  constructor(entries: PageEntries, visit: Visit) {
+    this.key = visit.key;
+    this.#entries = entries;
+    this.#visit = visit;
   }
 
-  /** Looks a key up by `getOrSet`. Resolves with a run as soon as the cache calls the loader. */
-  #load(visit: Visit, began: number): Promise<Step> {
-    const entries = this.#entries;
+  /** Resolves with the cache's answer, with a run, or with `'late'` at the deadline. */
+  start(deadline: number): Promise<Step> {
     return new Promise((resolve, reject) => {
-      let isWaiting = true;
-      let isBackground = false;
-      let run: Run | undefined;
-      let clearTimer: (() => void) | undefined;
-      const endWait = (next: () => Step | Promise<Step>): void => {
-        if (isWaiting) {
-          isWaiting = false;
-          clearTimer?.();
-          resolve(next());
-        }
-      };
-      const loader = (context: LoaderContext<unknown> & InRequestContext): unknown => {
-        const stale = readPage(context.stale?.value);
-        if (isWaiting && stale !== undefined && !fits(stale, visit)) {
-          const { vary, variant, isForGuests, fields } = stale;
-          return { vary, variant, isForGuests, fields } satisfies Variant;
-        }
-        isBackground = context.background;
-        if (context.followsEmptyLoad === true) {
-          return LEFT;
-        }
-        if (!isWaiting) {
-          return undefined;
-        }
-        return new Promise((fulfil, fail) => {
-          run = new Run(entries, visit, stale, { context, fulfil, fail, done });
-          endWait(() => run!);
-        });
-      };
-      const settle = (next: () => Step | Promise<Step>): void => {
-        endWait(next);
-        if (!isBackground) {
-          // No effect unless the timeout has ended the call.
-          run?.fail(`has not finished within ${LOAD_MS_MAX} ms`);
-        }
-      };
-      const tags = visit.rules.tags as string[];
-      const options = { tags, timeout: LOAD_MS_MAX, ttl: () => run?.ttl, shouldCache };
+      const { cache, ttlOf } = this.#entries;
+      const tags = this.#visit.rules.tags as string[];
+      const options = { tags, timeout: LOAD_MS_MAX, ttl: ttlOf, shouldCache };
+      const loader = (context: LoaderContext<unknown>): unknown => this.#onLoaderCall(context);
       (loader as { [IN_REQUEST]?: true })[IN_REQUEST] = true;
-      const done = entries.cache.getOrSetEntry(visit.key, loader as never, options).then(
+      this.#phase = { name: 'waiting', resolve, reject };
+      this.#done = cache.getOrSetEntry(this.key, loader, options).then(
         (loaded) => {
-          settle(() => this.#check(visit.key, loaded));
+          this.#onAnswer(loaded);
         },
         (error: unknown) => {
-          const isLate = (error as { code?: unknown } | null)?.code === 'ERR_CACHE_LOAD_TIMEOUT';
-          if (!(isLate || error instanceof HandlerError)) {
-            (isWaiting ? reject : entries.report)(error);
-          }
-          settle(() => 'failed');
+          this.#onError(error);
         },
       );
       // By then a local cache has answered or called the loader, so a hit needs no timer.
       void Promise.resolve().then(() => {
-        if (isWaiting) {
-          const leftMs = Math.min(WAIT_MS, began + WAIT_MS - Date.now());
-          clearTimer = setTimer(() => {
-            endWait(() => 'late');
-          }, leftMs);
-        }
+        this.#limitWait(deadline);
       });
     });
   }
 
-  /** Returns what the result of `getOrSet` means for a request whose handler has not run. */
-  #check(key: string, { value, status }: Loaded<unknown>): Step | Promise<Step> {
+  giveUp(): void {
+    // The timer is left to run out, since workerd lets no request clear the timer of another.
+    this.#endWait('late', { name: 'given up' });
+  }
+
+  #limitWait(deadline: number): void {
+    if (this.#phase.name !== 'waiting') {
+      return;
+    }
+    const { waits } = this.#entries;
+    const runOut = (): void => {
+      if (this.#phase.name === 'waiting') {
+        waits.runOut(this);
+      }
+    };
+    waits.add(this);
+    this.#clearTimer = setTimer(runOut, Math.min(WAIT_MS, deadline - Date.now()));
+  }
+
+  /** Lets the request's handler run, and returns a Promise of what that sends. */
+  #onLoaderCall(context: LoaderContext<unknown> & InRequestContext): unknown {
+    const stale = readPage(context.stale?.value);
+    const isWaiting = this.#phase.name === 'waiting';
+    if (isWaiting && stale !== undefined && !fits(stale, this.#visit)) {
+      const { vary, variant, isForGuests, fields } = stale;
+      return { vary, variant, isForGuests, fields } satisfies Variant;
+    }
+    if (context.followsEmptyLoad === true) {
+      return LEFT;
+    }
+    if (!isWaiting) {
+      return undefined;
+    }
+    return new Promise((fulfil, fail) => {
+      const load = { context, fulfil, fail, done: this.#done };
+      const run = new Run(this.#entries, this.#visit, stale, load);
+      this.#clearTimer?.();
+      this.#endWait(run, context.background ? { name: 'refreshing' } : { name: 'running', run });
+    });
+  }
+
+  #onAnswer(loaded: Loaded<unknown>): void {
+    if (this.#phase.name === 'waiting') {
+      this.#clearTimer?.();
+      this.#endWait(this.#stepFor(loaded), ANSWERED);
+    } else {
+      this.#afterWait();
+    }
+  }
+
+  #onError(error: unknown): void {
+    const phase = this.#phase;
+    const isTimeout = (error as { code?: unknown } | null)?.code === 'ERR_CACHE_LOAD_TIMEOUT';
+    const isOfCache = !isTimeout && !(error instanceof HandlerError);
+    if (phase.name === 'waiting') {
+      if (isOfCache) {
+        phase.reject(error);
+      }
+      this.#clearTimer?.();
+      this.#endWait('failed', ANSWERED);
+    } else {
+      if (isOfCache) {
+        this.#entries.report(error);
+      }
+      this.#afterWait();
+    }
+  }
+
+  #endWait(step: Step | Promise<Step>, next: AttemptPhase): void {
+    const phase = this.#phase;
+    if (phase.name === 'waiting') {
+      this.#phase = next;
+      this.#entries.waits.remove(this);
+      phase.resolve(step);
+    }
+  }
+
+  /** Handles the end of a call for which the request no longer waits. */
+  #afterWait(): void {
+    const phase = this.#phase;
+    if (phase.name === 'running') {
+      // No effect unless the timeout has ended the call.
+      phase.run.fail(`has not finished within ${LOAD_MS_MAX} ms`);
+    } else if (phase.name === 'given up') {
+      this.#entries.waits.recordEnd(this);
+    }
+  }
+
+  /** Returns what the cache's answer means for a request whose handler has not run. */
+  #stepFor({ value, status }: Loaded<unknown>): Step | Promise<Step> {
     const { cache } = this.#entries;
     const page = readPage(value);
     if (status === 'hit' || status === 'stale') {
       // A damaged entry would keep every loader from running.
-      return page ?? cache.delete(key).then(() => 'again');
+      return page ?? cache.delete(this.key).then(() => 'again');
     }
     if (value === LEFT) {
       return 'failed';
@@ -282,23 +374,27 @@ export class PageCache<R extends object> {
     if (page.ttl + page.whileRevalidate === 0) {
       return 'failed';
     }
-    return page.hasLateTags ? cache.get(key).then((held) => readPage(held) ?? 'again') : page;
+    return page.hasLateTags ? cache.get(this.key).then((held) => readPage(held) ?? 'again') : page;
   }
 }
+
+const ANSWERED: AttemptPhase = { name: 'answered' };
 
 /** The cache, and what one middleware remembers about its keys. */
 class PageEntries {
   readonly cache: CommonCache;
-  readonly maxTtl: number;
+  /** The option `ttl` of a load. */
+  readonly ttlOf: (bytes: unknown) => number;
   /** Options that keep the defaults of a local cache from prolonging a page. */
   readonly fixedTtl: object;
   readonly notes = new PageNotes();
+  readonly waits = new LoadWaits();
   readonly #log = new LogLimiter();
 
   constructor(cache: CommonCache) {
     const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
     this.cache = cache;
-    this.maxTtl = host?.maxTtl ?? Infinity;
+    this.ttlOf = (bytes) => Math.min(readPage(bytes)?.ttl ?? 0, host?.maxTtl ?? Infinity);
     this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
   }
 
@@ -317,7 +413,7 @@ interface Load {
   readonly context: LoaderContext<unknown>;
   readonly fulfil: (bytes: Uint8Array | typeof LEFT | undefined) => void;
   readonly fail: (error: HandlerError) => void;
-  readonly done: Promise<unknown>;
+  readonly done: Promise<unknown> | undefined;
 }
 
 /**
@@ -325,8 +421,6 @@ interface Load {
  * {@link end} with the body, in any order; or {@link abandon} or {@link disconnect} if that fails.
  */
 export class Run {
-  /** The TTL of the page, once it is whole. */
-  ttl: number | undefined;
   /** Resolves when the cache has stored the page, unless the run renews one in the background. */
   readonly done: Promise<unknown> | undefined;
   /** Whether the handler must not see the validators of the request. */
@@ -506,7 +600,7 @@ export class Run {
     const { cache, report } = this.#entries;
     const entry = await cache.getEntry(this.#visit.key, { allowStale: true }).catch(report);
     const page = readPage(entry?.value);
-    return page && replacesFailure(page) && fits(page, this.#visit) ? page : undefined;
+    return page && isWithin(page, 'ifError') && fits(page, this.#visit) ? page : undefined;
   }
 
   /** Asks `isAnonymous` again, since authentication may have run after the cache. */
@@ -550,7 +644,6 @@ export class Run {
       chunks,
     );
     const windows = { staleWhileRevalidate: head.whileRevalidate, staleIfError: head.ifError };
-    this.ttl = Math.min(head.ttl, this.#entries.maxTtl);
     try {
       load.context.setOptions({ tags, ...windows, ...this.#entries.fixedTtl });
       // A body that differs from its `Content-Length` makes no page.
@@ -573,9 +666,9 @@ export class Run {
   }
 }
 
-/** Whether a page is within its `stale-if-error`. */
-const replacesFailure = ({ storedAt, ttl, ifError }: Page): boolean =>
-  Date.now() < storedAt + ttl + ifError;
+/** Whether one of the stale windows of a page has not ended yet. */
+const isWithin = (page: Page, window: 'whileRevalidate' | 'ifError'): boolean =>
+  Date.now() < page.storedAt + page.ttl + page[window];
 
 function copyOf(chunk: ArrayBufferView): Uint8Array {
   return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();
