@@ -259,10 +259,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
-        name: "js-cluster", about: "the distributed cache in Node",
+        name: "js-cluster", about: "the distributed cache in Node; the model of `routeCache`",
         tier: Npm, counting: NodeTest, needs: &[Package],
         from: &[PACKAGE, JS_TESTS],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/cluster}"],
+        commands: &[
+            "{node-test} --test-concurrency=3 {tests:tests/js/cluster} {tests:tests/js/adapters}",
+        ],
     },
     Step {
         name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
