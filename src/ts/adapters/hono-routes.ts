@@ -1,5 +1,6 @@
 /** `routeCache` for Hono; the shared logic is in `page-cache.ts`. */
 
+import { copyRequest } from '../http/rules/copy-request.js';
 import { FieldMap } from './field-map.js';
 import {
   canCopy,
@@ -146,7 +147,7 @@ async function withoutValidators(context: Context, next: () => Promise<unknown>)
   VALIDATORS.forEach((name) => {
     headers.delete(name);
   });
-  req.raw = new Request(raw, { headers });
+  req.raw = copyRequest(raw, { headers });
   try {
     return await next();
   } finally {

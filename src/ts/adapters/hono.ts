@@ -5,6 +5,7 @@
  */
 
 import { warnOnce } from '../base/warning.js';
+import { copyRequest } from '../http/rules/copy-request.js';
 import { fieldOf, headPairs, headText } from '../http/rules/fields.js';
 import type { Execution, Hit } from '../http/rules/shortcut-types.js';
 import { FieldMap, type NodeFields } from './field-map.js';
@@ -181,7 +182,7 @@ function clientOf(app: HonoApp, context: Context, call: Call | undefined): Clien
     // Without the client's signal: a disconnect must not abort shared requests or revalidation.
     aborted: false,
     toRequest: () =>
-      new Request(raw, { headers: headPairs(headers), signal: new AbortController().signal }),
+      copyRequest(raw, { headers: headPairs(headers), signal: new AbortController().signal }),
     execution,
     send: async (own) =>
       discard((await app.fetch(own, context.env as never, execution() as never)).body),
@@ -238,7 +239,7 @@ async function runWithConditions(
 ): Promise<void> {
   const { raw } = req;
   try {
-    req.raw = new Request(raw, { headers: new Headers(raw.headers) });
+    req.raw = copyRequest(raw, { headers: new Headers(raw.headers) });
     for (const [name, value] of run.conditions) {
       req.raw.headers.set(name, value);
     }

@@ -6,6 +6,7 @@
  * request as a URL and converts it to a string. That conversion shows that it needs `(url, init)`.
  */
 
+import { copyRequest } from '../rules/copy-request.js';
 import type { FetchFunction } from '../rules/types.js';
 import { streamOf } from '../storage/buffered-body.js';
 import { isRead, isConstructibleStatus, isWorker, responseOf } from './responses.js';
@@ -34,7 +35,8 @@ export async function requestOf(
     const base = isForeign ? new Request(foreign.url, await initOf(foreign)) : input;
     // node-fetch takes streams without `duplex`.
     const isStream = typeof (init?.body as { pipe?: unknown } | undefined)?.pipe === 'function';
-    return new Request(base, isStream ? ({ duplex: 'half', ...init } as RequestInit) : init);
+    const options = isStream ? ({ duplex: 'half', ...init } as RequestInit) : init;
+    return base instanceof Request ? copyRequest(base, options) : new Request(base, options);
   } catch {
     // A relative URL for a mock, or no `Request` at all in Jest's jsdom.
     return undefined;
