@@ -14,6 +14,7 @@
  */
 
 import type { Key } from '../../base/types.js';
+import { isFinal } from '../links/errors.js';
 import { CALLS_MAX } from './concurrency.js';
 
 /** The most debts. Beyond it there is room only for as many clears of namespaces. */
@@ -117,8 +118,9 @@ export class Debts {
   /**
    * Pays the present debts; never rejects. Each of its workers stops at its first failure, so
    * during an outage this takes one timeout. With `isAnew` it waits for no earlier payment.
+   * Resolves with false if retries cannot help, because the application has closed its client.
    */
-  async payAll(isAnew = false): Promise<void> {
+  async payAll(isAnew = false): Promise<boolean> {
     const names = this.#inOrder();
     const work = async (): Promise<void> => {
       for (let next = names.next(); next.done !== true; next = names.next()) {
@@ -127,7 +129,9 @@ export class Debts {
         }
       }
     };
-    await Promise.allSettled(Array.from({ length: Math.min(CALLS_MAX, this.size) }, work));
+    const workers = Array.from({ length: Math.min(CALLS_MAX, this.size) }, work);
+    const ends = await Promise.allSettled(workers);
+    return !ends.some((end) => end.status === 'rejected' && isFinal(end.reason));
   }
 
   /** Yields the explicit debts first, even those that are added meanwhile. */

@@ -4,7 +4,8 @@
  * Such a call is sent unless the breaker is open. If it fails, it is counted and reported, and a
  * write or removal leaves a debt. One timer pays the debts and probes the backend. It keeps no
  * process alive, and its rounds do not overlap, so neither do their timeouts. Only `waitUntil` and
- * `close` wait for the debts, for {@link DELIVERY_MS} at most.
+ * `close` wait for the debts, for {@link DELIVERY_MS} at most, and not at all if the application
+ * has closed its client.
  */
 
 import { setIdleTimer } from '../../base/clock.js';
@@ -14,7 +15,8 @@ import type { Key } from '../../base/types.js';
 import { abortable, checkAborted, within } from '../../base/waiting.js';
 import { warnOnce } from '../../base/warning.js';
 import { PROBE_MS } from '../../wasm/numbers/links.js';
-import { closedError, connectionError } from '../links/errors.js';
+import { closedError, connectionError, isFinal } from '../links/errors.js';
+import { unlessTimeStops } from '../links/real-timers.js';
 import type { Backend, EncodedKey } from './backend.js';
 import { Breaker, isUnavailable, refusalOf } from './breaker.js';
 import { readCall, readReading, type CheckedCall } from './call-options.js';
@@ -108,7 +110,7 @@ export class Outage<V> {
     this.#isUsed = true;
     // In edge workers a timer ends with its request, so later calls pay.
     if (this.#settings.isolatesRequests && this.debts.size > 0 && this.#isProbeDue()) {
-      this.#waitUntil(this.debts.payAll());
+      this.#waitUntil(this.debts.payAll().then(() => undefined));
     }
   }
 
@@ -218,7 +220,7 @@ export class Outage<V> {
       end();
       return undefined;
     }
-    return this.#untilPaid(true).then(end);
+    return unlessTimeStops(this.#untilPaid(true), () => this.debts.size).then(end);
   }
 
   /** Records the removals of a failed call, or throws if there is no room for them. */
@@ -230,7 +232,7 @@ export class Outage<V> {
     if (this.#settings.waitUntil !== undefined) {
       const at = Math.floor(performance.now());
       if (this.#delivery?.at !== at) {
-        this.#delivery = { at, done: this.#untilPaid(false) };
+        this.#delivery = { at, done: this.#untilPaid(isFinal(failure)) };
       }
       this.#waitUntil(this.#delivery.done);
     }
@@ -246,8 +248,8 @@ export class Outage<V> {
   }
 
   /**
-   * Resolves when nothing is owed, or after {@link DELIVERY_MS}, and keeps the process alive until
-   * then. With `paysNow` it does not wait for the next round.
+   * Resolves when nothing is owed or can be paid, or after {@link DELIVERY_MS}, and keeps the process
+   * alive until then. With `paysNow` it does not wait for the next round.
    */
   #untilPaid(paysNow: boolean): Promise<void> {
     return new Promise((resolve) => {
@@ -259,10 +261,8 @@ export class Outage<V> {
         resolve();
       };
       const round = async (isDue: boolean): Promise<void> => {
-        if (isDue && !this.#isOver) {
-          await this.debts.payAll(true);
-        }
-        if (this.debts.size === 0 || this.#isOver) {
+        const isPayable = isDue && !this.#isOver ? await this.debts.payAll(true) : true;
+        if (this.debts.size === 0 || this.#isOver || !isPayable) {
           end();
         }
       };
@@ -311,7 +311,13 @@ export class Outage<V> {
 
   #startTimer(): void {
     const round = async (): Promise<void> => {
-      await Promise.all([this.debts.payAll(), this.breaker.isOpen && this.#probe()]);
+      const paying = this.debts.payAll();
+      if (this.breaker.isOpen) {
+        await this.#probe();
+      }
+      if (!(await paying)) {
+        this.#endWaits();
+      }
       this.#stopTimer = undefined;
       if (this.debts.size > 0 || this.breaker.isOpen) {
         this.#startTimer();

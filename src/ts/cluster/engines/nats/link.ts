@@ -10,7 +10,7 @@
 import { createInbox, headers, NoRespondersError } from '@nats-io/nats-core';
 
 import { onAbort, pause, reasonOf } from '../../../base/waiting.js';
-import { CacheConnectionError, connectionError } from '../../links/errors.js';
+import { CacheConnectionError, connectionError, finalError } from '../../links/errors.js';
 import { meanOf } from '../opening.js';
 import type { NatsConnection, NatsMessage, NatsRequestOptions } from './client.js';
 import type { HeaderList, NatsSubjects } from './format.js';
@@ -108,7 +108,7 @@ export class NatsLink {
     for (;;) {
       signal.throwIfAborted();
       if (this.connection.isClosed()) {
-        throw connectionError('the connection to NATS is closed');
+        throw finalError('the connection to NATS is closed');
       }
       try {
         const answer = this.isUp ? await this.#wait(send(), mayRepeat, signal) : undefined;
