@@ -2,9 +2,14 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
+import { wsconnect } from '@nats-io/nats-core';
+import { WebSocket } from 'ws';
+
 import { natsEngine } from '../../pkg/nats.js';
-import { until } from '../lib/wait.mjs';
+import { forSeeds } from '../js/lib/random.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { assertUnreachable, newCache } from './lib/caches.mjs';
+import { Line } from './lib/nats-line.mjs';
 import { NatsServers } from './lib/nats-servers.mjs';
 
 let servers;
@@ -46,6 +51,79 @@ test('a life below a second is refused, by default and by call', async (t) => {
   const short = open('short', { defaultTtl: '1s' });
   t.after(() => short.close());
   assert.equal(await short.set('k', 1), true);
+});
+
+test('a call that follows an unfinished delete finds its key removed', async (t) => {
+  const cache = open('order');
+  t.after(() => cache.close());
+  const CALLS = {
+    set: [(key) => cache.set(key, 'new'), true, 'new'],
+    ifAbsent: [(key) => cache.set(key, 'new', { ifAbsent: true }), true, 'new'],
+    getOrSet: [(key) => cache.getOrSet(key, () => 'new'), 'new', 'new'],
+    get: [(key) => cache.get(key), undefined, undefined],
+    touch: [(key) => cache.touch(key, '1m'), false, undefined],
+  };
+  for (const [key, [call, result, held]] of Object.entries(CALLS)) {
+    for (const deletes of [1, 3]) {
+      await cache.set(key, 'old');
+      const deleting = Array.from({ length: deletes }, () => cache.delete(key));
+      assert.equal(await call(key), result, key);
+      assert.ok((await Promise.all(deleting)).includes(true), key);
+      assert.equal(await cache.get(key), held, key);
+    }
+  }
+});
+
+test('writes that wait for a delete keep their order, also with further deletes', async (t) => {
+  const cache = open('orders');
+  t.after(() => cache.close());
+  await forSeeds(20, async (random) => {
+    await cache.set('k', 'old');
+    const calls = [cache.delete('k')];
+    let last;
+    for (let step = 0; step < 6; step++) {
+      last = random.pick([step, undefined]);
+      calls.push(last === undefined ? cache.delete('k') : cache.set('k', last));
+    }
+    await Promise.all(calls);
+    assert.equal(await cache.get('k'), last);
+  });
+});
+
+test('a call waits for a delete only within its timeout, and is then never sent', async (t) => {
+  const line = await Line.to(t, Number(new URL(servers.urls[0]).port));
+  const cache = newCache({
+    engine: natsEngine({ servers: `ws://127.0.0.1:${line.port}`, bucket: 'late', client }),
+  });
+  t.after(() => cache.close());
+  await cache.set('k', 'old');
+  const release = line.hold();
+  const deleting = cache.delete('k');
+  await assert.rejects(cache.set('k', 'new', { timeout: 50 }), { code: 'ERR_CACHE_CONNECTION' });
+  release();
+  assert.equal(await deleting, true);
+  assert.equal(await cache.has('k'), false);
+});
+
+test("close does not wait for the application's closed connection", async (t) => {
+  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
+  const connection = await wsconnect({ servers: servers.urls, wsFactory });
+  const logged = [];
+  const cache = newCache({
+    engine: natsEngine({ connection, bucket: 'closed' }),
+    whenUnavailable: 'load',
+    logger: { error: (error) => logged.push(error.message) },
+  });
+  await cache.connect();
+  await connection.close();
+  await cache.delete('k');
+  const set = setTimeout;
+  // The five seconds for which it retries never end.
+  t.mock.method(globalThis, 'setTimeout', (act, ms, ...rest) =>
+    set(act, ms === 5000 ? ENDLESS_TIMEOUT_MS : ms, ...rest),
+  );
+  await cache.close();
+  assert.match(logged.at(-1), /pending delete.* lost/);
 });
 
 test('a server that goes and returns is told of; calls meanwhile fail by their time', async (t) => {

@@ -43,6 +43,7 @@ import {
   type NatsSubjects,
 } from './format.js';
 import { NatsInbox, NatsLink, refusal, WRONG_SEQUENCE, type ApiReply } from './link.js';
+import { Removals } from './removals.js';
 import { NatsWatch } from './watch.js';
 import { GUARD_MS } from '../../../wasm/numbers/engines.js';
 import {
@@ -81,6 +82,7 @@ export class NatsStore implements EngineStore {
   readonly #source: SessionSource;
   readonly #values = new ValueWrapper();
   readonly #opening = new Opening(() => this.#source.open());
+  readonly #removals = new Removals();
   #isChecking = false;
   #server = 'nats';
 
@@ -93,7 +95,7 @@ export class NatsStore implements EngineStore {
   }
 
   read(key: string, signal: AbortSignal): Promise<FoundEntry | undefined> {
-    return this.#opening.within(signal, async (session) => {
+    return this.#inOrder('read', key, signal, async (session) => {
       const message = await session.last(session.subjects.ofKey(key), signal);
       const remainingMs = session.remainingMs(message);
       const found = remainingMs > 0 ? unwrapValue(message!.payload, key, remainingMs) : undefined;
@@ -109,7 +111,7 @@ export class NatsStore implements EngineStore {
   ): Promise<boolean> {
     const ttl = ttlHeaders(how.ttlMs);
     const stored = this.#values.wrap(bytes, how.flags);
-    const written = await this.#opening.within<unknown>(signal, (session) => {
+    const written = await this.#inOrder<unknown>('write', key, signal, (session) => {
       const subject = session.subjects.ofKey(key);
       if (how.ifAbsent === true) {
         return putIfAbsent(session, subject, stored, ttl, signal);
@@ -127,14 +129,14 @@ export class NatsStore implements EngineStore {
   }
 
   delete(key: string, signal: AbortSignal): Promise<boolean> {
-    return this.#opening.within(signal, (session) =>
+    return this.#inOrder('remove', key, signal, (session) =>
       remove(session, session.subjects.ofKey(key), signal),
     );
   }
 
   async touch(key: string, ttlMs: number, signal: AbortSignal): Promise<boolean> {
     const ttl = ttlHeaders(ttlMs);
-    const touched = await this.#opening.within(signal, (session) =>
+    const touched = await this.#inOrder('write', key, signal, (session) =>
       replace(session, session.subjects.ofKey(key), signal, ({ payload }, isLive) =>
         isLive ? [payload, ttl] : undefined,
       ),
@@ -173,7 +175,7 @@ export class NatsStore implements EngineStore {
   }
 
   guard(key: string, signal: AbortSignal): Promise<StoreGuard | undefined> {
-    return this.#opening.within(signal, async (session) => {
+    return this.#inOrder('write', key, signal, async (session) => {
       const subject = session.subjects.ofKey(key);
       const ticket = await putIfAbsent(session, subject, undefined, guardHeaders(GUARD_MS), signal);
       const guard: StoreGuard = {
@@ -238,6 +240,16 @@ export class NatsStore implements EngineStore {
       session.end();
     });
     await this.#source.close();
+  }
+
+  /** Works with the session, after the unfinished removals of a key. */
+  #inOrder<T>(
+    kind: 'read' | 'write' | 'remove',
+    key: string,
+    signal: AbortSignal,
+    work: (session: NatsSession) => Promise<T>,
+  ): Promise<T> {
+    return this.#removals[kind](key, signal, () => this.#opening.within(signal, work));
   }
 }
 
