@@ -27,11 +27,13 @@ const SEARCH_MS = 3000;
 
 const NO_RETRIES = { retryStrategy: () => null };
 const NO_RECONNECT = { socket: { reconnectStrategy: false } };
+/** Its copies cost no time, see `nodeRedis` in lib/redis-clients.mjs. */
+const oldest = createOldestClient();
 /** Each returns a client that gives up when it loses its connection. */
 const CLIENTS = {
   'node-redis': (port) => LIBRARIES['node-redis'].single(port, NO_RECONNECT).client,
   'the oldest node-redis': (port) =>
-    createOldestClient({ socket: { host, port, ...NO_RECONNECT.socket } }),
+    oldest.duplicate({ socket: { host, port, ...NO_RECONNECT.socket } }),
   ioredis: (port) => LIBRARIES.ioredis.single(port, NO_RETRIES).client,
   'the oldest ioredis': (port) => new OldestIoRedis({ host, port, ...NO_RETRIES }),
   iovalkey: (port) => LIBRARIES.iovalkey.single(port, NO_RETRIES).client,
@@ -104,7 +106,7 @@ describe('a client that gives up', { concurrency: true }, () => {
       const client = create(redis.port);
       const quit = client.quit.bind(client);
       const { cache } = open(t, client);
-      // Not `connect`, whose fixed limit can pass while the other tests create their clients.
+      // Not `connect`, whose fixed limit can pass on a busy machine.
       await cache.delete('k', { timeout: ENDLESS_TIMEOUT_MS, whenUnavailable: 'fail' });
       await Promise.all([new Promise((resolve) => client.once('end', resolve)), quit()]);
       assert.equal(await cache.get('k'), undefined);
