@@ -13,7 +13,7 @@ const PUBLIC = { 'cache-control': 'public, max-age=60' };
 const urls = (...all) => all.map((url) => ({ url }));
 
 function testWarnings(start, name) {
-  test('ttl: a cookie that alone keeps a response from being stored is named once', async (t) => {
+  test('ttl: warns once of analytics cookies and Set-Cookie, never of own cookies', async (t) => {
     const { mock } = t.mock.method(console, 'warn', () => {});
     const said = () => mock.calls.map((call) => call.arguments[0]);
     const [cookie, sets] = [{ cookie: '_ga=secret' }, { 'set-cookie': 'id=secret' }];
@@ -23,6 +23,8 @@ function testWarnings(start, name) {
       [{ ...sets, 'cache-control': 'private' }, '1m', cookie],
       [{ ...sets, vary: '*' }, '1m', cookie],
       [sets, '1m', { ...cookie, authorization: 'a' }],
+      [{}, '1m', { cookie: 'session=_ga=1; _csrf=a; _gateway_session=b' }],
+      [sets, '1m', { cookie: 'session=a' }],
     ]) {
       await (
         await appWith(fields, ttl)
@@ -37,9 +39,9 @@ function testWarnings(start, name) {
       await appWith(sets, '1m')
     )({}, {});
     assert.equal(said().length, 2);
-    assert.match(said()[0], /request has a Cookie.*isAnonymous/);
+    assert.match(said()[0], /request has a Cookie.*guides\/routes.md#keep-only-your-own-cookies/);
     assert.match(said()[1], /Set-Cookie.*middleware that sets a cookie on every response/);
-    assert.doesNotMatch(said().join(), /secret/);
+    assert.doesNotMatch(said().join(), /secret|isAnonymous/);
   });
 }
 
@@ -54,6 +56,25 @@ function testVaryBy(start) {
     assert.equal(await get(...all), '1 1 2 2 3 4');
     const others = [{ host: 'b.test' }, { dnt: '1' }].map((more) => ({ url: '/a?y', ...more }));
     assert.equal(await get(...others, ...others), '5 6 5 6');
+  });
+
+  test('varyBy: a target whose query parsers read differently bypasses the cache', async (t) => {
+    const varyBy = () => 'page=2';
+    const cache = new TTLCache();
+    const get = await counting(start, t, [{ cache, ttl: '1m', varyBy }]);
+    const ambiguous = urls(
+      '/a?utm_a=#&page=2',
+      '/a#?page=2',
+      `/a?${'utm_a=1&'.repeat(1000)}page=2`,
+      `/a?${'&'.repeat(1000)}page=2`,
+      '/a?utm_a=?page=1&page=2',
+      '/a;page=2?utm_a=1',
+    );
+    assert.deepEqual([await get(...ambiguous), await keysOf(cache)], ['1 2 3 4 5 6', []]);
+    const plain = urls('/a?page=2', '/a?utm_a=%23%3F;&page=2', `/a?${'&'.repeat(999)}page=2`);
+    assert.equal(await get(...plain, ...ambiguous), '7 7 7 8 9 10 11 12 13');
+    const whole = await counting(start, t, [{ cache, ttl: '1m' }]);
+    assert.equal(await whole(...ambiguous, ...ambiguous), '1 2 3 4 5 6 1 2 3 4 5 6');
   });
 
   test('varyBy: has keys that no other middleware reads, without the string', async (t) => {
@@ -166,7 +187,7 @@ async function slow(start, t, fields, held = 1) {
 }
 
 function testSlowHandlers(start) {
-  test('routeCache: once a request has waited ten seconds, nobody waits for that load', async (t) => {
+  test('routeCache: once one wait for a load has run out, nobody waits for it', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(30_000);
     const first = site.get();
@@ -184,7 +205,7 @@ function testSlowHandlers(start) {
     assert.deepEqual([await site.get(), await site.get()], ['6', '6']);
   });
 
-  test('routeCache: after a hit, a stuck handler no longer keeps requests from loading', async (t) => {
+  test('routeCache: after a hit, requests load again in spite of a stuck handler', async (t) => {
     const site = await slow(start, t);
     const waiting = site.get();
     await site.isAt(1);

@@ -63,20 +63,27 @@ const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
 
 /**
  * Returns a `preHandler` hook that keeps the responses of a route in `cache`, and answers GET and
- * HEAD requests from it. With a `DistributedCache`, one handler runs for all processes.
+ * HEAD requests from it. With a `DistributedCache`, all processes share the responses.
  *
  * ```ts
  * import { routeCache } from 'tidecache/fastify';
  *
- * const pages = new TTLCache({ maxSize: 1_000 });
- * const cached = routeCache(pages, { tags: ['teas'], ttl: '5m' });
+ * const cache = new TTLCache({ maxSize: 1_000 });
+ * const cached = routeCache(cache.namespace('teas'), { tags: ['teas'], ttl: '5m' });
  * fastify().get('/teas', { preHandler: cached }, async () => ['Assam']);
- * await pages.invalidateTags('teas');
+ * await cache.invalidateTags('teas');
  * ```
  *
- * With `app.addHook` it applies to all routes of a scope. All other hooks before the handler and
- * all `onSend` hooks run for hits too. `Cache-Control` of a response determines whether it is
- * stored. If the cache fails, the handler runs.
+ * Without `isAnonymous`, `ttl` never shares the response to a request that has a cookie. Follow
+ * three rules, for which the guide "Cached routes" has the code:
+ *
+ * 1. Remove all cookies but your app's own in the first hook, or few requests are anonymous.
+ * 2. Put it on a route, after the access checks, with its own namespace and all its options.
+ * 3. Send `Vary` or `private` if a response depends on anything else, such as an API key. `public`
+ *    and `s-maxage` share a response whoever has asked for it.
+ *
+ * All other hooks before the handler and all `onSend` hooks run for hits too, and their headers are
+ * not stored. If the cache fails, the handler runs.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: no cache, or a wrong option.
  */
 export function routeCache<R extends AnyFastifyRequest = FastifyRequestLike>(

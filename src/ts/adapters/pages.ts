@@ -96,6 +96,13 @@ const DIRECTIVE = /([^\s,=]+)\s*(?:=\s*("(?:[^"\\]|\\.)*"?|[^,]*))?/g;
 const FIELD_NAME = /^[a-z\d!#$%&'*+.^_`|~-]+$/;
 const FIELD_VALUE = /^[\t -~\x80-\xff]*$/;
 
+/** The cookies of Google, Meta, Matomo, Hotjar and Microsoft. They decide only on a warning. */
+const ANALYTICS_COOKIE =
+  /(?:^|;)\s*_(?:(?:ga|gid|gat|gcl|fbp|fbc|pk|clck|clsk)[=_]|hj[A-Z]|uet[sv]id=|_utm)/;
+
+/** How many parameters of a query Express reads. Empty ones count. */
+const PARAMETERS_MAX = 1_000;
+
 /** Fields of a request that only its handler can obey. */
 const FOR_HANDLER = ['range', 'upgrade', 'if-match', 'if-unmodified-since', 'transfer-encoding'];
 
@@ -120,6 +127,26 @@ export function isCacheable({ method, scheme, host, headers }: PageRequest): boo
     (headers['content-length'] ?? '0') === '0' &&
     headers['accept']?.includes('text/event-stream') !== true
   );
+}
+
+/**
+ * Whether parsers may disagree on the query of a target. `varyBy` could then leave a parameter out
+ * of the key that changes how the framework reads the others, as in `?utm_a=#&page=2`.
+ */
+export function hasAmbiguousQuery(target: string): boolean {
+  // A `#` ends the query. With whitespace, Express takes another parser for the whole target.
+  if (/[#\s]/.test(target)) {
+    return true;
+  }
+  const queryAt = target.indexOf('?');
+  if (queryAt === -1) {
+    return false;
+  }
+  // Fastify 4 begins the query at a `;` in the path, and Hono 4.6 also at a second `?`.
+  const hasOtherStart =
+    target.lastIndexOf(';', queryAt) !== -1 || target.includes('?', queryAt + 1);
+  const mayBeCut = target.length - queryAt > PARAMETERS_MAX;
+  return hasOtherStart || (mayBeCut && target.slice(queryAt).split('&').length > PARAMETERS_MAX);
 }
 
 const rawHostOf = (headers: RequestFields): unknown => headers['host'] ?? headers[':authority'];
@@ -222,22 +249,32 @@ export function termsOf(
   return isUseful ? { age, ttl, whileRevalidate, ifError, isForGuests } : undefined;
 }
 
-/** Warns if nothing but cookies keeps a response from being stored for the option `ttl`. */
+/**
+ * Warns if nothing but cookies keeps a response from being stored for the option `ttl`. That is as
+ * it should be for a visitor with the app's own cookies, so only analytics cookies count.
+ */
 export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | undefined): void {
-  const setsCookie = sent.headers.cookies.length > 0;
-  const isCandidate = routeTtl !== undefined && sent.headers.get('cache-control') === null;
-  if (!isCandidate || visitor.identity === 'known') {
+  const { identity } = visitor;
+  if (
+    routeTtl === undefined ||
+    identity === 'known' ||
+    sent.headers.get('cache-control') !== null
+  ) {
+    return;
+  }
+  if (identity === 'cookie' && !ANALYTICS_COOKIE.test(String(visitor.headers['cookie']))) {
     return;
   }
   const head = { ...sent, headers: Object.assign(FieldMap.of(sent.headers), { cookies: [] }) };
   const terms = termsOf({ ...visitor, identity: 'anonymous' }, head, routeTtl);
   if (terms?.isForGuests === true && !hasNonce({ ...head, before: head.headers }, head)) {
     warnOnce(
-      setsCookie
-        ? 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
-            'that sets a cookie on every response, such as a session or a CSRF token'
-        : 'routeCache has not stored a response, because its request has a Cookie, and ttl ' +
-            'applies only to anonymous requests. Pass isAnonymous to say who is anonymous',
+      identity === 'cookie'
+        ? 'routeCache has not stored a response, because its request has a Cookie with analytics ' +
+            "cookies. Remove all but your app's own cookies in the first middleware; see the " +
+            'guide, docs/guides/routes.md#keep-only-your-own-cookies'
+        : 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
+            'that sets a cookie on every response, such as a session or a CSRF token',
     );
   }
 }

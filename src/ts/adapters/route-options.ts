@@ -7,27 +7,41 @@ import { readTags } from '../base/lifetime.js';
 import { checkFunction, checkNames } from '../base/options.js';
 import { isError } from '../base/platform.js';
 import type { Duration } from '../base/types.js';
-import { keyOf, type PageRequest, type RequestFields, type Visitor } from './pages.js';
+import {
+  hasAmbiguousQuery,
+  keyOf,
+  type PageRequest,
+  type RequestFields,
+  type Visitor,
+} from './pages.js';
 
 /** Options of `routeCache`. `R` is the framework's request, or the context of Hono. */
 export interface RouteCacheOptions<R> {
   /** The tags of a request's response. The handler can add more in the header `Cache-Tag`. */
   tags?: readonly string[] | ((request: R) => readonly string[]);
   /**
-   * The lifetime of a 200 without `Cache-Control` and `Expires`. Such a response is cached only for
-   * anonymous requests. @defaultValue it is not stored
+   * The lifetime of a 200 without `Cache-Control` and `Expires`. Such a response is shared among
+   * anonymous requests: those without `Cookie` and `Authorization`, unless `isAnonymous` is set.
+   * @defaultValue it is not stored
    */
   ttl?: Duration;
   /**
-   * Whether a request is anonymous, so that its cookies do not matter for `ttl`. Unless it returns
-   * `true`, the request bypasses the cache. It is called again before a response is stored. A
-   * request with `Authorization` is never anonymous.
+   * Says which requests are anonymous. **It replaces the cookie rule:** if it returns `true`, the
+   * response is shared whatever cookies the request has, including a session or a cart that the
+   * function does not check. Prefer to remove all cookies but your own in the first middleware.
+   *
+   * Unless it returns `true`, the request bypasses the cache. It is called again before a response
+   * is stored, but cannot notice a session that only the handler reads. A request with
+   * `Authorization` is never anonymous.
    * @defaultValue requests without `Cookie` are anonymous, and the others do not bypass the cache
    */
   isAnonymous?: (request: R) => boolean;
   /**
    * Returns a string that replaces the query in the cache key. The scheme, the host, the path and
    * `Vary` still apply. The handler must not use what the string leaves out.
+   *
+   * A request bypasses the cache if parsers may disagree on its query: if its URL has a `#`,
+   * whitespace, a second `?`, a `;` before the `?`, or more than 1,000 parameters.
    * @defaultValue the query
    */
   varyBy?: (request: R) => string;
@@ -129,7 +143,10 @@ export function visitOf(request: PageRequest, rules: Rules, depth: number): Visi
   if (!accepts(rules)) {
     return undefined;
   }
-  const { method, headers } = request;
+  const { method, headers, target, outerTarget = '' } = request;
+  if (rules.varyBy !== undefined && (hasAmbiguousQuery(target) || hasAmbiguousQuery(outerTarget))) {
+    return undefined;
+  }
   const { borrowed } = rules;
   const isPrivate = /private|no-store/i.test(request.controlSoFar());
   const isKnown = isPrivate || headers['authorization'] !== undefined || !borrowed.every(accepts);
