@@ -1,13 +1,12 @@
 /** A Hono app answers alike with and without the response cache, between its usual middleware. */
-import { once } from 'node:events';
 import test from 'node:test';
 
 import { load } from './lib/apps.mjs';
 import { compare, FILLER, KEEP, PUBLIC, ROOT, SECRET } from './lib/comparison.mjs';
+import { serveHono } from './lib/hono-server.mjs';
 
 const { responseCache } = await load('tidecache/hono');
 const { Hono } = await load('hono');
-const { serve } = await load('@hono/node-server');
 const { serveStatic } = await load('@hono/node-server/serve-static');
 const { CookieStore, MemoryStore, sessionMiddleware } = await load('hono-sessions');
 const { bodyLimit } = await load('hono/body-limit');
@@ -160,9 +159,7 @@ async function start(order, cache) {
   const inner = new Hono();
   [addOthers, addPersonal].forEach((add) => add(inner));
   app.route('/', inner);
-  const server = serve({ fetch: app.fetch, hostname: '127.0.0.1', port: 0 });
-  await once(server, 'listening');
-  return server;
+  return serveHono(app);
 }
 
 function mayDiffer(order, isHit) {

@@ -17,6 +17,8 @@ import { createRequire } from 'node:module';
 import { pipeline, Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 
+import { chosenFrameworks, serveHono } from './hono-server.mjs';
+
 /** Loads a package of the project. */
 export const need = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const needModule = (name) => import(pathToFileURL(need.resolve(name)).href);
@@ -176,7 +178,7 @@ async function startHono(given) {
     const sent = isStream(body) ? Readable.toWeb(Readable.from(body, { objectMode: false })) : body;
     return context.body(sent, status, { 'content-type': 'text/html', ...fields });
   });
-  return listening(need('@hono/node-server').serve({ fetch: app.fetch, hostname: HOST, port: 0 }));
+  return listening(await serveHono(app));
 }
 
 async function useFastifyStack(app) {
@@ -218,11 +220,11 @@ async function startFastify(given) {
 }
 
 /** The functions `start`, by framework. */
-export const ROUTE_APPS = {
+export const ROUTE_APPS = chosenFrameworks({
   'Express 5': (given) => startExpress('express', given),
   'Express 4': (given) => startExpress('express4', given),
   NestJS: startNest,
   'node:http': startNode,
   Hono: startHono,
   Fastify: startFastify,
-};
+});

@@ -10,6 +10,7 @@
 import { once } from 'node:events';
 
 import './apps.mjs';
+import { chosenFrameworks, serveHono } from './hono-server.mjs';
 import { HONO, need } from './route-apps.mjs';
 import { ask } from './route-client.mjs';
 
@@ -54,7 +55,7 @@ function startExpress(t, steps, handler, hasEtags = false) {
   return listening(t, app.listen(0, HOST));
 }
 
-function startHono(t, steps, handler, hasEtags) {
+async function startHono(t, steps, handler, hasEtags) {
   const viewOf = (context) =>
     (context.view ??= {
       url: context.req.url.replace(/^http:\/\/[^/]*/, ''),
@@ -72,7 +73,7 @@ function startHono(t, steps, handler, hasEtags) {
     const { status = 200, fields, body = null } = await handler(viewOf(context));
     return context.body(body, status, { 'content-type': 'text/html', ...fields });
   });
-  return listening(t, need('@hono/node-server').serve({ ...app, hostname: HOST, port: 0 }));
+  return listening(t, await serveHono(app));
 }
 
 async function startFastify(t, steps, handler, hasEtags) {
@@ -116,4 +117,8 @@ export async function keysOf(cache) {
 }
 
 /** The functions that start an app, by framework. */
-export const CHAINS = { Express: startExpress, Hono: startHono, Fastify: startFastify };
+export const CHAINS = chosenFrameworks({
+  Express: startExpress,
+  Hono: startHono,
+  Fastify: startFastify,
+});
