@@ -22,9 +22,10 @@ await writeFile(path.join(database, '7'), '4.99');
 const shops = [0, 1].map(() => fork(new URL('shop.mjs', import.meta.url), [url, database]));
 const ports = await Promise.all(shops.map(async (shop) => (await once(shop, 'message'))[0]));
 
-/** Asks one process, with the `Host` that a load balancer would pass on. */
+/** Asks one process, with an analytics cookie and the `Host` that a load balancer passes on. */
 async function ask(port, method = 'GET', query = '') {
-  const to = { host: '127.0.0.1', port, method, headers: { host: 'shop.example' } };
+  const headers = { host: 'shop.example', cookie: `_ga=${Math.random()}` };
+  const to = { host: '127.0.0.1', port, method, headers };
   const [response] = await once(get({ ...to, path: `/products/7${query}` }), 'response');
   return { isHit: 'cache-status' in response.headers, body: await text(response) };
 }

@@ -7,14 +7,16 @@ import { DistributedCache } from 'tidecache/cluster';
 import { routeCache } from 'tidecache/express';
 import { WebSocket } from 'ws';
 
+import { filterCookies } from './cookies.mjs';
+
 const [node, database] = process.argv.slice(2);
 const cache = new DistributedCache({ nodes: [node], WebSocket, timeout: '1m' });
-const [rows, pages] = ['rows', 'pages'].map((name) => cache.namespace(name));
+const rows = cache.namespace('rows');
 await cache.connect();
 
 const idOf = (request) => /^\/products\/(\d+)/.exec(request.url)?.[1];
 const tags = (request) => [`product:${idOf(request)}`];
-const cached = routeCache(pages, { tags, ttl: '5m' });
+const cached = routeCache(cache.namespace('products'), { tags, ttl: '5m' });
 
 async function show(request, response) {
   const id = idOf(request);
@@ -31,6 +33,7 @@ async function change(request, response) {
 }
 
 const server = createServer((request, response) => {
+  filterCookies(request); // first, so that neither the shop nor the cache sees other cookies
   const fail = (error) => {
     console.error(error);
     response.writeHead(500).end();

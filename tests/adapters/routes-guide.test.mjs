@@ -1,71 +1,165 @@
-/** What docs/guides/routes.md promises: its examples, its table, and what following it saves. */
+/**
+ * The examples, recipes and warnings of docs/guides/routes.md and of the pages it refers to.
+ * routes-cookies.test.mjs has its first middleware, and routes-careless.test.mjs whole shops.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import path from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 
 import { until } from '../lib/wait.mjs';
-import { exampleModules } from '../package/lib/manual.mjs';
-import { inRoot, write } from '../package/lib/project.mjs';
-import { load, project } from './lib/apps.mjs';
-import { need } from './lib/route-apps.mjs';
-import { CHAINS } from './lib/route-chains.mjs';
+import { inRoot } from '../package/lib/project.mjs';
+import { load } from './lib/apps.mjs';
+import { HONO, need } from './lib/route-apps.mjs';
 import { ask, gate, open } from './lib/route-client.mjs';
+import { appBlock, blockWith, fragmentWith, imported, LISTEN, setUp } from './lib/route-guide.mjs';
 
 const { TTLCache } = need('tidecache');
+const { routeCache: expressCache } = need('tidecache/express');
 
-const guide = await readFile(inRoot('docs/guides/routes.md'), 'utf8');
-const examples = await exampleModules('guides/routes.md');
-const userOf = (cookie) => /user=(\w+)/.exec(cookie)?.[1];
-
-async function imported(name, code) {
-  await write(project, { [`guide/${name}.mjs`]: code });
-  return import(pathToFileURL(path.join(project, `guide/${name}.mjs`)).href);
+async function started(t, framework, app) {
+  const server = await LISTEN[framework](app);
+  t.after(server.stop);
+  return server;
 }
 
-/** Starts the example that needs this. `server` is an expression for its server. */
-async function started(t, needed, server) {
-  const { line, code } = examples.find(({ reason }) => reason === `needs ${needed}`);
-  const exported = `export { app, cache };\nexport const server = ${server};`;
-  const example = await imported(line, `${code}\n${exported}\n`);
-  t.after(() => example.server.close().closeAllConnections());
-  await until('the server listens', () => example.server.listening);
-  return { ...example, at: example.server.address() };
+/** Sends a request for each of these headers in turn, and resolves with what they have got. */
+async function answers(server, url, ...all) {
+  const got = [];
+  for (const headers of all) {
+    const { status, body, isHit } = await ask(server, url, headers);
+    got.push(`${status === 200 ? body : status}${isHit ? ' (hit)' : ''}`);
+  }
+  return got;
 }
 
-const SERVERS = {
-  express: `app.listen(0, '127.0.0.1')`,
-  hono: `(await import('@hono/node-server')).createAdaptorServer(app).listen(0, '127.0.0.1')`,
-  fastify: `(await app.listen({ host: '127.0.0.1', port: 0 }), app.server)`,
-};
+const userOf = ({ cookie }) => /connect\.sid=(\w+)/.exec(cookie)?.[1];
+const as = (user) => ({ cookie: `_ga=1; connect.sid=${user}` });
+const STRANGER = { cookie: '_ga=2' };
 
-await imported(
-  'users',
-  `export const findUser = async (text) => /user=ada/.test(text) ? { name: 'Ada' } : undefined;`,
-);
+function requireApiKey(request, response, next) {
+  if (request.get('x-api-key') === undefined) response.sendStatus(401);
+  else next();
+}
 
-for (const [name, server] of Object.entries(SERVERS)) {
-  test(`isAnonymous: the example for ${name} caches only for anonymous visitors`, async (t) => {
-    const { at } = await started(t, `${name} and your authentication`, server);
-    const seen = [];
-    for (const cookie of ['user=ada', '_ga=1', '_ga=2', '_ga=2; user=ada']) {
-      const { body, isHit } = await ask(at, '/', { cookie });
-      seen.push(`${body}${isHit ? ' (hit)' : ''}`);
-    }
-    assert.deepEqual(seen, [
-      'Hello, Ada',
-      'Hello, stranger',
-      'Hello, stranger (hit)',
-      'Hello, Ada',
-    ]);
+for (const framework of Object.keys(LISTEN)) {
+  test(`the example for ${framework} caches anonymous responses under their tag`, async (t) => {
+    const { app, cache } = await imported(`${appBlock(framework)}export { app, cache };\n`);
+    const server = await started(t, framework, app);
+    const got = await answers(server, '/products/7', STRANGER, {}, as('ada'), STRANGER);
+    assert.deepEqual(got, ['{"id":"7"}', '{"id":"7"} (hit)', '{"id":"7"}', '{"id":"7"} (hit)']);
+    await cache.invalidateTags('product:7');
+    assert.deepEqual(await answers(server, '/products/7', {}), ['{"id":"7"}']);
   });
 }
 
+test('the recipe for API keys keeps the responses of partners and of users apart', async (t) => {
+  const { app, cache } = await setUp('express');
+  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'usageOf'];
+  const addRoute = await fragmentWith("'/usage'", names);
+  let user;
+  const signIn = (request, response, next) => {
+    user = userOf(request.headers);
+    if (user === undefined) requireApiKey(request, response, next);
+    else next();
+  };
+  const usageOf = (key) => key ?? user;
+  addRoute({ app, cache, routeCache: expressCache, requireApiKey: signIn, usageOf });
+  const [one, two] = ['one', 'two'].map((key) => ({ 'x-api-key': key }));
+  const server = await started(t, 'express', app);
+  assert.deepEqual(
+    await answers(server, '/usage', as('ada'), one, as('bob'), two, STRANGER, one, two),
+    ['"ada"', '"one"', '"bob"', '"two"', '401', '"one" (hit)', '"two" (hit)'],
+  );
+});
+
+test("a handler that looks up the session itself stores no user's response", async (t) => {
+  const { app, cached } = await setUp('express');
+  app.get('/api/me', cached('me'), async (request, response) => {
+    response.send((await Promise.resolve(userOf(request.headers))) ?? 'nobody');
+  });
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/api/me', as('ada'), STRANGER, as('bob'), STRANGER);
+  assert.deepEqual(got, ['ada', 'nobody', 'bob', 'nobody (hit)']);
+});
+
+test('a cart that a separate request loads stays with its guest', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.use(need('express-session')({ secret: 'tides', resave: false, saveUninitialized: false }));
+  app.post('/cart/:item', (request, response) => {
+    request.session.cart = [request.params.item];
+    response.end();
+  });
+  app.get('/cart', cached('cart'), (request, response) => {
+    response.json(request.session.cart ?? []);
+  });
+  const server = await started(t, 'express', app);
+  const buy = async (item) => {
+    const { fields } = await ask(server, `/cart/${item}`, {}, 'POST');
+    return { cookie: fields['set-cookie'][0].split(';')[0] };
+  };
+  const got = await answers(server, '/cart', await buy('assam'), await buy('sencha'), {}, STRANGER);
+  assert.deepEqual(got, ['["assam"]', '["sencha"]', '[]', '[] (hit)']);
+});
+
+test('a deployment that adds a cache for all routes reads no protected response', async (t) => {
+  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'sendPrices'];
+  const addRoute = await fragmentWith("'/partners/prices'", names);
+  const sendPrices = (_, response) => response.send('prices');
+  const cache = new TTLCache();
+  const deploy = async (namespaces) => {
+    const { app } = await setUp('express');
+    for (const name of namespaces) app.use(expressCache(cache.namespace(name), { ttl: '5m' }));
+    addRoute({ app, cache, routeCache: expressCache, requireApiKey, sendPrices });
+    const key = { 'x-api-key': 'one' };
+    return answers(await started(t, 'express', app), '/partners/prices', {}, key, key, {});
+  };
+  assert.deepEqual(await deploy([]), ['401', 'prices', 'prices (hit)', '401']);
+  assert.deepEqual(await deploy(['all']), ['401', 'prices', 'prices (hit)', '401']);
+  // This is why the guide forbids it.
+  assert.equal((await deploy(['partner-prices']))[0], 'prices (hit)');
+});
+
+test('sendFile with maxAge shares the response to a signed-in user', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.get('/file', cached('file'), (_, response) => {
+    response.sendFile(fileURLToPath(import.meta.url), { maxAge: '1h', dotfiles: 'allow' });
+  });
+  const server = await started(t, 'express', app);
+  await ask(server, '/file', as('ada'));
+  await until('a stranger has a hit', async () => (await ask(server, '/file', STRANGER)).isHit);
+});
+
+test('isAnonymous: the recipe bypasses the cache for API keys, and for cookies', async (t) => {
+  const { isAnonymous } = await imported(blockWith('const isAnonymous', 'details'));
+  const { app, cache } = await setUp('express');
+  app.get('/', expressCache(cache, { ttl: '5m', isAnonymous }), ({ headers }, response) => {
+    response.send(headers['x-api-key'] ?? userOf(headers) ?? 'nobody');
+  });
+  const key = { 'x-api-key': 'one' };
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/', as('ada'), key, STRANGER, as('bob'), key, STRANGER);
+  assert.deepEqual(got, ['ada', 'one', 'nobody', 'bob', 'one', 'nobody (hit)']);
+});
+
+test('a cache of Express does not notice one in a Hono app below it', async (t) => {
+  const { app, cached } = await setUp('express');
+  const inner = new (need(HONO).Hono)();
+  const check = (context, next) =>
+    context.req.header('x-api-key') ? next() : context.text('', 401);
+  const innerCache = need('tidecache/hono').routeCache(new TTLCache(), { ttl: '5m' });
+  inner.get('/', check, innerCache, (context) => context.text('prices'));
+  app.use(cached('all'), need('@hono/node-server').getRequestListener(inner.fetch));
+  const got = await answers(await started(t, 'express', app), '/', { 'x-api-key': 'one' }, {});
+  assert.deepEqual(got, ['prices', 'prices (hit)']);
+});
+
 test('routeCache: the recipe for Koa has hits, and stores no error or broken stream', async (t) => {
-  const { app, at, cache } = await started(t, 'koa', SERVERS.express);
+  const code = blockWith("from 'koa'", 'details');
+  const { app, cache } = await imported(`${code}app.use(cached);\nexport { app, cache };\n`);
+  const at = await started(t, 'express', app);
   const [errors, end, breaks] = [[], gate(), gate()];
   let runs = 0;
   const chunks = async function* (isBroken) {
@@ -86,6 +180,7 @@ test('routeCache: the recipe for Koa has hits, and stores no error or broken str
   await until('the requests have joined', () => cache.getStats().coalesced === 2);
   end.open();
   for (const answer of [...burst, ask(at, '/')]) assert.equal((await answer).body, '{"run":1}');
+  assert.equal((await ask(at, '/', { cookie: '_ga=1' })).body, '{"run":1}');
   await cache.invalidateTags('products');
   assert.equal((await ask(at, '/')).body, '{"run":2}');
   assert.deepEqual(
@@ -132,6 +227,7 @@ const PROBES = {
 };
 
 test('routeCache and responseCache differ as the table says', async () => {
+  const manual = await readFile(inRoot('docs/adapters.md'), 'utf8');
   const { Hono } = await load('hono');
   const { createCache } = await load('tidecache/http');
   const { responseCache, routeCache } = await load('tidecache/hono');
@@ -155,54 +251,5 @@ test('routeCache and responseCache differ as the table says', async () => {
       `| ${title} | ${results.map((it) => ({ true: 'yes', false: 'no' })[it]).join(' | ')} |`,
     );
   }
-  assert.deepEqual(rows, guide.match(/^\|.*\| (yes|no) \|$/gm));
+  assert.deepEqual(rows, manual.match(/^\|.*\| (yes|no) \|$/gm));
 });
-
-const [QUERY_OF] = /^const TRACKING[^]*?^};$/m.exec(guide);
-const { queryOf } = await imported('query', `${QUERY_OF}\nexport { queryOf };\n`);
-const SEED = Number(process.env.SEED ?? 1);
-
-/** A browser views five of twenty URLs, and keeps their ETags. Resolves with its requests. */
-async function browse(server, number, random) {
-  const user = number % 10 === 0 ? `user${number}` : undefined;
-  const cookie = `_ga=GA1.${number}; session=${number}${user ? `; user=${user}` : ''}`;
-  const kept = new Map();
-  for (let view = 0; view < 5; view++) {
-    // Browsers return to pages.
-    const page = view === 4 ? [...kept.keys()][0].split('?')[0] : `/${Math.floor(random() * 20)}`;
-    const url = random() < 0.3 ? `${page}?utm_source=ad&gclid=${number}.${view}` : page;
-    const validator = kept.has(url) && { 'if-none-match': kept.get(url).fields.etag };
-    const answer = await ask(server, url, { cookie, ...validator });
-    if (answer.status !== 304) kept.set(url, answer);
-    assert.equal(kept.get(url).body, `${page} for ${user}`);
-    assert.ok(!(user && answer.isHit));
-  }
-  return user ? 0 : 5;
-}
-
-for (const [name, start] of Object.entries(CHAINS)) {
-  test(`${name}: following the guide saves 95 % of the anonymous runs, SEED=${SEED}`, async (t) => {
-    let [state, runs, requests] = [SEED, 0, 0];
-    const random = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
-    const steps = [
-      (request) => void (request.user = userOf(request.headers.cookie)),
-      {
-        cache: new TTLCache({ maxWeight: 100_000_000, weigh: (bytes) => bytes.length }),
-        ttl: '5m',
-        isAnonymous: (request) => !request.user,
-        varyBy: (request) => queryOf(request.url),
-      },
-    ];
-    const handler = ({ url, user }) => {
-      if (!user) runs++;
-      return { body: `${url.split('?')[0]} for ${user}` };
-    };
-    const server = await start(t, steps, handler, true);
-    for (let first = 0; first < 200; first += 10) {
-      const group = Array.from({ length: 10 }, (_, at) => browse(server, first + at, random));
-      for (const count of await Promise.all(group)) requests += count;
-    }
-    // One run for each URL is 2.2 % of the anonymous requests.
-    assert.deepEqual([requests, runs], [900, 20]);
-  });
-}

@@ -2,21 +2,19 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import path from 'node:path';
 import { after, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
 
 import { PATIENCE } from '../engines/lib/gateway.mjs';
 import { LIBRARIES } from '../engines/lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { Native } from '../node/lib/native.mjs';
-import { exampleModules } from '../package/lib/manual.mjs';
-import { run, write } from '../package/lib/project.mjs';
-import { project } from './lib/apps.mjs';
+import { run } from '../package/lib/project.mjs';
+import './lib/apps.mjs';
 import { need } from './lib/route-apps.mjs';
 import { CHAINS } from './lib/route-chains.mjs';
 import { ask, gate, open } from './lib/route-client.mjs';
+import { appBlock, blockWith, imported, LISTEN, replaced } from './lib/route-guide.mjs';
 
 const FRAMEWORKS = ['Express 5', 'Hono', 'Fastify'];
 /** Longer than the `maxTtl` of nodes. */
@@ -192,29 +190,24 @@ test('the example shares its pages, and a write removes them', async () => {
   ]);
 });
 
-/** By what an example of the guide needs: an expression for the server of its app. */
-const SERVERS = {
-  'needs express': `app.listen(0, '127.0.0.1')`,
-  'needs hono': `(await import('@hono/node-server'))
-    .createAdaptorServer(app).listen(0, '127.0.0.1')`,
-  'needs fastify': `(await app.listen({ host: '127.0.0.1', port: 0 }), app.server)`,
-  'needs a Redis server': `app.listen(0, '127.0.0.1')
-    .on('close', () => cache.close().then(() => client.destroy()))`,
+/** By page of the manual: an app on Redis that has the route `/products/:id`. */
+const APPS_ON_REDIS = {
+  guide: replaced(appBlock('express'), /^const cache = .*$/m, blockWith('redisEngine')),
+  details: blockWith('redisEngine', 'details'),
 };
 
-for (const { reason, line, code } of await exampleModules('guides/routes.md')) {
-  // routes-guide.test.mjs has the others.
-  if (/koa|authentication/.test(reason)) continue;
-  test(`the example of the guide that ${reason} caches a page under its tag`, async (t) => {
-    const file = `routes-${line}.mjs`;
-    const exported = `export { cache };\nexport const server = ${SERVERS[reason]};`;
+for (const [page, code] of Object.entries(APPS_ON_REDIS)) {
+  test(`the example for Redis in the ${page} caches a response under its tag`, async (t) => {
     process.env.REDIS_URL = `redis://127.0.0.1:${redis.port}`;
-    await write(project, { [file]: `${code}\n${exported}\n` });
-    const { cache, server } = await import(pathToFileURL(path.join(project, file)).href);
-    t.after(() => server.close().closeAllConnections());
-    await until('the server listens', () => server.listening);
-    const isHit = async () => (await ask(server.address(), '/products/7')).isHit;
-    await until('the page is a hit', isHit);
+    const { app, cache, client } = await imported(`${code}export { app, cache, client };\n`);
+    const server = await LISTEN.express(app);
+    t.after(async () => {
+      server.stop();
+      await cache.close();
+      client.destroy();
+    });
+    const isHit = async () => (await ask(server, '/products/7', { cookie: '_ga=1' })).isHit;
+    await until('the response is a hit', isHit);
     await cache.invalidateTags('product:7');
     assert.equal(await isHit(), false);
   });

@@ -1,0 +1,28 @@
+/** Removes all cookies except the shop's own, as docs/guides/routes.md describes. */
+
+// A name also covers longer ones, such as cart.sig, cart.0 and __Secure-cart.
+const OWN = ['session', 'cart'];
+
+export function ownCookies(header = '') {
+  const isOwn = (cookie) =>
+    OWN.some((name) =>
+      ['', '__Secure-', '__Host-'].some((prefix) => cookie.startsWith(prefix + name)),
+    );
+  return header
+    .split(';')
+    .map((cookie) => cookie.trim())
+    .filter(isOwn)
+    .join('; ');
+}
+
+// Node's request has the cookies twice, and some libraries read rawHeaders.
+export function filterCookies({ headers, rawHeaders }) {
+  headers.cookie = ownCookies(headers.cookie);
+  if (headers.cookie === '') delete headers.cookie;
+  let rest = headers.cookie ?? '';
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    if (rawHeaders[at].toLowerCase() !== 'cookie') continue;
+    rawHeaders[at + 1] = rest;
+    rest = '';
+  }
+}

@@ -1,0 +1,113 @@
+/** The code blocks of docs/guides/routes.md, as modules that tests put their own routes on. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+
+import { examplesOf } from '../../package/lib/examples.mjs';
+import { inRoot, write } from '../../package/lib/project.mjs';
+import { project } from './apps.mjs';
+import { HONO, need } from './route-apps.mjs';
+
+const HOST = '127.0.0.1';
+const PAGES = { guide: 'docs/guides/routes.md', details: 'docs/details/adapters.md' };
+/** From the first middleware to the comment that says where the app's own goes. */
+const FIRST_MIDDLEWARE = /^app\.(use|addHook)\([^]*?^\/\/ Sessions and all other .*$/m;
+
+const blocks = {};
+for (const [page, file] of Object.entries(PAGES)) {
+  blocks[page] = examplesOf(await readFile(inRoot(file), 'utf8')).map(({ code }) => code);
+}
+
+/** Returns the one code block of the guide, or of `'details'`, that has these words. */
+export function blockWith(words, page = 'guide') {
+  const found = blocks[page].filter((code) => code.includes(words));
+  assert.equal(found.length, 1, `blocks of the ${page} with ${words}`);
+  return found[0];
+}
+
+/** Like `replace`, but fails if the guide no longer has that text. */
+export function replaced(code, pattern, replacement) {
+  const result = code.replace(pattern, replacement);
+  assert.notEqual(result, code, `the guide has no ${pattern}`);
+  return result;
+}
+
+/** The guide's file cookies.mjs. */
+export const COOKIES = blockWith('// cookies.mjs');
+
+let folders = 0;
+
+/** Writes `code` and a cookies.mjs into a new folder, and returns the path of the first. */
+export async function written(code, cookies = COOKIES) {
+  const folder = path.join(project, 'guide', String(++folders));
+  const app = code.replace("from 'hono'", `from '${HONO}'`);
+  await write(folder, { 'app.mjs': app, 'cookies.mjs': cookies });
+  return path.join(folder, 'app.mjs');
+}
+
+/** Runs `code` as a new module, and resolves with its exports. */
+export async function imported(code, cookies) {
+  return import(pathToFileURL(await written(code, cookies)).href);
+}
+
+/** Returns the block that sets up `'express'`, `'hono'` or `'fastify'`. */
+export const appBlock = (framework) => blockWith(`from 'tidecache/${framework}'`);
+
+/**
+ * Runs a framework's block without its route, and with the block for tracking parameters. Resolves
+ * with `{ app, cache, cached }`, and `client` on Redis. `cached(name)` returns the guide's
+ * `routeCache` with that namespace.
+ *
+ * `changes` may have `missing`, a name to remove from the list of cookies; `hasNoFilter`, to leave
+ * the first middleware out; and `isOnRedis`, to use the cache of the block for Redis.
+ */
+export function setUp(framework, changes = {}) {
+  let code = replaced(appBlock(framework), /^app\.get\(.*$/m, '');
+  code = replaced(code, 'const cached = ', 'const cached = (name) => ');
+  code = replaced(code, "namespace('products')", 'namespace(name)');
+  code = replaced(code, "ttl: '5m'", '...options');
+  const tracking = blockWith('const TRACKING');
+  code += framework === 'hono' ? replaced(tracking, 'request.url', 'request.req.url') : tracking;
+  if (changes.hasNoFilter) {
+    code = replaced(code, FIRST_MIDDLEWARE, '');
+  }
+  if (changes.isOnRedis) {
+    code = replaced(code, /^const cache = .*$/m, `${blockWith('redisEngine')}export { client };`);
+  }
+  const listed = new RegExp(`(?<=const OWN = .*)'${changes.missing}'(, )?`);
+  const cookies = changes.missing === undefined ? COOKIES : replaced(COOKIES, listed, '');
+  return imported(`${code}\nexport { app, cache, cached };\n`, cookies);
+}
+
+/** Returns a function that runs a block without imports, given the values of its free names. */
+export async function fragmentWith(words, names) {
+  const code = blockWith(words);
+  return (await imported(`export const run = ({ ${names.join(', ')} }) => {\n${code}};\n`)).run;
+}
+
+/** Resolves with the address of a server that listens, and a function `stop`. */
+export async function listening(server) {
+  if (!server.listening) await once(server, 'listening');
+  // A connection that the server ends when the next request is on its way would be a failure.
+  server.keepAliveTimeout = 0;
+  const stop = () => {
+    server.close();
+    server.closeAllConnections?.();
+  };
+  return { port: server.address().port, stop };
+}
+
+/** By framework: starts an app's server, and resolves as {@link listening} does. */
+export const LISTEN = {
+  express: (app) => listening(app.listen(0, HOST)),
+  hono: (app, options) => {
+    const { serve } = need('@hono/node-server');
+    return listening(serve({ fetch: app.fetch, hostname: HOST, port: 0, ...options }));
+  },
+  fastify: async (app) => {
+    await app.listen({ host: HOST, port: 0 });
+    return listening(app.server);
+  },
+};
