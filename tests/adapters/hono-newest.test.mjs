@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { longer } from '../js/lib/random.mjs';
 import { run } from '../package/lib/project.mjs';
 import { NODES } from '../package/lib/runtimes.mjs';
 
@@ -12,5 +13,19 @@ for (const name of ['hono', 'hono-middleware', 'sharing', 'routes-edges']) {
     const words = ['--test-reporter=tap', `tests/adapters/${name}.test.mjs`];
     const printed = await run(program, words);
     assert.match(printed, /^# pass [1-9]\d*\n# fail 0$/m);
+  });
+}
+
+/** The tests of the guide for cached routes, by file. */
+const OF_THE_GUIDE = {
+  'routes-careless': longer('^hono in memory: with the guide', '^hono in memory'),
+  ...longer({}, { 'routes-cookies': '^hono: (no view|.*stand-in|.*throws)' }),
+};
+
+for (const [name, pattern] of Object.entries(OF_THE_GUIDE)) {
+  test(`Hono's part of ${name}.test.mjs passes in Node ${version}`, async () => {
+    const file = `tests/adapters/${name}.test.mjs`;
+    const words = ['--test-reporter=tap', `--test-name-pattern=${pattern}`, file];
+    assert.match(await run(program, words), /^# pass [1-9]\d*\n# fail 0$/m);
   });
 }
