@@ -58,6 +58,13 @@ const SOAKS: &[Soak] = &[
             "tests/released/data/writes.test.mjs",
         ],
     },
+    // Walks over real tabs that share a cache, in Chromium and Firefox.
+    Soak {
+        what: "tabs",
+        length: ("--seeds", "10"),
+        has_package: true,
+        files: &["tests/browser/walk.test.mjs"],
+    },
     // Makes random calls with tags and stale values on every backend of a distributed cache.
     Soak {
         what: "shared",
