@@ -8,8 +8,9 @@
 
 import { FieldMap, type NodeFields } from './field-map.js';
 import type { Head } from './own-fields.js';
-import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
+import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, type Page, type PageRequest } from './pages.js';
+import { Run } from './run.js';
 
 export type { RouteCacheOptions, RouteStore };
 

@@ -23,8 +23,9 @@ import {
 } from './fastify.js';
 import { FieldMap, type NodeFields } from './field-map.js';
 import type { HandlerResponse, Head } from './own-fields.js';
-import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
+import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, type Page } from './pages.js';
+import { Run } from './run.js';
 
 /** The hooks that Fastify runs for a route. */
 interface RouteHooks {

@@ -12,8 +12,9 @@ import {
   type HonoContext,
 } from './hono.js';
 import type { HandlerResponse, Head } from './own-fields.js';
-import { PageCache, Run, type RouteCacheOptions, type RouteStore } from './page-cache.js';
+import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, isEventStream, VALIDATORS, type Page, type PageRequest } from './pages.js';
+import { Run } from './run.js';
 
 /** What the options' functions may read of a context, unless their parameter has another type. */
 export interface HonoRouteContext extends HonoContext {

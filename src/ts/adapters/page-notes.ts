@@ -1,4 +1,10 @@
-/** What one `routeCache` remembers about the last responses for its keys, in this process. */
+/**
+ * What one `routeCache` remembers about the last responses for its keys, in this process.
+ *
+ * - After a response that was not stored, requests start and join no load for its key, so that
+ *   nobody waits in vain. They only read, and watch for a response that is storable.
+ * - A 304 has no body to store. So the next load is a *refill*, which runs without validators.
+ */
 
 import { hasCredentials } from './pages.js';
 import type { Visit } from './route-options.js';
@@ -32,8 +38,10 @@ export class PageNotes {
     return note !== undefined && note.unstoredUntil > Date.now();
   }
 
-  /** Records a response that may not be stored. */
-  recordUnstored(visit: Visit, isFirm: boolean, is304: boolean): void {
+  /** Records a response that may not be stored, and the part of it that has shown that. */
+  recordUnstored(visit: Visit, shownBy: 'head' | 'head of a 304' | 'body'): void {
+    const isFirm = shownBy === 'body';
+    const is304 = shownBy === 'head of a 304';
     const notes = this.#notesOf(visit);
     const now = Date.now();
     const distrustUntil = is304 ? (notes.get(visit.key)?.distrustUntil ?? 0) : now + DISTRUST_MS;

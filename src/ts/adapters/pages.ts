@@ -198,6 +198,10 @@ export function fits(page: Variant, visitor: Visitor): boolean {
   return !excludes(page, visitor) && page.variant === variantOf(page.vary, visitor.headers);
 }
 
+/** Whether one of the stale windows of a page has not ended yet. */
+export const isWithin = (page: Page, window: 'whileRevalidate' | 'ifError'): boolean =>
+  Date.now() < page.storedAt + page.ttl + page[window];
+
 /** Whether a page is only for other kinds of visitors, whatever its variant. */
 export function excludes({ isForGuests, fields }: Variant, visitor: Visitor): boolean {
   return isForGuests

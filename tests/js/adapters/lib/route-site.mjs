@@ -10,12 +10,14 @@ import { loadSources } from '../../lib/source.mjs';
 import { elapse } from '../../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
-const { pageCache, pages, fields } = await loadSources({
+const { pageCache, runs, pages, fields } = await loadSources({
   pageCache: 'adapters/page-cache.js',
+  runs: 'adapters/run.js',
   pages: 'adapters/pages.js',
   fields: 'adapters/field-map.js',
 });
-const { PageCache, Run } = pageCache;
+const { PageCache } = pageCache;
+const { Run } = runs;
 const { FieldMap } = fields;
 
 /** The longest delay of one message. */

@@ -1,0 +1,191 @@
+/**
+ * The one place where `routeCache` calls `getOrSet`. The comment on `IN_REQUEST` says what it needs
+ * of the cache, and the table in `run.ts` what the loader returns.
+ */
+
+import { setTimer } from '../base/clock.js';
+import { IN_REQUEST, type InRequestContext } from '../base/common-cache.js';
+import type { Loaded, LoaderContext } from '../base/load-types.js';
+import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import type { Waiter } from './load-waits.js';
+import type { PageEntries } from './page-entries.js';
+import { fits, readPage, type Page, type Variant } from './pages.js';
+import type { Visit } from './route-options.js';
+import { HandlerError, LEFT, Run } from './run.js';
+
+/** How long a request waits for others at most. */
+export const WAIT_MS = 10_000;
+
+/**
+ * What a request gets for a key. With `'again'` a load has brought nothing, with `'failed'` the
+ * request must not wait for another, and with `'late'` the load is overdue.
+ */
+export type Step = Run | Page | Variant | 'again' | 'failed' | 'late';
+
+/** A loader may also return the variant of a stale page that it does not renew. */
+const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
+
+/**
+ * A request waits until the cache answers or calls its loader. In the latter case its handler runs,
+ * either for the call or to refresh a stale page that the call has returned.
+ */
+type Phase =
+  | {
+      readonly name: 'waiting';
+      readonly resolve: (step: Step | Promise<Step>) => void;
+      readonly reject: (error: unknown) => void;
+    }
+  | { readonly name: 'running'; readonly run: Run }
+  | { readonly name: 'new' | 'refreshing' | 'given up' | 'answered' };
+
+/** One call of `getOrSet` for a request. */
+export class LoadAttempt implements Waiter {
+  readonly key: string;
+  readonly #entries: PageEntries;
+  readonly #visit: Visit;
+  #phase: Phase = { name: 'new' };
+  /** Resolves when the call has ended. */
+  #done: Promise<void> | undefined;
+  #clearTimer: (() => void) | undefined;
+
+  constructor(entries: PageEntries, visit: Visit) {
+    this.key = visit.key;
+    this.#entries = entries;
+    this.#visit = visit;
+  }
+
+  /** Resolves with the cache's answer, with a run, or with `'late'` at the deadline. */
+  start(deadline: number): Promise<Step> {
+    return new Promise((resolve, reject) => {
+      const { cache, ttlOf } = this.#entries;
+      const tags = this.#visit.rules.tags as string[];
+      const options = { tags, timeout: LOAD_MS_MAX, ttl: ttlOf, shouldCache };
+      const loader = (context: LoaderContext<unknown>): unknown => this.#onLoaderCall(context);
+      (loader as { [IN_REQUEST]?: true })[IN_REQUEST] = true;
+      this.#phase = { name: 'waiting', resolve, reject };
+      this.#done = cache.getOrSetEntry(this.key, loader, options).then(
+        (loaded) => {
+          this.#onAnswer(loaded);
+        },
+        (error: unknown) => {
+          this.#onError(error);
+        },
+      );
+      // By then a local cache has answered or called the loader, so a hit needs no timer.
+      void Promise.resolve().then(() => {
+        this.#limitWait(deadline);
+      });
+    });
+  }
+
+  giveUp(): void {
+    // The timer is left to run out, since workerd lets no request clear the timer of another.
+    this.#endWait('late', { name: 'given up' });
+  }
+
+  #limitWait(deadline: number): void {
+    if (this.#phase.name !== 'waiting') {
+      return;
+    }
+    const { waits } = this.#entries;
+    const runOut = (): void => {
+      if (this.#phase.name === 'waiting') {
+        waits.runOut(this);
+      }
+    };
+    waits.add(this);
+    this.#clearTimer = setTimer(runOut, Math.min(WAIT_MS, deadline - Date.now()));
+  }
+
+  /** Lets the request's handler run, and returns a Promise of what that sends. */
+  #onLoaderCall(context: LoaderContext<unknown> & InRequestContext): unknown {
+    const stale = readPage(context.stale?.value);
+    const isWaiting = this.#phase.name === 'waiting';
+    if (isWaiting && stale !== undefined && !fits(stale, this.#visit)) {
+      const { vary, variant, isForGuests, fields } = stale;
+      return { vary, variant, isForGuests, fields } satisfies Variant;
+    }
+    if (context.followsEmptyLoad === true) {
+      // The client of another process may have disconnected.
+      return LEFT;
+    }
+    if (!isWaiting) {
+      return undefined;
+    }
+    return new Promise((resolve, reject) => {
+      const load = { context, resolve, reject, done: this.#done };
+      const run = new Run(this.#entries, this.#visit, stale, load);
+      this.#clearTimer?.();
+      this.#endWait(run, context.background ? { name: 'refreshing' } : { name: 'running', run });
+    });
+  }
+
+  #onAnswer(loaded: Loaded<unknown>): void {
+    if (this.#phase.name === 'waiting') {
+      this.#clearTimer?.();
+      this.#endWait(this.#stepFor(loaded), { name: 'answered' });
+    } else {
+      this.#afterWait();
+    }
+  }
+
+  #onError(error: unknown): void {
+    const phase = this.#phase;
+    const isTimeout = (error as { code?: unknown } | null)?.code === 'ERR_CACHE_LOAD_TIMEOUT';
+    const isOfCache = !isTimeout && !(error instanceof HandlerError);
+    if (phase.name === 'waiting') {
+      if (isOfCache) {
+        phase.reject(error);
+      }
+      this.#clearTimer?.();
+      this.#endWait('failed', { name: 'answered' });
+    } else {
+      if (isOfCache) {
+        this.#entries.report(error);
+      }
+      this.#afterWait();
+    }
+  }
+
+  #endWait(step: Step | Promise<Step>, next: Phase): void {
+    const phase = this.#phase;
+    if (phase.name === 'waiting') {
+      this.#phase = next;
+      this.#entries.waits.remove(this);
+      phase.resolve(step);
+    }
+  }
+
+  /** Handles the end of a call for which the request no longer waits. */
+  #afterWait(): void {
+    const phase = this.#phase;
+    if (phase.name === 'running') {
+      // No effect unless the timeout has ended the call.
+      phase.run.fail(`has not finished within ${LOAD_MS_MAX} ms`);
+    } else if (phase.name === 'given up') {
+      this.#entries.waits.recordEnd(this);
+    }
+  }
+
+  /** Returns what the cache's answer means for a request whose handler has not run. */
+  #stepFor({ value, status }: Loaded<unknown>): Step | Promise<Step> {
+    const { cache } = this.#entries;
+    const page = readPage(value);
+    if (status === 'hit' || status === 'stale') {
+      // A damaged entry would keep every loader from running.
+      return page ?? cache.delete(this.key).then(() => 'again');
+    }
+    if (value === LEFT) {
+      return 'failed';
+    }
+    if (page === undefined) {
+      return 'vary' in Object(value) ? (value as Variant) : 'again';
+    }
+    if (page.ttl + page.whileRevalidate === 0) {
+      // It was stored only to replace failures.
+      return 'failed';
+    }
+    // A load does not check the tags that its loader adds for those who join it.
+    return page.hasLateTags ? cache.get(this.key).then((held) => readPage(held) ?? 'again') : page;
+  }
+}

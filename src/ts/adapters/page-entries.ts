@@ -1,0 +1,37 @@
+/** What the requests of one `routeCache` share. */
+
+import { WRAP_HOST, type CommonCache, type WrapHost } from '../base/common-cache.js';
+import { describe } from '../base/errors.js';
+import { isError } from '../base/platform.js';
+import { LogLimiter, say } from '../base/warning.js';
+import { LoadWaits } from './load-waits.js';
+import { PageNotes } from './page-notes.js';
+import { readPage } from './pages.js';
+
+/** The cache, and what one middleware remembers about its keys. */
+export class PageEntries {
+  readonly cache: CommonCache;
+  /** The option `ttl` of a load. */
+  readonly ttlOf: (bytes: unknown) => number;
+  /** Options that keep the defaults of a local cache from prolonging a page. */
+  readonly fixedTtl: object;
+  readonly notes = new PageNotes();
+  readonly waits = new LoadWaits();
+  readonly #log = new LogLimiter();
+
+  constructor(cache: CommonCache) {
+    const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
+    this.cache = cache;
+    this.ttlOf = (bytes) => Math.min(readPage(bytes)?.ttl ?? 0, host?.maxTtl ?? Infinity);
+    this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
+  }
+
+  /** Logs a failure that no request gets, at most once a minute. */
+  readonly report = (error: unknown): void => {
+    const more = this.#log.admit();
+    if (more !== undefined) {
+      const cause = isError(error) ? error.message : describe(error);
+      say('error', `tidecache: routeCache lets a request pass through: ${cause}${more}`);
+    }
+  };
+}

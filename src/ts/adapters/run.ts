@@ -1,0 +1,431 @@
+/**
+ * A request whose handler runs. It is in one of these phases:
+ *
+ * | Phase     | Meaning                                                             |
+ * |-----------|---------------------------------------------------------------------|
+ * | loading   | a loader waits for the response, whose head has not been sent yet   |
+ * | recording | the head allows storing, and the body is not complete yet           |
+ * | watching  | no loader waits; the head only shows whether the next request loads |
+ * | ended     | nothing is left to do                                               |
+ *
+ * `#finish` ends the load, with one of these outcomes:
+ *
+ * | Outcome      | The loader    | Those who wait            | The next requests            |
+ * |--------------|---------------|---------------------------|------------------------------|
+ * | cacheable    | returns bytes | get the response          | hit, or load                 |
+ * | uncacheable  | `undefined`   | run their handlers (1)    | do not load (2, 3)           |
+ * | unrecordable | `undefined`   | run their handlers (1)    | do not load for 10 s (3)     |
+ * | too slow     | has timed out | have given up             | do not load (2)              |
+ * | not modified | `undefined`   | wait for one of them      | load, one without validators |
+ * | server error | throws        | get stale or run handlers | as before                    |
+ * | failed       | throws        | get stale or run handlers | as before (4)                |
+ * | abandoned    | `undefined`   | wait for one of them      | as before (4)                |
+ * | disconnected | `LEFT`        | run their handlers        | as before (4)                |
+ *
+ * 1. Only visitors of the same kind. After a request with a cookie, an anonymous one still loads.
+ * 2. For ten seconds, or until a head allows storing.
+ * 3. The stale response that the run refreshes is removed, unless the request has credentials.
+ * 4. If the head is still to come, the run goes on *watching*.
+ *
+ * Requests in other processes learn only that nothing was stored, and run their own handlers.
+ */
+
+import type { LoaderContext } from '../base/load-types.js';
+import { warnOnce } from '../base/warning.js';
+import { members } from '../http/rules/fields.js';
+import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import { hasNonce, isFailure, type HandlerResponse, type Head } from './own-fields.js';
+import type { PageEntries } from './page-entries.js';
+import {
+  BODY_BYTES_MAX,
+  changesOf,
+  fits,
+  hasCredentials,
+  isWithin,
+  readPage,
+  termsOf,
+  VALIDATORS,
+  variantOf,
+  varyOf,
+  warnOfCookies,
+  writePage,
+  type Page,
+  type PageHead,
+  type PageRequest,
+  type Terms,
+} from './pages.js';
+import { isStillAccepted, type Visit } from './route-options.js';
+
+/** The value of a load whose client has disconnected. */
+export const LEFT = null;
+
+/** The failure of a handler, for which the cache may serve a stale page. */
+export class HandlerError extends Error {}
+
+/** The loader that waits for a run. */
+interface Load {
+  readonly context: LoaderContext<unknown>;
+  readonly resolve: (bytes: Uint8Array | typeof LEFT | undefined) => void;
+  readonly reject: (error: HandlerError) => void;
+  readonly done: Promise<unknown> | undefined;
+}
+
+interface Loading {
+  readonly name: 'loading';
+  readonly load: Load;
+  readonly body: RecordedBody;
+}
+
+interface Recording extends Omit<Loading, 'name'> {
+  readonly name: 'recording';
+  readonly head: Omit<PageHead, 'storedAt' | 'hasLateTags'>;
+  /** The tags of `Cache-Tag` that the option `tags` lacks. */
+  readonly lateTags: string[];
+}
+
+type Phase = Loading | Recording | { readonly name: 'watching' | 'ended'; readonly load?: never };
+
+type Outcome =
+  /** A run that only watches has no bytes. */
+  | { readonly name: 'cacheable'; readonly bytes?: Uint8Array }
+  /** The head forbids storing. That of a 304 may lack what a 200 would have. */
+  | { readonly name: 'uncacheable'; readonly status: 304 | 'other' }
+  /** The head allows storing, but the response cannot be replayed, such as a large body. */
+  | { readonly name: 'unrecordable' }
+  | { readonly name: 'server error'; readonly status: number }
+  | { readonly name: 'failed'; readonly reason: string }
+  | { readonly name: 'too slow' | 'not modified' | 'abandoned' | 'disconnected' };
+
+/**
+ * The adapter calls {@link judge} with the head, and {@link add} and {@link end} with the body, in
+ * any order; or {@link abandon}, {@link disconnect} or {@link fail} if there is no response.
+ */
+export class Run {
+  /** Resolves when the cache has stored the page, unless the run renews one in the background. */
+  readonly done: Promise<unknown> | undefined;
+  /** Whether the handler must not see the validators of the request. */
+  readonly isRefill: boolean;
+  readonly #entries: PageEntries;
+  readonly #visit: Visit;
+  readonly #stale: Page | undefined;
+  readonly #began = Date.now();
+  #phase: Phase;
+  #onLoadEnd: (() => unknown) | undefined;
+
+  constructor(entries: PageEntries, visit: Visit, stale: Page | undefined, load?: Load) {
+    this.#entries = entries;
+    // The handler may change the fields of its request.
+    visit.headers = { ...visit.headers };
+    this.#visit = visit;
+    this.#stale = stale;
+    this.#phase = load ? { name: 'loading', load, body: new RecordedBody() } : { name: 'watching' };
+    this.done = load?.done;
+    this.isRefill = load !== undefined && entries.notes.takeRefill(visit) && this.hasValidators;
+  }
+
+  /** Whether the request may be answered with a 304. */
+  get hasValidators(): boolean {
+    return VALIDATORS.some((name) => this.#visit.headers[name] !== undefined);
+  }
+
+  /** The request as it came. */
+  get request(): Pick<PageRequest, 'method' | 'headers'> {
+    return this.#visit;
+  }
+
+  /** Whether the response may still be stored. If not, only the head that is sent matters. */
+  get isLoading(): boolean {
+    return this.#phase.load !== undefined;
+  }
+
+  /** Whether a stale page may be sent in place of a failure. */
+  get hasFallback(): boolean {
+    return this.#phase.name !== 'ended' && this.#stale !== undefined && this.#stale.ifError > 0;
+  }
+
+  /** Whether the adapter holds back a response with this status, and calls {@link fallback}. */
+  isReplaceable(status: number): boolean {
+    return this.hasFallback && isFailure(status);
+  }
+
+  /** Whether a response with this head could be stored. */
+  allows(head: Head): boolean {
+    return termsOf(this.#visit, head, this.#visit.rules.ttl) !== undefined;
+  }
+
+  /** Calls `listener` when the body is no longer needed, which may be immediately. */
+  onEnd(listener: () => unknown): void {
+    if (this.isLoading) {
+      this.#onLoadEnd = listener;
+    } else {
+      listener();
+    }
+  }
+
+  /** For a refill, removes the validators from the fields of Node's request until the load ends. */
+  hideValidators(headers: Record<string, unknown>): void {
+    if (this.isRefill) {
+      const hidden = Object.entries(headers).filter(([name]) => VALIDATORS.includes(name));
+      for (const [name] of hidden) {
+        Reflect.deleteProperty(headers, name);
+      }
+      this.onEnd(() => Object.assign(headers, Object.fromEntries(hidden)));
+    }
+  }
+
+  /** Takes the head that the client gets, and the handler's response if that is known. */
+  judge(sent: Head, made?: HandlerResponse): void {
+    const phase = this.#phase;
+    const visit = this.#visit;
+    if (!this.#awaitsHead || visit.method !== 'GET') {
+      return;
+    }
+    const { status } = sent;
+    const whole = status === 304 ? { ...sent, status: 200 } : sent;
+    const terms = termsOf(visit, whole, visit.rules.ttl);
+    if (status >= 500) {
+      this.#finish({ name: 'server error', status });
+    } else if (terms === undefined) {
+      warnOfCookies(visit, whole, visit.rules.ttl);
+      this.#finish({ name: 'uncacheable', status: status === 304 ? 304 : 'other' });
+    } else if (Date.now() - this.#began >= LOAD_MS_MAX) {
+      this.#finish({ name: 'too slow' });
+    } else if (status === 304) {
+      this.#finish({ name: this.#confirmAnonymous() ? 'not modified' : 'abandoned' });
+    } else if (phase.name !== 'loading') {
+      this.#finish({ name: 'cacheable' });
+    } else if (made?.status !== status || hasNonce(made, sent)) {
+      this.#finish({ name: 'unrecordable' });
+    } else {
+      this.#record(phase, sent, made, terms);
+    }
+  }
+
+  /** Copies a chunk of the handler's body. */
+  add(chunk: unknown): void {
+    const phase = this.#phase;
+    if (phase.load === undefined || phase.body.isComplete) {
+      return;
+    }
+    if (typeof chunk !== 'string' && !ArrayBuffer.isView(chunk)) {
+      this.#finish({ name: 'abandoned' });
+      return;
+    }
+    phase.body.add(chunk);
+    if (phase.body.isTooLarge) {
+      this.#finish({ name: 'unrecordable' });
+    }
+  }
+
+  /** Notes that the handler's body is complete. */
+  end(): void {
+    const phase = this.#phase;
+    if (phase.load !== undefined) {
+      phase.body.isComplete = true;
+    }
+    if (phase.name === 'recording') {
+      this.#finish(this.#encode(phase));
+    }
+  }
+
+  /** Ends the load because the adapter cannot see the response. */
+  readonly abandon = (): void => {
+    this.#finish({ name: 'abandoned' });
+  };
+
+  /** Ends the load because its client has left. */
+  readonly disconnect = (): void => {
+    this.#finish({ name: 'disconnected' });
+  };
+
+  /** Ends the load with an error. `reason` completes the words "the handler". */
+  fail(reason: string): void {
+    this.#finish({ name: 'failed', reason });
+  }
+
+  /** Ends the run, because its request has reached a further `routeCache`. */
+  leaveToInner(): void {
+    this.#finish({ name: 'uncacheable', status: 'other' });
+  }
+
+  /** Resolves with the page to send in place of a failure. It may have been invalidated by now. */
+  async fallback(status: number): Promise<Page | undefined> {
+    this.#finish({ name: 'server error', status });
+    const { cache, report } = this.#entries;
+    const entry = await cache.getEntry(this.#visit.key, { allowStale: true }).catch(report);
+    const page = readPage(entry?.value);
+    return page && isWithin(page, 'ifError') && fits(page, this.#visit) ? page : undefined;
+  }
+
+  get #awaitsHead(): boolean {
+    return this.#phase.name === 'loading' || this.#phase.name === 'watching';
+  }
+
+  /** Keeps a head that allows storing, until the body is complete. */
+  #record({ load, body }: Loading, sent: Head, made: HandlerResponse, terms: Terms): void {
+    const { headers, rules } = this.#visit;
+    const vary = varyOf(made, sent);
+    const variant = variantOf(vary, headers);
+    const fields = changesOf(made);
+    const kind = made.kind ?? 'bytes';
+    const head = { status: sent.status, fields, kind, vary, variant, ...terms };
+    const lateTags = [made, sent]
+      .flatMap((one) => members(one.headers.get('cache-tag') ?? ''))
+      .filter((tag) => !rules.tags.includes(tag));
+    this.#phase = { name: 'recording', load, body, head, lateTags };
+    if (body.isComplete) {
+      this.#finish(this.#encode(this.#phase));
+    }
+  }
+
+  /** Turns a whole response into bytes, and gives the load its tags and stale windows. */
+  #encode({ load, body, head, lateTags }: Recording): Outcome {
+    if (!this.#confirmAnonymous()) {
+      return { name: 'abandoned' };
+    }
+    const chunks = body.encode();
+    if (body.isTooLarge) {
+      return { name: 'unrecordable' };
+    }
+    const hasLateTags = lateTags.length > 0;
+    const bytes = writePage({ ...head, storedAt: Date.now(), hasLateTags }, chunks);
+    const windows = { staleWhileRevalidate: head.whileRevalidate, staleIfError: head.ifError };
+    try {
+      load.context.setOptions({ tags: lateTags, ...windows, ...this.#entries.fixedTtl });
+    } catch (error) {
+      this.#entries.report(error);
+      return { name: 'unrecordable' };
+    }
+    // A body that differs from its `Content-Length` cannot be read back.
+    return readPage(bytes) === undefined ? { name: 'abandoned' } : { name: 'cacheable', bytes };
+  }
+
+  /** Asks `isAnonymous` again, since authentication may have run after the cache. */
+  #confirmAnonymous(): boolean {
+    try {
+      if (isStillAccepted(this.#visit)) {
+        return true;
+      }
+      warnOnce(
+        'isAnonymous of routeCache was true before a handler, and false after it. Run ' +
+          'authentication before routeCache, or signed-in users get the anonymous responses',
+      );
+    } catch (error) {
+      this.#entries.report(error);
+    }
+    return false;
+  }
+
+  /** The only way out of a phase with a load, and the only way to the end. */
+  #finish(outcome: Outcome): void {
+    const { name, load } = this.#phase;
+    if (name === 'ended') {
+      return;
+    }
+    const isHeadToCome = this.#awaitsHead && BEFORE_A_HEAD.includes(outcome.name);
+    this.#phase = { name: isHeadToCome ? 'watching' : 'ended' };
+    this.#remember(outcome);
+    if (load !== undefined) {
+      this.#onLoadEnd?.();
+      settle(load, outcome);
+    }
+  }
+
+  #remember(outcome: Outcome): void {
+    const { notes } = this.#entries;
+    const visit = this.#visit;
+    switch (outcome.name) {
+      case 'cacheable':
+        notes.recordStorable(visit);
+        break;
+      case 'uncacheable':
+        notes.recordUnstored(visit, outcome.status === 304 ? 'head of a 304' : 'head');
+        this.#removeStale();
+        break;
+      case 'unrecordable':
+        notes.recordUnstored(visit, 'body');
+        this.#removeStale();
+        break;
+      case 'too slow':
+        notes.recordUnstored(visit, 'head');
+        break;
+      case 'not modified':
+        notes.recordUnchanged(visit);
+        break;
+      case 'server error':
+      case 'failed':
+      case 'abandoned':
+      case 'disconnected':
+        break;
+    }
+  }
+
+  /** The response to a request with credentials says nothing about that for the others. */
+  #removeStale(): void {
+    const { key, headers } = this.#visit;
+    if (this.#stale !== undefined && !hasCredentials(headers)) {
+      this.#entries.cache.delete(key).catch(this.#entries.report);
+    }
+  }
+}
+
+/** The outcomes after which the handler may still send a head that counts. */
+const BEFORE_A_HEAD: readonly Outcome['name'][] = ['failed', 'abandoned', 'disconnected'];
+
+/** Lets a loader return or throw. */
+function settle(load: Load, outcome: Outcome): void {
+  const errorOf = (what: string): HandlerError =>
+    new HandlerError(`the handler of a cached route ${what}`);
+  switch (outcome.name) {
+    case 'cacheable':
+      load.resolve(outcome.bytes);
+      break;
+    case 'disconnected':
+      load.resolve(LEFT);
+      break;
+    case 'server error':
+      load.reject(errorOf(`has responded with status ${outcome.status}`));
+      break;
+    case 'failed':
+      load.reject(errorOf(outcome.reason));
+      break;
+    case 'uncacheable':
+    case 'unrecordable':
+    case 'too slow':
+    case 'not modified':
+    case 'abandoned':
+      load.resolve(undefined);
+      break;
+  }
+}
+
+/** A copy of a handler's body. */
+class RecordedBody {
+  isComplete = false;
+  readonly #chunks: (string | Uint8Array)[] = [];
+  /** Text is encoded only if it is stored. Until then a character counts as a byte. */
+  #length = 0;
+
+  get isTooLarge(): boolean {
+    return this.#length > BODY_BYTES_MAX;
+  }
+
+  add(chunk: string | ArrayBufferView): void {
+    this.#length += typeof chunk === 'string' ? chunk.length : chunk.byteLength;
+    if (!this.isTooLarge) {
+      this.#chunks.push(typeof chunk === 'string' ? chunk : copyOf(chunk));
+    }
+  }
+
+  /** Returns the chunks as bytes. From then on {@link isTooLarge} is exact. */
+  encode(): Uint8Array[] {
+    const encoder = new TextEncoder();
+    const chunks = this.#chunks.map((it) => (typeof it === 'string' ? encoder.encode(it) : it));
+    this.#length = chunks.reduce((sum, { length }) => sum + length, 0);
+    return chunks;
+  }
+}
+
+function copyOf(chunk: ArrayBufferView): Uint8Array {
+  return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();
+}
