@@ -8,8 +8,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { amount, forSeeds, longer } from '../lib/random.mjs';
-import { elapse, inVirtualTime } from '../lib/virtual-time.mjs';
+import { amount, forSeeds, longer, Random } from '../lib/random.mjs';
+import { elapse, inVirtualTime, virtualTest } from '../lib/virtual-time.mjs';
 import { HANDLER_MS_MAX, MESSAGES_MS, VISITORS, WAIT_MS, withSite } from './lib/route-site.mjs';
 
 const SEEDS = amount(4, longer(20, 500));
@@ -179,3 +179,19 @@ for (const kind of ['one process', 'two processes']) {
     });
   }
 }
+
+virtualTest('routeCache: a hit on a TTLCache sets no timer', () =>
+  withSite('one process', new Random(1), async (site) => {
+    const route = site.newRoute();
+    await site.send(route).ended;
+    const timers = [];
+    const setVirtualTimeout = setTimeout;
+    globalThis.setTimeout = (callback, ms) => {
+      timers.push(ms);
+      return setVirtualTimeout(callback, ms);
+    };
+    const hit = site.send(route);
+    await hit.ended;
+    assert.deepEqual([hit.isCached, timers], [true, []]);
+  }),
+);
