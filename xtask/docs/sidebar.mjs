@@ -7,8 +7,8 @@
 const GROUPS = {
   Start: 'start why playground overview',
   Guides:
-    'guides/server guides/redis guides/routes guides/memoize guides/browser ' +
-    'guides/service-worker guides/*',
+    'guides/server guides/redis guides/routes guides/memoize guides/paid-calls ' +
+    'guides/browser guides/service-worker guides/*',
   'In memory': 'semantics loading policies persistence bytes monitoring',
   'Shared caches': 'shared redis cluster nats node',
   HTTP: 'http adapters',

@@ -33,12 +33,16 @@ const SOAKS: &[Soak] = &[
         has_package: true,
         files: &["tests/browser/http-kills.test.mjs", "tests/js/http/crashes.test.mjs"],
     },
-    // Kills a page in Chromium, and a process in Node, while they write.
+    // Kills a page in Chromium, and a process in Node, while they write. Writes files of 2 GiB.
     Soak {
         what: "persist",
         length: ("--kills", "200"),
         has_package: true,
-        files: &["tests/browser/persist.test.mjs", "tests/js/local/extend/persist-kills.test.mjs"],
+        files: &[
+            "tests/browser/persist.test.mjs",
+            "tests/js/local/extend/persist-kills.test.mjs",
+            "tests/js/local/extend/persist-size.soak.mjs",
+        ],
     },
     // Deploys an app with a service worker while it is used, in Chromium and Firefox.
     Soak {
