@@ -1,3 +1,3 @@
 /** The entry `tidecache/apollo`. */
 
-export * from '../adapters/apollo.js';
+export * from '../adapters/stores/apollo.js';

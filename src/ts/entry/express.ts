@@ -1,3 +1,3 @@
 /** The entry `tidecache/express`. */
 
-export * from '../adapters/express.js';
+export * from '../adapters/route-cache/express.js';

@@ -1,11 +1,7 @@
 /** The entry `tidecache/fastify`. */
 
-export { routeCache } from '../adapters/fastify-routes.js';
-export { responseCache } from '../adapters/fastify.js';
-export type {
-  FastifyCacheOptions,
-  FastifyLike,
-  FastifyReplyLike,
-  FastifyRequestLike,
-} from '../adapters/fastify.js';
-export type { RouteCacheOptions, RouteStore } from '../adapters/page-cache.js';
+export { routeCache } from '../adapters/route-cache/fastify-routes.js';
+export { responseCache } from '../adapters/response-cache/fastify.js';
+export type { FastifyCacheOptions, FastifyLike } from '../adapters/response-cache/fastify.js';
+export type { FastifyReplyLike, FastifyRequestLike } from '../adapters/fastify-reply.js';
+export type { RouteCacheOptions, RouteStore } from '../adapters/route-cache/page-cache.js';

@@ -1,6 +1,11 @@
 /** The entry `tidecache/hono`. */
 
-export { routeCache, type HonoRouteContext } from '../adapters/hono-routes.js';
-export { responseCache } from '../adapters/hono.js';
-export type { HonoApp, HonoContext, HonoMiddleware, ResponseCacheLike } from '../adapters/hono.js';
-export type { RouteCacheOptions, RouteStore } from '../adapters/page-cache.js';
+export { routeCache, type HonoRouteContext } from '../adapters/route-cache/hono-routes.js';
+export { responseCache } from '../adapters/response-cache/hono.js';
+export type {
+  HonoApp,
+  HonoMiddleware,
+  ResponseCacheLike,
+} from '../adapters/response-cache/hono.js';
+export type { HonoContext } from '../adapters/hono-context.js';
+export type { RouteCacheOptions, RouteStore } from '../adapters/route-cache/page-cache.js';

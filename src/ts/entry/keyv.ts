@@ -1,3 +1,3 @@
 /** The entry `tidecache/keyv`. */
 
-export * from '../adapters/keyv.js';
+export * from '../adapters/stores/keyv.js';

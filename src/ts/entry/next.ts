@@ -1,3 +1,3 @@
 /** The entry `tidecache/next`. */
 
-export * from '../adapters/next.js';
+export * from '../adapters/stores/next.js';

@@ -1,3 +1,3 @@
 /** The entry `tidecache/unstorage`. */
 
-export * from '../adapters/unstorage.js';
+export * from '../adapters/stores/unstorage.js';

@@ -11,9 +11,9 @@ import { elapse } from '../../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { pageCache, runs, pages, fields } = await loadSources({
-  pageCache: 'adapters/page-cache.js',
-  runs: 'adapters/run.js',
-  pages: 'adapters/pages.js',
+  pageCache: 'adapters/route-cache/page-cache.js',
+  runs: 'adapters/route-cache/run.js',
+  pages: 'adapters/route-cache/pages.js',
   fields: 'adapters/field-map.js',
 });
 const { PageCache } = pageCache;
@@ -230,7 +230,7 @@ class Site {
 
   /** The head comes before the body, as in Express, or after it, as it may in Hono. */
   async #transmit(run, head, chunks) {
-    const sendHead = () => run.judge(head, { ...head, before: new FieldMap() });
+    const sendHead = () => run.onHead(head, { ...head, before: new FieldMap() });
     const sendBody = () => {
       for (const chunk of chunks) run.add(chunk);
       run.end();

@@ -10,7 +10,7 @@
  * reads, and prerendered files record nothing, so each new path would reload all shared data.
  */
 
-import { OUTAGE_HOST, WRAP_HOST, type OutageHost } from '../base/common-cache.js';
+import { OUTAGE_HOST, WRAP_HOST, type OutageHost } from '../../base/common-cache.js';
 import { asEntry, fitKey, forEver, type CacheLike } from './cache-like.js';
 
 /** When a tag was revalidated, and when the entries from before that expire. */

@@ -14,7 +14,7 @@
  * request to the app. A header field with a random value identifies that request.
  */
 
-import { nodeGlobals } from '../base/platform.js';
+import { nodeGlobals } from '../../base/platform.js';
 import {
   SHORTCUT,
   type AppRequest,
@@ -23,8 +23,9 @@ import {
   type Hit,
   type Miss,
   type Shortcut,
-} from '../http/rules/shortcut-types.js';
-import { forCache, isFailure, type HandlerResponse, type Head } from './own-fields.js';
+} from '../../http/rules/shortcut-types.js';
+import { isFailure, type HandlerResponse, type Head } from '../heads.js';
+import { forCache } from './own-fields.js';
 
 /** A response cache: the result of `createCache` of `tidecache/http`. */
 export interface ResponseCacheLike {

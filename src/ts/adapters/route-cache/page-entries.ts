@@ -1,11 +1,11 @@
 /** What the requests of one `routeCache` share. */
 
-import { WRAP_HOST, type CommonCache, type WrapHost } from '../base/common-cache.js';
-import { describe } from '../base/errors.js';
-import { isError } from '../base/platform.js';
-import { LogLimiter, say } from '../base/warning.js';
+import { WRAP_HOST, type CommonCache, type WrapHost } from '../../base/common-cache.js';
+import { describe } from '../../base/errors.js';
+import { isError } from '../../base/platform.js';
+import { LogLimiter, say } from '../../base/warning.js';
 import { LoadWaits } from './load-waits.js';
-import { PageNotes } from './page-notes.js';
+import { UncacheableKeys } from './page-notes.js';
 import { readPage } from './pages.js';
 
 /** The cache, and what one middleware remembers about its keys. */
@@ -13,9 +13,9 @@ export class PageEntries {
   readonly cache: CommonCache;
   /** The option `ttl` of a load. */
   readonly ttlOf: (bytes: unknown) => number;
-  /** Options that keep the defaults of a local cache from prolonging a page. */
+  /** Options that keep the defaults of a local cache from prolonging a cached response. */
   readonly fixedTtl: object;
-  readonly notes = new PageNotes();
+  readonly uncacheable = new UncacheableKeys();
   readonly waits = new LoadWaits();
   readonly #log = new LogLimiter();
 

@@ -3,7 +3,7 @@
  * keep a value whatever its TTL is.
  */
 
-import { warnOnce } from '../base/warning.js';
+import { warnOnce } from '../../base/warning.js';
 import { asEntry, put, type CacheLike } from './cache-like.js';
 
 /** Returns a TTL in milliseconds, or 0 for none. It may be a number as text. */

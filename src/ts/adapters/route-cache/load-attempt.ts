@@ -3,14 +3,14 @@
  * of the cache, and the table in `run.ts` what the loader returns.
  */
 
-import { setTimer } from '../base/clock.js';
-import { IN_REQUEST, type InRequestContext } from '../base/common-cache.js';
-import type { Loaded, LoaderContext } from '../base/load-types.js';
-import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import { setTimer } from '../../base/clock.js';
+import { IN_REQUEST, type InRequestContext } from '../../base/common-cache.js';
+import type { Loaded, LoaderContext } from '../../base/load-types.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import type { Waiter } from './load-waits.js';
 import type { PageEntries } from './page-entries.js';
-import { fits, readPage, type Page, type Variant } from './pages.js';
-import type { Visit } from './route-options.js';
+import { fits, readPage, type CachedResponse, type Variant } from './pages.js';
+import type { Lookup } from './route-options.js';
 import { HandlerError, LEFT, Run } from './run.js';
 
 /** How long a request waits for others at most. */
@@ -20,14 +20,14 @@ export const WAIT_MS = 10_000;
  * What a request gets for a key. With `'again'` a load has brought nothing, with `'failed'` the
  * request must not wait for another, and with `'late'` the load is overdue.
  */
-export type Step = Run | Page | Variant | 'again' | 'failed' | 'late';
+export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late';
 
-/** A loader may also return the variant of a stale page that it does not renew. */
+/** A loader may also return the variant of a stale response that it does not renew. */
 const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
 
 /**
  * A request waits until the cache answers or calls its loader. In the latter case its handler runs,
- * either for the call or to refresh a stale page that the call has returned.
+ * either for the call or to refresh a stale response that the call has returned.
  */
 type Phase =
   | {
@@ -42,23 +42,23 @@ type Phase =
 export class LoadAttempt implements Waiter {
   readonly key: string;
   readonly #entries: PageEntries;
-  readonly #visit: Visit;
+  readonly #lookup: Lookup;
   #phase: Phase = { name: 'new' };
   /** Resolves when the call has ended. */
   #done: Promise<void> | undefined;
   #clearTimer: (() => void) | undefined;
 
-  constructor(entries: PageEntries, visit: Visit) {
-    this.key = visit.key;
+  constructor(entries: PageEntries, lookup: Lookup) {
+    this.key = lookup.key;
     this.#entries = entries;
-    this.#visit = visit;
+    this.#lookup = lookup;
   }
 
   /** Resolves with the cache's answer, with a run, or with `'late'` at the deadline. */
   start(deadline: number): Promise<Step> {
     return new Promise((resolve, reject) => {
       const { cache, ttlOf } = this.#entries;
-      const tags = this.#visit.rules.tags as string[];
+      const tags = this.#lookup.rules.tags as string[];
       const options = { tags, timeout: LOAD_MS_MAX, ttl: ttlOf, shouldCache };
       const loader = (context: LoaderContext<unknown>): unknown => this.#onLoaderCall(context);
       (loader as { [IN_REQUEST]?: true })[IN_REQUEST] = true;
@@ -101,7 +101,7 @@ export class LoadAttempt implements Waiter {
   #onLoaderCall(context: LoaderContext<unknown> & InRequestContext): unknown {
     const stale = readPage(context.stale?.value);
     const isWaiting = this.#phase.name === 'waiting';
-    if (isWaiting && stale !== undefined && !fits(stale, this.#visit)) {
+    if (isWaiting && stale !== undefined && !fits(stale, this.#lookup)) {
       const { vary, variant, isForGuests, fields } = stale;
       return { vary, variant, isForGuests, fields } satisfies Variant;
     }
@@ -114,7 +114,7 @@ export class LoadAttempt implements Waiter {
     }
     return new Promise((resolve, reject) => {
       const load = { context, resolve, reject, done: this.#done };
-      const run = new Run(this.#entries, this.#visit, stale, load);
+      const run = new Run(this.#entries, this.#lookup, stale, load);
       this.#clearTimer?.();
       this.#endWait(run, context.background ? { name: 'refreshing' } : { name: 'running', run });
     });
@@ -170,22 +170,24 @@ export class LoadAttempt implements Waiter {
   /** Returns what the cache's answer means for a request whose handler has not run. */
   #stepFor({ value, status }: Loaded<unknown>): Step | Promise<Step> {
     const { cache } = this.#entries;
-    const page = readPage(value);
+    const cached = readPage(value);
     if (status === 'hit' || status === 'stale') {
       // A damaged entry would keep every loader from running.
-      return page ?? cache.delete(this.key).then(() => 'again');
+      return cached ?? cache.delete(this.key).then(() => 'again');
     }
     if (value === LEFT) {
       return 'failed';
     }
-    if (page === undefined) {
+    if (cached === undefined) {
       return 'vary' in Object(value) ? (value as Variant) : 'again';
     }
-    if (page.ttl + page.whileRevalidate === 0) {
+    if (cached.ttl + cached.whileRevalidate === 0) {
       // It was stored only to replace failures.
       return 'failed';
     }
     // A load does not check the tags that its loader adds for those who join it.
-    return page.hasLateTags ? cache.get(this.key).then((held) => readPage(held) ?? 'again') : page;
+    return cached.hasLateTags
+      ? cache.get(this.key).then((held) => readPage(held) ?? 'again')
+      : cached;
   }
 }

@@ -4,7 +4,7 @@
  * Otherwise one stuck handler would delay every request for its URL for a minute.
  */
 
-import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 
 /** The most waiters, and the most overdue keys. Calls that workerd cancels never end. */
 const TRACKED_MAX = 4096;

@@ -4,11 +4,21 @@
  * of a request. So `app.fetch` is wrapped, and its final response determines what is stored.
  */
 
-import { warnOnce } from '../base/warning.js';
-import { copyRequest } from '../http/rules/copy-request.js';
-import { fieldOf, headPairs, headText } from '../http/rules/fields.js';
-import type { Execution, Hit } from '../http/rules/shortcut-types.js';
-import { FieldMap, type NodeFields } from './field-map.js';
+import { warnOnce } from '../../base/warning.js';
+import { copyRequest } from '../../http/rules/copy-request.js';
+import { fieldOf, headPairs, headText } from '../../http/rules/fields.js';
+import type { Execution, Hit } from '../../http/rules/shortcut-types.js';
+import { FieldMap } from '../field-map.js';
+import type { HandlerResponse, Head } from '../heads.js';
+import {
+  canCopy,
+  executionOf,
+  headOf,
+  initOf,
+  outgoingOf,
+  replace,
+  type HonoContext,
+} from '../hono-context.js';
 import {
   BodyCopy,
   lookUp,
@@ -25,20 +35,9 @@ import {
   type HandlerRun,
   type ResponseCacheLike,
 } from './origin.js';
-import { earlyForCache, fromCache, type HandlerResponse, type Head } from './own-fields.js';
+import { earlyForCache, fromCache } from './own-fields.js';
 
 export type { ResponseCacheLike };
-
-/** The part of a Hono context that the middleware uses. */
-export interface HonoContext {
-  readonly req: { readonly raw: Request };
-  readonly env: unknown;
-  /** Throws on platforms without one. */
-  readonly executionCtx: unknown;
-  res: Response;
-  /** Returns a response with the headers that were set so far. */
-  body?(data: null): Response;
-}
 
 /** The part of a Hono app that the middleware uses. */
 export interface HonoApp {
@@ -55,15 +54,6 @@ export type HonoMiddleware = (
 interface Context extends HonoContext {
   readonly req: { raw: Request; readonly routeIndex?: number; readonly routePath?: string };
   readonly finalized?: boolean;
-}
-
-/** The `env` of `@hono/node-server`. */
-interface NodeBindings {
-  readonly outgoing?: {
-    readonly headersSent: boolean;
-    getHeaders?(): NodeFields;
-    getHeader?(name: string): NodeFields[string];
-  };
 }
 
 /** A call of `app.fetch`. */
@@ -408,26 +398,6 @@ function serve(
   replace(context, new Response(hasBody ? (body as BodyInit | null) : null, init));
 }
 
-/** Returns a plain object if it can hold the fields: `@hono/node-server` sends that as it is. */
-export function initOf(fields: FieldMap): HeadersInit {
-  if (fields.cookies.length > 0 || fields.get('content-type') === null) {
-    return fields.toPairs();
-  }
-  const plain: Record<string, string> = {};
-  fields.values.forEach((value, name) => (plain[name] = value));
-  return plain;
-}
-
-/** Returns a copy of the head of a response. */
-export const headOf = ({ status, headers }: Response): Head => ({
-  status,
-  headers: FieldMap.of(headers),
-});
-
-/** Returns Node's response, if `@hono/node-server` serves the request. */
-export const outgoingOf = ({ env }: Context): NodeBindings['outgoing'] =>
-  (env as NodeBindings | undefined)?.outgoing;
-
 /** Adds `Cache-Status` to the context's response. */
 function report(context: Context, cacheStatus: string | null | undefined): void {
   if (!cacheStatus) {
@@ -444,25 +414,4 @@ function report(context: Context, cacheStatus: string | null | undefined): void 
   }
   replace(context, new Response(context.res.body, context.res));
   context.res.headers.set('cache-status', cacheStatus);
-}
-
-/** Whether a response can be copied. The response to an upgrade cannot. */
-export function canCopy({ status }: Response): boolean {
-  return status >= 200 && status < 600;
-}
-
-/** Gives a context another response. */
-export function replace(context: Context, response: Response): void {
-  // Otherwise Hono copies the fields of the old response over those of the new one.
-  context.res = undefined as never;
-  context.res = response;
-}
-
-/** Returns the `executionCtx` of the platform, if it has one. */
-export function executionOf(context: HonoContext): Execution | undefined {
-  try {
-    return context.executionCtx as Execution;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,15 +1,16 @@
 /**
- * The pages of `routeCache`: which responses become one, their bytes, and what a hit sends. A page
- * has only what its handler has done to the response, because middleware runs again for each hit.
+ * The entries of `routeCache`, called *pages* in keys and in some names: which responses are
+ * stored, their bytes, and what a hit sends. An entry has only what its handler has done to the
+ * response, because middleware runs again for each hit.
  */
 
-import { isA } from '../base/platform.js';
-import { sha256 } from '../base/sha256.js';
-import { warnOnce } from '../base/warning.js';
-import { FOR_COOKIE, isForAll, whyNotShared } from '../http/rules/app-rules.js';
-import { cacheStatus, members } from '../http/rules/fields.js';
-import { FieldMap, OF_CONNECTION } from './field-map.js';
-import { hasNonce, type BodyKind, type HandlerResponse, type Head } from './own-fields.js';
+import { isA } from '../../base/platform.js';
+import { sha256 } from '../../base/sha256.js';
+import { warnOnce } from '../../base/warning.js';
+import { FOR_COOKIE, isForAll, whyNotShared } from '../../http/rules/app-rules.js';
+import { cacheStatus, members } from '../../http/rules/fields.js';
+import { FieldMap, OF_CONNECTION } from '../field-map.js';
+import { hasNonce, type BodyKind, type HandlerResponse, type Head } from '../heads.js';
 
 /** The fields of a request, by their names in lower case. */
 export type RequestFields = Readonly<Record<string, string | string[] | undefined>>;
@@ -29,7 +30,7 @@ export interface PageRequest {
   controlSoFar(): string;
 }
 
-/** What decides which pages a request may get and store. */
+/** What decides which cached responses a request may get and store. */
 export interface Visitor {
   readonly headers: RequestFields;
   /** With `'cookie'`, only its `Cookie` keeps it from being anonymous. */
@@ -50,7 +51,7 @@ export interface Terms {
   readonly isForGuests: boolean;
 }
 
-/** Which requests a page answers. */
+/** Which requests a cached response answers. */
 export interface Variant extends Pick<Terms, 'isForGuests'> {
   /** The names of `Vary`, and the result of {@link variantOf} for them. */
   readonly vary: readonly string[];
@@ -61,7 +62,7 @@ export interface Variant extends Pick<Terms, 'isForGuests'> {
 /** A field that the handler has set, removed (`null`), or added a value to. */
 type Change = readonly [name: string, value: string | null, isAppended?: true];
 
-/** All of a page but its body. */
+/** All of a cached response but its body. */
 export interface PageHead extends Terms, Variant {
   readonly status: number;
   readonly kind: BodyKind;
@@ -72,7 +73,7 @@ export interface PageHead extends Terms, Variant {
 }
 
 /** A stored response. */
-export interface Page extends PageHead {
+export interface CachedResponse extends PageHead {
   readonly body: Uint8Array;
 }
 
@@ -112,8 +113,8 @@ export const VALIDATORS = ['if-none-match', 'if-modified-since'];
 /** Fields without which a body cannot be read. They are stored also if middleware has set them. */
 const OF_THE_BYTES = ['content-type', 'content-encoding'];
 
-/** The pages that were read from a local cache, which returns the same bytes for each hit. */
-const pagesRead = /* @__PURE__ */ new WeakMap<Uint8Array, Page>();
+/** The responses that were read from a local cache, which returns the same bytes for each hit. */
+const pagesRead = /* @__PURE__ */ new WeakMap<Uint8Array, CachedResponse>();
 
 /** Whether a request is of a kind that the cache can answer. */
 export function isCacheable({ method, scheme, host, headers }: PageRequest): boolean {
@@ -170,7 +171,7 @@ export function keyOf(
   return key.length > KEY_LENGTH_MAX ? `${prefix}#sha256:${hashOf(key)}` : key;
 }
 
-/** Returns the key for a request that the page under `key` does not answer. */
+/** Returns the key for a request that the cached response under `key` does not answer. */
 export function variantKey(key: string, { vary }: Variant, headers: RequestFields): string {
   return `${KEY_PREFIX}${variantOf(vary, headers)}:${key.slice(KEY_PREFIX.length)}`;
 }
@@ -193,16 +194,16 @@ export function variantOf(names: readonly string[], headers: RequestFields): str
 export const hasCredentials = (headers: RequestFields): boolean =>
   headers['cookie'] !== undefined || headers['authorization'] !== undefined;
 
-/** Whether a page may answer a request. */
-export function fits(page: Variant, visitor: Visitor): boolean {
-  return !excludes(page, visitor) && page.variant === variantOf(page.vary, visitor.headers);
+/** Whether a cached response may answer a request. */
+export function fits(cached: Variant, visitor: Visitor): boolean {
+  return !excludes(cached, visitor) && cached.variant === variantOf(cached.vary, visitor.headers);
 }
 
-/** Whether one of the stale windows of a page has not ended yet. */
-export const isWithin = (page: Page, window: 'whileRevalidate' | 'ifError'): boolean =>
-  Date.now() < page.storedAt + page.ttl + page[window];
+/** Whether one of the stale windows of a cached response has not ended yet. */
+export const isWithin = (cached: CachedResponse, window: 'whileRevalidate' | 'ifError'): boolean =>
+  Date.now() < cached.storedAt + cached.ttl + cached[window];
 
-/** Whether a page is only for other kinds of visitors, whatever its variant. */
+/** Whether a cached response is only for other kinds of visitors, whatever its variant. */
 export function excludes({ isForGuests, fields }: Variant, visitor: Visitor): boolean {
   return isForGuests
     ? visitor.identity !== 'anonymous'
@@ -357,7 +358,7 @@ export function changesOf({ before, headers }: HandlerResponse): Change[] {
   return changes;
 }
 
-/** Returns the bytes of a page. docs/compatibility.md describes them. */
+/** Returns the bytes of a cached response. docs/compatibility.md describes them. */
 export function writePage(head: PageHead, chunks: readonly Uint8Array[]): Uint8Array {
   const text = new TextEncoder().encode(JSON.stringify(head));
   const parts = [text, ...chunks];
@@ -374,8 +375,8 @@ export function writePage(head: PageHead, chunks: readonly Uint8Array[]): Uint8A
   return bytes;
 }
 
-/** Returns the page in a value of the cache, or `undefined` if it is damaged or something else. */
-export function readPage(value: unknown): Page | undefined {
+/** Returns the response in a value of the cache, or `undefined` if it is damaged or something else. */
+export function readPage(value: unknown): CachedResponse | undefined {
   const known = pagesRead.get(value as Uint8Array);
   if (known !== undefined || !isA(value, 'Uint8Array')) {
     return known;
@@ -388,26 +389,26 @@ export function readPage(value: unknown): Page | undefined {
       return undefined;
     }
     const head = JSON.parse(new TextDecoder().decode(value.subarray(HEAD_AT, bodyAt))) as PageHead;
-    const page = { ...head, body: value.subarray(bodyAt) };
-    return isSendable(page) ? pagesRead.set(value, page).get(value) : undefined;
+    const cached = { ...head, body: value.subarray(bodyAt) };
+    return isSendable(cached) ? pagesRead.set(value, cached).get(value) : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** Whether a page can be sent without an error. Throws for some that cannot. */
-function isSendable(page: Page): boolean {
+/** Whether a cached response can be sent without an error. Throws for some that cannot. */
+function isSendable(cached: CachedResponse): boolean {
   const isField = ([name, value]: Change): boolean =>
     typeof name === 'string' &&
     FIELD_NAME.test(name) &&
     name !== 'set-cookie' &&
     (value === null || (typeof value === 'string' && FIELD_VALUE.test(value))) &&
-    (name !== 'content-length' || value === null || value === String(page.body.length));
+    (name !== 'content-length' || value === null || value === String(cached.body.length));
   return (
-    STATUSES.includes(page.status) &&
-    [page.storedAt, page.age, page.ttl, page.ifError].every(Number.isFinite) &&
-    page.vary.every((name) => typeof name === 'string') &&
-    page.fields.every(isField)
+    STATUSES.includes(cached.status) &&
+    [cached.storedAt, cached.age, cached.ttl, cached.ifError].every(Number.isFinite) &&
+    cached.vary.every((name) => typeof name === 'string') &&
+    cached.fields.every(isField)
   );
 }
 
@@ -421,18 +422,18 @@ function checksumOf(bytes: Uint8Array): number {
 }
 
 /**
- * Returns the head with which a page answers a request. `before` has the fields that middleware has
- * set for this request. `failure` is the status of the handler, if the page is sent in its place.
+ * Returns the head with which a cached response answers a request. `before` has the fields that
+ * middleware has set for this request. `failure` is the status of the handler that it replaces.
  */
 export function headOfHit(
-  page: Page,
+  cached: CachedResponse,
   { headers: request }: Pick<PageRequest, 'headers'>,
   before: FieldMap,
   failure?: number,
 ): Head {
   const headers = FieldMap.of(before);
   const { values } = headers;
-  for (const [name, value, isAppended] of page.fields) {
+  for (const [name, value, isAppended] of cached.fields) {
     if (value === null) {
       values.delete(name);
     } else if (isAppended) {
@@ -441,15 +442,15 @@ export function headOfHit(
       values.set(name, value);
     }
   }
-  const heldMs = Math.max(0, Date.now() - page.storedAt);
+  const heldMs = Math.max(0, Date.now() - cached.storedAt);
   const how = failure === undefined ? { hit: true } : { fwd: 'stale' as const, fwdStatus: failure };
-  values.set('age', String(Math.floor((page.age + heldMs) / 1000)));
-  headers.append('cache-status', cacheStatus('tidecache', { ...how, ttlMs: page.ttl - heldMs }));
-  if (page.status === 200 && isUnchanged(request, headers)) {
+  values.set('age', String(Math.floor((cached.age + heldMs) / 1000)));
+  headers.append('cache-status', cacheStatus('tidecache', { ...how, ttlMs: cached.ttl - heldMs }));
+  if (cached.status === 200 && isUnchanged(request, headers)) {
     [...OF_THE_BYTES, 'content-length'].forEach((name) => values.delete(name));
     return { status: 304, headers };
   }
-  return { status: page.status, headers };
+  return { status: cached.status, headers };
 }
 
 /** Whether a validator of the request matches (RFC 9110, 13.2.2). */

@@ -7,7 +7,7 @@
  */
 
 import { hasCredentials } from './pages.js';
-import type { Visit } from './route-options.js';
+import type { Lookup } from './route-options.js';
 
 /** For how long requests do not wait for each other after a response that was not stored. */
 const UNSTORED_MS = 10_000;
@@ -29,54 +29,54 @@ interface Note {
 }
 
 /** The notes of one middleware. Requests that the rules treat differently have separate ones. */
-export class PageNotes {
+export class UncacheableKeys {
   readonly #notes = [0, 1, 2, 3].map(() => new Map<string, Note>());
 
   /** Whether the last response for the key was not stored. */
-  isUnstored(visit: Visit): boolean {
-    const note = this.#notesOf(visit).get(visit.key);
+  isUnstored(lookup: Lookup): boolean {
+    const note = this.#notesOf(lookup).get(lookup.key);
     return note !== undefined && note.unstoredUntil > Date.now();
   }
 
   /** Records a response that may not be stored, and the part of it that has shown that. */
-  recordUnstored(visit: Visit, shownBy: 'head' | 'head of a 304' | 'body'): void {
+  recordUnstored(lookup: Lookup, shownBy: 'head' | 'head of a 304' | 'body'): void {
     const isFirm = shownBy === 'body';
     const is304 = shownBy === 'head of a 304';
-    const notes = this.#notesOf(visit);
+    const notes = this.#notesOf(lookup);
     const now = Date.now();
-    const distrustUntil = is304 ? (notes.get(visit.key)?.distrustUntil ?? 0) : now + DISTRUST_MS;
+    const distrustUntil = is304 ? (notes.get(lookup.key)?.distrustUntil ?? 0) : now + DISTRUST_MS;
     const note = { unstoredUntil: now + UNSTORED_MS, isFirm, distrustUntil, isRefillDue: false };
-    setWithinLimit(notes, visit.key, note);
+    setWithinLimit(notes, lookup.key, note);
   }
 
   /** Records a hit, or a whole response whose head allows storing. */
-  recordStorable(visit: Visit): void {
-    const notes = this.#notesOf(visit);
-    const note = notes.get(visit.key);
+  recordStorable(lookup: Lookup): void {
+    const notes = this.#notesOf(lookup);
+    const note = notes.get(lookup.key);
     if (note !== undefined && !isFirmNow(note)) {
-      notes.delete(visit.key);
+      notes.delete(lookup.key);
     }
   }
 
   /** Records a 304 whose head would allow storing a 200. */
-  recordUnchanged(visit: Visit): void {
-    const notes = this.#notesOf(visit);
-    const note = notes.get(visit.key);
+  recordUnchanged(lookup: Lookup): void {
+    const notes = this.#notesOf(lookup);
+    const note = notes.get(lookup.key);
     if (note === undefined || !isFirmNow(note)) {
       const distrustUntil = note?.distrustUntil ?? 0;
       const isRefillDue = distrustUntil <= Date.now();
       const next = { unstoredUntil: 0, isFirm: false, distrustUntil, isRefillDue };
-      setWithinLimit(notes, visit.key, next);
+      setWithinLimit(notes, lookup.key, next);
     }
   }
 
   /** Returns whether a load that starts now runs without validators. Only one does. */
-  takeRefill(visit: Visit): boolean {
-    const notes = this.#notesOf(visit);
-    return notes.get(visit.key)?.isRefillDue === true && notes.delete(visit.key);
+  takeRefill(lookup: Lookup): boolean {
+    const notes = this.#notesOf(lookup);
+    return notes.get(lookup.key)?.isRefillDue === true && notes.delete(lookup.key);
   }
 
-  #notesOf({ headers, identity }: Visit): Map<string, Note> {
+  #notesOf({ headers, identity }: Lookup): Map<string, Note> {
     return this.#notes[(identity === 'known' ? 2 : 0) + Number(hasCredentials(headers))]!;
   }
 }

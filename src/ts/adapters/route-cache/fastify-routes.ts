@@ -5,7 +5,7 @@
  * program is given adds them to the route at its first request.
  */
 
-import { warnOnce } from '../base/warning.js';
+import { warnOnce } from '../../base/warning.js';
 import {
   afterCall,
   headOf,
@@ -20,11 +20,11 @@ import {
   type FastifyReplyLike,
   type FastifyRequestLike,
   type NodeStream,
-} from './fastify.js';
-import { FieldMap, type NodeFields } from './field-map.js';
-import type { HandlerResponse, Head } from './own-fields.js';
+} from '../fastify-reply.js';
+import { FieldMap, type NodeFields } from '../field-map.js';
+import type { HandlerResponse, Head } from '../heads.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
-import { headOfHit, type Page } from './pages.js';
+import { headOfHit, type CachedResponse } from './pages.js';
 import { Run } from './run.js';
 
 /** The hooks that Fastify runs for a route. */
@@ -146,9 +146,9 @@ function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): vo
 }
 
 /** Gives a reply the head of a hit, and returns its payload. */
-function fill(reply: FastifyReplyLike, page: Page, { status, headers }: Head): unknown {
+function fill(reply: FastifyReplyLike, cached: CachedResponse, { status, headers }: Head): unknown {
   setHead(reply, status, headers);
-  return status === 304 ? undefined : payloadOf(status, page.body, page.kind);
+  return status === 304 ? undefined : payloadOf(status, cached.body, cached.kind);
 }
 
 /** Lets a run see the reply. */
@@ -164,7 +164,7 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
     // Express middleware can set fields in `writeHead`.
     const fields = Object.assign(reply.getHeaders(), raw.getHeaders?.());
     const sent = { status: reply.statusCode, headers: FieldMap.ofNode(fields) };
-    run.judge(sent, fields['trailer'] === undefined ? made : undefined);
+    run.onHead(sent, fields['trailer'] === undefined ? made : undefined);
   });
   if (!run.isLoading && !run.hasFallback) {
     return;
@@ -175,12 +175,12 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
   request[ON_SEND] = (payload) => {
     const head = headOf(reply, payload);
     if (run.isReplaceable(head.status)) {
-      const replacing = run.fallback(head.status).then((page) => {
-        if (page === undefined) {
+      const replacing = run.fallback(head.status).then((cached) => {
+        if (cached === undefined) {
           return payload;
         }
         (Object(payload) as NodeStream).destroy?.();
-        return fill(reply, page, headOfHit(page, run.request, before, head.status)) ?? null;
+        return fill(reply, cached, headOfHit(cached, run.request, before, head.status)) ?? null;
       });
       return ignoringSend(reply, replacing);
     }

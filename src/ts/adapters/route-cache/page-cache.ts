@@ -1,22 +1,22 @@
 /**
- * `routeCache` without a framework. A page is an ordinary entry that `getOrSet` loads, so leases,
- * tags and stale windows are those of the cache. docs/design.md traces a miss.
+ * `routeCache` without a framework. A cached response is an ordinary entry that `getOrSet` loads,
+ * so leases, tags and stale windows are those of the cache. docs/design.md traces a miss.
  *
- * {@link PageCache.find} gives a request a page, or a {@link Run}: its handler has to run. A loader
- * never calls a handler. It only lets its own request go on, and waits for what that sends.
+ * {@link PageCache.find} gives a request a cached response, or a {@link Run}: its handler has to
+ * run. A loader never calls a handler. It lets its own request go on, and waits for the response.
  *
  * - The first variant of a URL is under the URL's key, and names the fields of `Vary`. The others
  *   take a second step.
  * - An access check may stand between two middlewares. So only the last one that a request passes
- *   stores its response, under a key that no earlier one reads.
+ *   stores its response, under a key that no earlier one of that request reads.
  * - A request only reads, and starts and joins no load, if it would wait in vain: after a response
  *   that was not stored (`page-notes.ts`), and while a load is overdue (`load-waits.ts`).
  * - If the client of a load disconnects, those who waited run their own handlers. Their clients
  *   have less time left than that one, so a load that one of them took over would end likewise.
  */
 
-import type { CommonCache } from '../base/common-cache.js';
-import { kindOf, wrongType } from '../base/errors.js';
+import type { CommonCache } from '../../base/common-cache.js';
+import { kindOf, wrongType } from '../../base/errors.js';
 import { LoadAttempt, WAIT_MS, type Step } from './load-attempt.js';
 import { PageEntries } from './page-entries.js';
 import {
@@ -26,22 +26,22 @@ import {
   isWithin,
   readPage,
   variantKey,
-  type Page,
+  type CachedResponse,
   type PageRequest,
 } from './pages.js';
 import {
   readOptions,
-  visitOf,
+  lookupOf,
   type RouteCacheOptions,
   type Rules,
   type RulesOf,
-  type Visit,
+  type Lookup,
 } from './route-options.js';
 import { Run } from './run.js';
 
 export type { RouteCacheOptions };
 
-/** A `TTLCache`, a `DistributedCache`, or a namespace of one. Pages are `Uint8Array`s in it. */
+/** A `TTLCache`, a `DistributedCache`, or a namespace of one. Responses are `Uint8Array`s in it. */
 export interface RouteStore {
   getOrSetEntry(key: string, loader: never): Promise<unknown>;
   getEntry(key: string): Promise<unknown>;
@@ -81,15 +81,15 @@ export class PageCache<R extends object> {
   }
 
   /**
-   * Resolves with the page for a request, or with a run for its handler; never rejects. With
-   * `undefined`, at once or later, the request passes through. `owner` is the object that all
+   * Resolves with a cached response, or with a run for the request's handler; never rejects. With
+   * `undefined`, immediately or later, the request passes through. `owner` is the object that all
    * middleware of the request shares.
    */
   find(
     source: R,
     request: PageRequest,
     owner: object = source,
-  ): Promise<Page | Run | undefined> | undefined {
+  ): Promise<CachedResponse | Run | undefined> | undefined {
     const outer = (owner as Passing)[PASSED];
     const depth = outer === undefined ? 0 : outer.depth + 1;
     const passed: Passed = { depth, rules: undefined, run: undefined };
@@ -100,8 +100,8 @@ export class PageCache<R extends object> {
     }
     try {
       passed.rules = this.#rulesOf(source, request.headers, outer?.rules);
-      const visit = visitOf(request, passed.rules, depth);
-      return visit && this.#find(passed, visit);
+      const lookup = lookupOf(request, passed.rules, depth);
+      return lookup && this.#find(passed, lookup);
     } catch (error) {
       this.#entries.report(error);
       return undefined;
@@ -109,9 +109,9 @@ export class PageCache<R extends object> {
   }
 
   /** Takes steps until the request has a response or a run. */
-  async #find(passed: Passed, visit: Visit): Promise<Page | Run | undefined> {
+  async #find(passed: Passed, lookup: Lookup): Promise<CachedResponse | Run | undefined> {
     const entries = this.#entries;
-    const { method, headers, key } = visit;
+    const { method, headers, key } = lookup;
     const mayStore = method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
     let now = Date.now();
     const deadline = now + WAIT_MS;
@@ -119,11 +119,11 @@ export class PageCache<R extends object> {
     let isLate = false;
     try {
       for (; ; now = Date.now()) {
-        const mayLoad = joinsLeft > 0 && now < deadline && !entries.notes.isUnstored(visit);
-        const isOverdue = mayLoad && entries.waits.isOverdue(visit.key);
+        const mayLoad = joinsLeft > 0 && now < deadline && !entries.uncacheable.isUnstored(lookup);
+        const isOverdue = mayLoad && entries.waits.isOverdue(lookup.key);
         const step: Step = await (mayLoad && !isOverdue
-          ? new LoadAttempt(entries, visit).start(deadline)
-          : this.#read(visit, isLate || isOverdue));
+          ? new LoadAttempt(entries, lookup).start(deadline)
+          : this.#read(lookup, isLate || isOverdue));
         if (step instanceof Run) {
           passed.run = step;
           return step;
@@ -133,20 +133,20 @@ export class PageCache<R extends object> {
         } else if (step === 'failed' || step === 'late') {
           joinsLeft = 0;
           isLate = step === 'late';
-        } else if ('body' in step && fits(step, visit)) {
-          entries.notes.recordStorable(visit);
+        } else if ('body' in step && fits(step, lookup)) {
+          entries.uncacheable.recordStorable(lookup);
           return step;
-        } else if (excludes(step, visit)) {
-          // The run stores nothing, but warns if only a cookie has kept the page from its request.
-          passed.run = new Run(entries, visit, undefined);
+        } else if (excludes(step, lookup)) {
+          // The run stores nothing, but warns if only a cookie has prevented a hit.
+          passed.run = new Run(entries, lookup, undefined);
           return passed.run;
-        } else if (visit.key !== key) {
+        } else if (lookup.key !== key) {
           return undefined;
-        } else if (fits(step, visit)) {
+        } else if (fits(step, lookup)) {
           // It has joined a request for another variant, which did not renew this one.
           joinsLeft--;
         } else {
-          visit.key = variantKey(key, step, headers);
+          lookup.key = variantKey(key, step, headers);
         }
       }
     } catch (error) {
@@ -155,19 +155,19 @@ export class PageCache<R extends object> {
     }
   }
 
-  /** Looks a key up without a load. In place of a load that is late, a stale page will do. */
-  async #read(visit: Visit, isLate: boolean): Promise<Step> {
+  /** Looks a key up without a load. In place of a load that is late, a stale response will do. */
+  async #read(lookup: Lookup, isLate: boolean): Promise<Step> {
     const entries = this.#entries;
-    const entry = await entries.cache.getEntry(visit.key, { allowStale: true });
-    const page = readPage(entry?.value);
-    if (page === undefined) {
-      return new Run(entries, visit, undefined);
+    const entry = await entries.cache.getEntry(lookup.key, { allowStale: true });
+    const cached = readPage(entry?.value);
+    if (cached === undefined) {
+      return new Run(entries, lookup, undefined);
     }
-    if (entry!.state === 'fresh' || (isLate && isWithin(page, 'whileRevalidate'))) {
-      entries.waits.recordHit(visit.key);
-      return page;
+    if (entry!.state === 'fresh' || (isLate && isWithin(cached, 'whileRevalidate'))) {
+      entries.waits.recordHit(lookup.key);
+      return cached;
     }
-    const isAnswer = !fits(page, visit) || (isLate && isWithin(page, 'ifError'));
-    return isAnswer ? page : new Run(entries, visit, page);
+    const isAnswer = !fits(cached, lookup) || (isLate && isWithin(cached, 'ifError'));
+    return isAnswer ? cached : new Run(entries, lookup, cached);
   }
 }

@@ -1,7 +1,7 @@
 /** `routeCache` for Hono; the shared logic is in `page-cache.ts`. */
 
-import { copyRequest } from '../http/rules/copy-request.js';
-import { FieldMap } from './field-map.js';
+import { copyRequest } from '../../http/rules/copy-request.js';
+import { FieldMap } from '../field-map.js';
 import {
   canCopy,
   executionOf,
@@ -10,10 +10,16 @@ import {
   outgoingOf,
   replace,
   type HonoContext,
-} from './hono.js';
-import type { HandlerResponse, Head } from './own-fields.js';
+} from '../hono-context.js';
+import type { HandlerResponse, Head } from '../heads.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
-import { headOfHit, isEventStream, VALIDATORS, type Page, type PageRequest } from './pages.js';
+import {
+  headOfHit,
+  isEventStream,
+  VALIDATORS,
+  type CachedResponse,
+  type PageRequest,
+} from './pages.js';
 import { Run } from './run.js';
 
 /** What the options' functions may read of a context, unless their parameter has another type. */
@@ -101,7 +107,7 @@ function requestOf(context: Context, before: () => FieldMap): PageRequest {
   return { method: raw.method, scheme, host, target, outerTarget, headers, controlSoFar };
 }
 
-function serve(context: Context, { body, kind }: Page, { status, headers }: Head): void {
+function serve(context: Context, { body, kind }: CachedResponse, { status, headers }: Head): void {
   const isEmpty = kind === 'none' || status === 204 || status === 304;
   const init = { status, headers: initOf(headers) };
   replace(context, new Response(isEmpty ? null : (body as BodyInit), init));
@@ -131,18 +137,18 @@ async function runHandler(
   }
   const { status } = context.res;
   if (run.isReplaceable(status)) {
-    const page = await run.fallback(status);
-    if (page !== undefined) {
+    const cached = await run.fallback(status);
+    if (cached !== undefined) {
       context.res.body?.cancel().catch(() => undefined);
-      serve(context, page, headOfHit(page, run.request, before, status));
+      serve(context, cached, headOfHit(cached, run.request, before, status));
     }
   } else if (status >= 500) {
-    run.judge(headOf(context.res));
+    run.onHead(headOf(context.res));
   } else if (run.isLoading) {
     record(context, run, { status, headers: FieldMap.of(context.res.headers), before }, outer);
   } else {
     whenFinal(context, () => {
-      run.judge(sentHead(context));
+      run.onHead(sentHead(context));
     });
   }
 }
@@ -193,7 +199,7 @@ function record(context: Context, run: Run, made: HandlerResponse, outer: Outer)
   whenFinal(context, () => {
     const isOwn = outgoingOf(context)?.headersSent !== true;
     const kind = copy === null ? 'none' : 'bytes';
-    run.judge(headOfWhole(), isOwn ? Object.assign(made, { kind }) : undefined);
+    run.onHead(headOfWhole(), isOwn ? Object.assign(made, { kind }) : undefined);
     if (!isAllowed) {
       outer.addsLifetime ||= run.isLoading;
     }

@@ -8,11 +8,11 @@
  * A read never rejects: Next would answer with an error, or leave the page pending for ever.
  */
 
-import type { OutageHost } from '../base/common-cache.js';
-import { checkNames, readFlag } from '../base/options.js';
-import { buffers, isA, isBuffer, nodeBuiltin, nodeGlobals } from '../base/platform.js';
-import { KeyedQueue } from '../base/single-flight.js';
-import { LogLimiter, say } from '../base/warning.js';
+import type { OutageHost } from '../../base/common-cache.js';
+import { checkNames, readFlag } from '../../base/options.js';
+import { buffers, isA, isBuffer, nodeBuiltin, nodeGlobals } from '../../base/platform.js';
+import { KeyedQueue } from '../../base/single-flight.js';
+import { LogLimiter, say } from '../../base/warning.js';
 import type { CacheLike } from './cache-like.js';
 import {
   outageOf,

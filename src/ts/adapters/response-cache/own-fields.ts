@@ -6,24 +6,9 @@
  * final response determines whether it may be stored, and for which clients.
  */
 
-import { HANDLER_FIELD as NOTE } from '../http/rules/app-rules.js';
-import { FieldMap } from './field-map.js';
-
-/** The status and the fields of a response. */
-export interface Head {
-  readonly status: number;
-  readonly headers: FieldMap;
-}
-
-/** A response as its handler has made it. */
-export interface HandlerResponse extends Head {
-  /** The fields that were set before the handler ran. */
-  readonly before: FieldMap;
-  readonly kind?: BodyKind;
-}
-
-/** The type of a handler's body. The layers around the handler get the same kind for a hit. */
-export type BodyKind = 'bytes' | 'none' | 'text';
+import { HANDLER_FIELD as NOTE } from '../../http/rules/app-rules.js';
+import { FieldMap } from '../field-map.js';
+import { hasNonce, isFailure, type BodyKind, type HandlerResponse, type Head } from '../heads.js';
 
 /** A handler's change of a field, if the stored value does not show it. `null`: removed. */
 type Change = readonly [name: string, value: string | null, isAppended?: true];
@@ -39,9 +24,6 @@ const OF_CACHING = /(cache|surrogate)-control$|^(cache-tag|expires|vary)$/;
 
 /** Fields that describe the body. They are stored also if they were set before the handler. */
 const OF_THE_BODY = /^content-(?!security)|^(age|date|etag|last-modified|location)$/;
-
-/** Whether a stale response may be served in place of one with this status (RFC 5861, 4). */
-export const isFailure = (status: number): boolean => [500, 502, 503, 504].includes(status);
 
 /** Returns the response that the cache gets. `last` is the response as it is sent. */
 export function forCache(
@@ -142,13 +124,4 @@ function isUnrelated(name: string): boolean {
 function cookiesOf({ headers, before }: HandlerResponse, last: Head): string[] {
   const own = headers.cookies.filter((one) => !before.cookies.includes(one));
   return last.headers.cookies.every((one) => own.includes(one)) ? own : [...own, SOME_COOKIE];
-}
-
-/** Whether a nonce of a `Content-Security-Policy` would be stored, in the field or in a page. */
-export function hasNonce({ status, headers, before }: HandlerResponse, last: Head): boolean {
-  const isPage = status !== 304 && /html|xml/i.test(headers.get('content-type') ?? 'html');
-  return ['content-security-policy', 'content-security-policy-report-only'].some((name) => {
-    const own = headers.get(name) === before.get(name) ? null : headers.get(name);
-    return /'nonce-/i.test(`${own} ${isPage ? last.headers.get(name) : ''}`);
-  });
 }

@@ -8,7 +8,7 @@
  * key, unless it finds the names in {@link HIDDEN} in the store.
  */
 
-import { LogLimiter, say, warnOnce } from '../base/warning.js';
+import { LogLimiter, say, warnOnce } from '../../base/warning.js';
 import { keysBelow, type CacheLike } from './cache-like.js';
 import { putForKeyv } from './host-ttl.js';
 

@@ -1,12 +1,12 @@
 /** The options of `routeCache`, and what they mean for one request. */
 
-import { isThenable } from '../base/batch.js';
-import { kindOf, wrongType } from '../base/errors.js';
-import { milliseconds } from '../base/inputs.js';
-import { readTags } from '../base/lifetime.js';
-import { checkFunction, checkNames } from '../base/options.js';
-import { isError } from '../base/platform.js';
-import type { Duration } from '../base/types.js';
+import { isThenable } from '../../base/batch.js';
+import { kindOf, wrongType } from '../../base/errors.js';
+import { milliseconds } from '../../base/inputs.js';
+import { readTags } from '../../base/lifetime.js';
+import { checkFunction, checkNames } from '../../base/options.js';
+import { isError } from '../../base/platform.js';
+import type { Duration } from '../../base/types.js';
 import {
   hasAmbiguousQuery,
   keyOf,
@@ -62,7 +62,7 @@ export interface Rules extends Conditions {
 }
 
 /** A request while it is looked up. */
-export interface Visit extends Visitor {
+export interface Lookup extends Visitor {
   readonly method: string;
   headers: RequestFields;
   readonly rules: Rules;
@@ -139,7 +139,7 @@ const accepts = ({ isAnonymous }: Conditions): boolean => isAnonymous?.() !== fa
  * Returns `undefined` if the request bypasses the cache. `depth` is the number of `routeCache`
  * middlewares that it has passed before.
  */
-export function visitOf(request: PageRequest, rules: Rules, depth: number): Visit | undefined {
+export function lookupOf(request: PageRequest, rules: Rules, depth: number): Lookup | undefined {
   if (!accepts(rules)) {
     return undefined;
   }
@@ -158,6 +158,6 @@ export function visitOf(request: PageRequest, rules: Rules, depth: number): Visi
 }
 
 /** Whether `isAnonymous` still says what it said before the handler. May throw. */
-export function isStillAccepted({ rules, identity }: Visit): boolean {
+export function isStillAccepted({ rules, identity }: Lookup): boolean {
   return accepts(rules) && (identity === 'known' || rules.borrowed.every(accepts));
 }

@@ -6,10 +6,10 @@
  * `writeHead` returns.
  */
 
-import { FieldMap, type NodeFields } from './field-map.js';
-import type { Head } from './own-fields.js';
+import { FieldMap, type NodeFields } from '../field-map.js';
+import type { Head } from '../heads.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
-import { headOfHit, type Page, type PageRequest } from './pages.js';
+import { headOfHit, type CachedResponse, type PageRequest } from './pages.js';
 import { Run } from './run.js';
 
 export type { RouteCacheOptions, RouteStore };
@@ -147,20 +147,20 @@ function watch(request: NodeRequestLike, response: Response, run: Run): void {
     run.hideValidators(request.headers);
     new Recording(response, run, isGone).start();
   } else {
-    response.writeHead = judging(response.writeHead, run);
+    response.writeHead = reportingHead(response.writeHead, run);
   }
 }
 
 /** Returns a `writeHead` for a response of which only the head matters. */
-function judging(writeHead: Methods['writeHead'], run: Run): Methods['writeHead'] {
+function reportingHead(writeHead: Methods['writeHead'], run: Run): Methods['writeHead'] {
   return function (this: Response, ...given) {
     const result = writeHead.apply(this, given);
-    run.judge(sentHead(this, given));
+    run.onHead(sentHead(this, given));
     return result;
   };
 }
 
-/** Copies a response while it is written. Changes it only to send a stale page for a failure. */
+/** Copies a response while it is written. Only a failure may be replaced, by a stale response. */
 class Recording {
   readonly #response: Response;
   readonly #run: Run;
@@ -173,7 +173,7 @@ class Recording {
   #ownWriteHead: unknown;
   /** The fields before the hooks that later middleware has in `writeHead`. */
   #beforeHooks: FieldMap | undefined;
-  /** The calls of a failed response that are held back; `'replaced'` once a page was sent. */
+  /** The calls of a failed response that are held back; `'replaced'` once a stale one was sent. */
   #held: [Method, unknown[]][] | 'replaced' | undefined;
 
   constructor(response: Response, run: Run, isGone: () => boolean) {
@@ -248,7 +248,7 @@ class Recording {
     const hasTrailers = response.getHeaders()['trailer'] !== undefined;
     const { status, headers } = made;
     const own = hasTrailers ? undefined : { status, headers, before: this.#before };
-    this.#run.judge(sentHead(response, given), own);
+    this.#run.onHead(sentHead(response, given), own);
     return result;
   }
 
@@ -269,7 +269,7 @@ class Recording {
     return this.#outer[method].apply(this.#response, given);
   }
 
-  /** Holds back a failure, and then sends either a stale page or the failure. */
+  /** Holds back a failure, and then sends either a stale response or the failure. */
   async #replace(status: number): Promise<void> {
     const response = this.#response;
     const run = this.#run;
@@ -277,11 +277,11 @@ class Recording {
     this.#held = held;
     const failed = { status, headers: fieldsOf(response) };
     Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
-    const page = await run.fallback(status);
+    const cached = await run.fallback(status);
     Reflect.deleteProperty(response, 'headersSent');
-    this.#held = page && 'replaced';
+    this.#held = cached && 'replaced';
     try {
-      if (page === undefined) {
+      if (cached === undefined) {
         setHead(response, failed, fieldsOf(response));
         for (const [method, given] of held) {
           if (method !== 'writeHead' || !response.headersSent) {
@@ -292,11 +292,11 @@ class Recording {
           }
         }
       } else {
-        // The hooks of later middleware, such as compression, were applied to the stored page.
+        // The hooks of later middleware, such as compression, were applied to the stored response.
         response.writeHead = this.#outer.writeHead;
         response.statusMessage &&= '';
-        setHead(response, headOfHit(page, run.request, this.#before, status), fieldsOf(response));
-        this.#outer.end.call(response, bodyOf(page, run.request.method, response.statusCode));
+        setHead(response, headOfHit(cached, run.request, this.#before, status), fieldsOf(response));
+        this.#outer.end.call(response, bodyOf(cached, run.request.method, response.statusCode));
         held.forEach(([, given]) => {
           callBack(given);
         });
@@ -362,7 +362,7 @@ function setHead(response: Response, { status, headers }: Head, present: FieldMa
   }
 }
 
-function bodyOf({ body }: Page, method: string, status: number): Uint8Array | undefined {
+function bodyOf({ body }: CachedResponse, method: string, status: number): Uint8Array | undefined {
   const isEmpty = method === 'HEAD' || status === 204 || status === 304;
   return isEmpty ? undefined : Buffer.from(body.buffer, body.byteOffset, body.length);
 }

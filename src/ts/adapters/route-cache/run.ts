@@ -30,11 +30,11 @@
  * Requests in other processes learn only that nothing was stored, and run their own handlers.
  */
 
-import type { LoaderContext } from '../base/load-types.js';
-import { warnOnce } from '../base/warning.js';
-import { members } from '../http/rules/fields.js';
-import { LOAD_MS_MAX } from '../wasm/numbers/timing.js';
-import { hasNonce, isFailure, type HandlerResponse, type Head } from './own-fields.js';
+import type { LoaderContext } from '../../base/load-types.js';
+import { warnOnce } from '../../base/warning.js';
+import { members } from '../../http/rules/fields.js';
+import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
+import { hasNonce, isFailure, type HandlerResponse, type Head } from '../heads.js';
 import type { PageEntries } from './page-entries.js';
 import {
   BODY_BYTES_MAX,
@@ -49,17 +49,17 @@ import {
   varyOf,
   warnOfCookies,
   writePage,
-  type Page,
+  type CachedResponse,
   type PageHead,
   type PageRequest,
   type Terms,
 } from './pages.js';
-import { isStillAccepted, type Visit } from './route-options.js';
+import { isStillAccepted, type Lookup } from './route-options.js';
 
 /** The value of a load whose client has disconnected. */
 export const LEFT = null;
 
-/** The failure of a handler, for which the cache may serve a stale page. */
+/** The failure of a handler, for which the cache may serve a stale response. */
 export class HandlerError extends Error {}
 
 /** The loader that waits for a run. */
@@ -97,40 +97,46 @@ type Outcome =
   | { readonly name: 'too slow' | 'not modified' | 'abandoned' | 'disconnected' };
 
 /**
- * The adapter calls {@link judge} with the head, and {@link add} and {@link end} with the body, in
+ * The adapter calls {@link onHead} with the head, and {@link add} and {@link end} with the body, in
  * any order; or {@link abandon}, {@link disconnect} or {@link fail} if there is no response.
  */
 export class Run {
-  /** Resolves when the cache has stored the page, unless the run renews one in the background. */
+  /** Resolves when the response is stored, unless the run refreshes one in the background. */
   readonly done: Promise<unknown> | undefined;
   /** Whether the handler must not see the validators of the request. */
   readonly isRefill: boolean;
   readonly #entries: PageEntries;
-  readonly #visit: Visit;
-  readonly #stale: Page | undefined;
+  readonly #lookup: Lookup;
+  readonly #stale: CachedResponse | undefined;
   readonly #began = Date.now();
   #phase: Phase;
   #onLoadEnd: (() => unknown) | undefined;
 
-  constructor(entries: PageEntries, visit: Visit, stale: Page | undefined, load?: Load) {
+  constructor(
+    entries: PageEntries,
+    lookup: Lookup,
+    stale: CachedResponse | undefined,
+    load?: Load,
+  ) {
     this.#entries = entries;
     // The handler may change the fields of its request.
-    visit.headers = { ...visit.headers };
-    this.#visit = visit;
+    lookup.headers = { ...lookup.headers };
+    this.#lookup = lookup;
     this.#stale = stale;
     this.#phase = load ? { name: 'loading', load, body: new RecordedBody() } : { name: 'watching' };
     this.done = load?.done;
-    this.isRefill = load !== undefined && entries.notes.takeRefill(visit) && this.hasValidators;
+    this.isRefill =
+      load !== undefined && entries.uncacheable.takeRefill(lookup) && this.hasValidators;
   }
 
   /** Whether the request may be answered with a 304. */
   get hasValidators(): boolean {
-    return VALIDATORS.some((name) => this.#visit.headers[name] !== undefined);
+    return VALIDATORS.some((name) => this.#lookup.headers[name] !== undefined);
   }
 
   /** The request as it came. */
   get request(): Pick<PageRequest, 'method' | 'headers'> {
-    return this.#visit;
+    return this.#lookup;
   }
 
   /** Whether the response may still be stored. If not, only the head that is sent matters. */
@@ -138,7 +144,7 @@ export class Run {
     return this.#phase.load !== undefined;
   }
 
-  /** Whether a stale page may be sent in place of a failure. */
+  /** Whether a stale response may be sent in place of a failure. */
   get hasFallback(): boolean {
     return this.#phase.name !== 'ended' && this.#stale !== undefined && this.#stale.ifError > 0;
   }
@@ -150,7 +156,7 @@ export class Run {
 
   /** Whether a response with this head could be stored. */
   allows(head: Head): boolean {
-    return termsOf(this.#visit, head, this.#visit.rules.ttl) !== undefined;
+    return termsOf(this.#lookup, head, this.#lookup.rules.ttl) !== undefined;
   }
 
   /** Calls `listener` when the body is no longer needed, which may be immediately. */
@@ -174,19 +180,19 @@ export class Run {
   }
 
   /** Takes the head that the client gets, and the handler's response if that is known. */
-  judge(sent: Head, made?: HandlerResponse): void {
+  onHead(sent: Head, made?: HandlerResponse): void {
     const phase = this.#phase;
-    const visit = this.#visit;
-    if (!this.#awaitsHead || visit.method !== 'GET') {
+    const lookup = this.#lookup;
+    if (!this.#awaitsHead || lookup.method !== 'GET') {
       return;
     }
     const { status } = sent;
     const whole = status === 304 ? { ...sent, status: 200 } : sent;
-    const terms = termsOf(visit, whole, visit.rules.ttl);
+    const terms = termsOf(lookup, whole, lookup.rules.ttl);
     if (status >= 500) {
       this.#finish({ name: 'server error', status });
     } else if (terms === undefined) {
-      warnOfCookies(visit, whole, visit.rules.ttl);
+      warnOfCookies(lookup, whole, lookup.rules.ttl);
       this.#finish({ name: 'uncacheable', status: status === 304 ? 304 : 'other' });
     } else if (Date.now() - this.#began >= LOAD_MS_MAX) {
       this.#finish({ name: 'too slow' });
@@ -248,13 +254,13 @@ export class Run {
     this.#finish({ name: 'uncacheable', status: 'other' });
   }
 
-  /** Resolves with the page to send in place of a failure. It may have been invalidated by now. */
-  async fallback(status: number): Promise<Page | undefined> {
+  /** Resolves with the stale response for a failure, unless it has been invalidated by now. */
+  async fallback(status: number): Promise<CachedResponse | undefined> {
     this.#finish({ name: 'server error', status });
     const { cache, report } = this.#entries;
-    const entry = await cache.getEntry(this.#visit.key, { allowStale: true }).catch(report);
-    const page = readPage(entry?.value);
-    return page && isWithin(page, 'ifError') && fits(page, this.#visit) ? page : undefined;
+    const entry = await cache.getEntry(this.#lookup.key, { allowStale: true }).catch(report);
+    const cached = readPage(entry?.value);
+    return cached && isWithin(cached, 'ifError') && fits(cached, this.#lookup) ? cached : undefined;
   }
 
   get #awaitsHead(): boolean {
@@ -263,7 +269,7 @@ export class Run {
 
   /** Keeps a head that allows storing, until the body is complete. */
   #record({ load, body }: Loading, sent: Head, made: HandlerResponse, terms: Terms): void {
-    const { headers, rules } = this.#visit;
+    const { headers, rules } = this.#lookup;
     const vary = varyOf(made, sent);
     const variant = variantOf(vary, headers);
     const fields = changesOf(made);
@@ -303,7 +309,7 @@ export class Run {
   /** Asks `isAnonymous` again, since authentication may have run after the cache. */
   #confirmAnonymous(): boolean {
     try {
-      if (isStillAccepted(this.#visit)) {
+      if (isStillAccepted(this.#lookup)) {
         return true;
       }
       warnOnce(
@@ -332,25 +338,25 @@ export class Run {
   }
 
   #remember(outcome: Outcome): void {
-    const { notes } = this.#entries;
-    const visit = this.#visit;
+    const { uncacheable } = this.#entries;
+    const lookup = this.#lookup;
     switch (outcome.name) {
       case 'cacheable':
-        notes.recordStorable(visit);
+        uncacheable.recordStorable(lookup);
         break;
       case 'uncacheable':
-        notes.recordUnstored(visit, outcome.status === 304 ? 'head of a 304' : 'head');
+        uncacheable.recordUnstored(lookup, outcome.status === 304 ? 'head of a 304' : 'head');
         this.#removeStale();
         break;
       case 'unrecordable':
-        notes.recordUnstored(visit, 'body');
+        uncacheable.recordUnstored(lookup, 'body');
         this.#removeStale();
         break;
       case 'too slow':
-        notes.recordUnstored(visit, 'head');
+        uncacheable.recordUnstored(lookup, 'head');
         break;
       case 'not modified':
-        notes.recordUnchanged(visit);
+        uncacheable.recordUnchanged(lookup);
         break;
       case 'server error':
       case 'failed':
@@ -362,7 +368,7 @@ export class Run {
 
   /** The response to a request with credentials says nothing about that for the others. */
   #removeStale(): void {
-    const { key, headers } = this.#visit;
+    const { key, headers } = this.#lookup;
     if (this.#stale !== undefined && !hasCredentials(headers)) {
       this.#entries.cache.delete(key).catch(this.#entries.report);
     }
