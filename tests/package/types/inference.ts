@@ -37,7 +37,6 @@ import type {
   Transaction,
   Version,
   WrapOptions,
-  WrapOptions,
   Wrapped,
   WrappingOptions,
 } from 'tidecache';

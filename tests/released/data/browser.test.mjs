@@ -7,8 +7,9 @@ import { CHANGED } from './lib/changes.mjs';
 import { changeInPage, findChangesInPage } from './lib/in-page.mjs';
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
 import { findPrecachedInPage, PRECACHED, precacheInPage } from './lib/in-page.mjs';
+import { EXPIRED, expireInPage, findExpiredInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES, SINCE_SECOND, SINCE_THIRD, stored } from './lib/releases.mjs';
+import { RELEASES, SINCE_SECOND, SINCE_SIXTH, SINCE_THIRD, stored } from './lib/releases.mjs';
 import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
 const pages = await startPages();
@@ -75,6 +76,19 @@ for (const release of SINCE_THIRD) {
         assert.deepEqual(await page.evaluate(get, url), file, `${entry}: ${url}`);
       }
     }
+  });
+}
+
+for (const release of SINCE_SIXTH) {
+  test(`entries that another tab of ${release} has expired are stale`, async () => {
+    const page = await pageWith(release, 'browser-expired.json');
+    assert.deepEqual(await page.evaluate(findExpiredInPage, 'today'), EXPIRED);
+  });
+
+  test(`entries that another tab expires today are stale in ${release}`, async () => {
+    const page = await pages.open();
+    await page.evaluate(expireInPage, 'today');
+    assert.deepEqual(await page.evaluate(findExpiredInPage, release), EXPIRED);
   });
 }
 

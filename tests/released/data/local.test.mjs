@@ -14,10 +14,11 @@ import {
   SINCE_FIFTH,
   SINCE_FOURTH,
   SINCE_SECOND,
+  SINCE_SIXTH,
   SINCE_THIRD,
   stored,
 } from './lib/releases.mjs';
-import { compareRoutes, withRoutesFile } from './lib/routes.mjs';
+import { compareChains, compareRoutes, withRoutesFile } from './lib/routes.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
@@ -117,4 +118,9 @@ for (const release of SINCE_FIFTH) {
 
   test(`routeCache serves the responses that ${release} has stored`, () =>
     withRoutesFile(stored(release, 'routes.bin'), 60_000, compareRoutes));
+}
+
+for (const release of SINCE_SIXTH) {
+  test(`routeCache serves what ${release} has stored with varyBy or behind another one`, () =>
+    withRoutesFile(stored(release, 'route-chains.bin'), 60_000, compareChains));
 }

@@ -20,11 +20,12 @@ import { fillAdapters, fillAdaptersWithoutMarkers, fillBuilds } from './lib/adap
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
 import { fillEnvelopes } from './lib/envelopes.mjs';
-import { changeInPage, liveInPage, precacheInPage, storeInPage } from './lib/in-page.mjs';
+import { changeInPage, expireInPage, liveInPage } from './lib/in-page.mjs';
+import { precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
 import { loadToday, scratch } from './lib/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
-import { fillRoutes, withRoutesFile } from './lib/routes.mjs';
+import { fillChains, fillRoutes, withRoutesFile } from './lib/routes.mjs';
 import { startWithState, withClient } from './lib/state.mjs';
 import { fillTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
@@ -95,7 +96,10 @@ async function writeAdapters(folder) {
 }
 
 /** The responses of `routeCache`, in a file. */
-const writeRoutes = (folder) => withRoutesFile(path.join(folder, 'routes.bin'), 0, fillRoutes);
+async function writeRoutes(folder) {
+  await withRoutesFile(path.join(folder, 'routes.bin'), 0, fillRoutes);
+  await withRoutesFile(path.join(folder, 'route-chains.bin'), 0, fillChains);
+}
 
 /** Responses in files. */
 async function writeHttp(folder) {
@@ -209,6 +213,8 @@ async function writeBrowser(folder) {
   writeFileSync(path.join(folder, 'browser.json'), JSON.stringify(stored));
   const precached = await (await pages.open()).evaluate(precacheInPage, 'today');
   writeFileSync(path.join(folder, 'browser-precache.json'), JSON.stringify(precached));
+  const expired = await (await pages.open()).evaluate(expireInPage, 'today');
+  writeFileSync(path.join(folder, 'browser-expired.json'), JSON.stringify(expired));
   const [tabs, app, used] = [await pages.open(), await pages.open(), await pages.open()];
   await used.evaluate(liveInPage, ['today', [['CacheFirst', 'aaaaaabcd']]]);
   await tabs.evaluate(changeInPage);

@@ -211,3 +211,63 @@ export async function liveInPage([version, steps]) {
   await cache.close();
   return seen;
 }
+
+/** Lets one tab expire what another has stored; resolves with all that is in the browser then. */
+export async function expireInPage(folder) {
+  const { readAll } = await import('/tools.js');
+  const { TTLCache } = await import(`/${folder}/index.js`);
+  const { indexedDb } = await import(`/${folder}/persist.js`);
+  let now = Date.now();
+  const open = async () => {
+    const persist = indexedDb('expired', { loadTimeout: '1h' });
+    const cache = new TTLCache({ defaultTtl: '36500d', clock: { now: () => now }, persist });
+    await cache.start();
+    return cache;
+  };
+  const step = async (cache, work) => {
+    now += 10;
+    await work();
+    await cache.flush();
+  };
+  // The second tab starts before the entries exist, so it holds none of them.
+  const [first, second] = [await open(), await open()];
+  const stale = { staleIfError: '36500d' };
+  await step(first, async () => {
+    for (const key of ['kept', 'expired', 'set again']) await first.set(key, 'old', stale);
+    await first.set('no window', 'old');
+    await first.namespace('space').set('expired', 'old', stale);
+  });
+  await step(second, async () => {
+    for (const key of ['expired', 'set again', 'no window']) await second.expire(key);
+    await second.namespace('space').expire('expired');
+  });
+  await step(first, () => first.set('set again', 'new'));
+  return readAll();
+}
+
+/** Resolves with the value and the state of each of those entries. */
+export async function findExpiredInPage(folder) {
+  const { TTLCache } = await import(`/${folder}/index.js`);
+  const { indexedDb } = await import(`/${folder}/persist.js`);
+  const persist = indexedDb('expired', { loadTimeout: '1h' });
+  const cache = new TTLCache({ clock: { now: () => Date.now() + 1000 }, persist });
+  const find = async (place, key) => {
+    const entry = await place.getEntry(key, { allowStale: true });
+    return entry ? `${entry.value}, ${entry.state === 'fresh' ? 'fresh' : 'stale'}` : 'none';
+  };
+  const found = { 'in a namespace': await find(cache.namespace('space'), 'expired') };
+  for (const key of ['kept', 'expired', 'set again', 'no window']) {
+    found[key] = await find(cache, key);
+  }
+  await cache.close();
+  return found;
+}
+
+/** What {@link findExpiredInPage} resolves with. */
+export const EXPIRED = {
+  'in a namespace': 'old, stale',
+  kept: 'old, fresh',
+  expired: 'old, stale',
+  'set again': 'new, fresh',
+  'no window': 'none',
+};

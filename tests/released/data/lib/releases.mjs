@@ -13,6 +13,7 @@ import {
   releasedProject,
   root,
   SECOND,
+  SIXTH,
   THIRD,
   VERSIONS,
 } from '../../api/lib/packages.mjs';
@@ -31,6 +32,9 @@ export const SINCE_FOURTH = VERSIONS.slice(VERSIONS.indexOf(FOURTH));
 
 /** Those that have `types`, hashed keys, responses of `routeCache`, and Next's build keys. */
 export const SINCE_FIFTH = VERSIONS.slice(VERSIONS.indexOf(FIFTH));
+
+/** Those that have the keys of nested routes and `varyBy`, and records of `expire`. */
+export const SINCE_SIXTH = VERSIONS.slice(VERSIONS.indexOf(SIXTH));
 
 /** Returns the first and the last of some releases, and all in `cargo xtask soak seeds`. */
 export const ends = (releases) => longer([...new Set([releases[0], releases.at(-1)])], releases);

@@ -17,6 +17,7 @@ const require = createRequire(path.join(root, 'target/adapters/package.json'));
 const WRITTEN = Date.UTC(2026, 11, 30);
 const PUBLIC = { 'cache-control': 'public, max-age=3600' };
 const VARIES = { ...PUBLIC, vary: 'accept-language' };
+const DOWN = [503, {}, 'the handler has run'];
 const OPTIONS = { ttl: '1h', tags: ['all'] };
 
 /** The path and the headers of a request; the status, the headers and the body of its response. */
@@ -30,7 +31,7 @@ const EXCHANGES = [
   ['varies', { 'accept-language': 'fr' }, 200, VARIES, 'thé'],
 ];
 
-/** Each resolves with a server that listens, and whose route answers with `answer()`. */
+/** Each resolves with a server whose route has the list `cached`, and answers with `answer()`. */
 const SERVERS = {
   async express(cached, answer) {
     const app = require('express')().get('/express/:name', cached, (_, response) => {
@@ -40,7 +41,7 @@ const SERVERS = {
     return app.listen(0, '127.0.0.1');
   },
   async hono(cached, answer) {
-    const app = new (require('hono').Hono)().get('/hono/:name', cached, (context) => {
+    const app = new (require('hono').Hono)().get('/hono/:name', ...cached, (context) => {
       const [status, headers, body] = answer();
       return context.body(body, status, headers);
     });
@@ -48,7 +49,8 @@ const SERVERS = {
     return serve({ ...app, port: 0, hostname: '127.0.0.1', overrideGlobalObjects: false });
   },
   async fastify(cached, answer) {
-    const app = require('fastify')().get('/fastify/:name', { preHandler: cached }, (_, reply) => {
+    const app = require('fastify')({ routerOptions: { maxParamLength: 1000 } });
+    app.get('/fastify/:name', { preHandler: cached }, (_, reply) => {
       const [status, headers, body] = answer();
       return reply.code(status).headers(headers).send(body);
     });
@@ -57,10 +59,12 @@ const SERVERS = {
 };
 
 /** Calls `work(ask)` for each framework. `ask(exchange, answer)` resolves with the response. */
-async function inEach(cache, work) {
+async function inEach(cache, work, chain = [OPTIONS]) {
   for (const [framework, start] of Object.entries(SERVERS)) {
     let next;
-    const server = await start((await loadToday(framework)).routeCache(cache, OPTIONS), () => next);
+    const { routeCache } = await loadToday(framework);
+    const cached = chain.map((options) => routeCache(cache, options));
+    const server = await start(cached, () => next);
     if (!server.listening) await once(server, 'listening');
     const ask = async ([name, given], answer) => {
       next = answer;
@@ -99,7 +103,6 @@ export const fillRoutes = (cache) =>
 
 /** Compares a cache with what {@link fillRoutes} has stored a minute before, and changes that. */
 export async function compareRoutes(cache) {
-  const DOWN = [503, {}, 'the handler has run'];
   await inEach(cache, async (ask) => {
     for (const exchange of EXCHANGES) {
       const [name, , status, headers, body] = exchange;
@@ -111,4 +114,47 @@ export async function compareRoutes(cache) {
   const frameworks = Object.keys(SERVERS).length;
   assert.equal(await cache.invalidateTags('late'), frameworks);
   assert.equal(await cache.invalidateTags('all'), frameworks * (EXCHANGES.length - 1));
+}
+
+const by = (text) => ({ varyBy: () => text });
+
+/** The options of the `routeCache`s that one request passes, by the name of the route. */
+const CHAINS = {
+  two: [OPTIONS, OPTIONS],
+  three: [OPTIONS, {}, {}],
+  by: [{ ...OPTIONS, ...by('grün') }],
+  'by-first': [{ ...OPTIONS, ...by('a') }, {}],
+  'by-last': [OPTIONS, { ...OPTIONS, ...by('b') }],
+  'by-both': [{ ...OPTIONS, ...by('a') }, by('b')],
+  anonymous: [{ ...OPTIONS, isAnonymous: () => true }, {}],
+};
+
+/** Calls `work(ask, target)` for a short and for a hashed URL of each chain in each framework. */
+async function inEachChain(cache, work) {
+  for (const [name, chain] of Object.entries(CHAINS)) {
+    const both = async (ask) => {
+      await work(ask, `${name}?page=2`);
+      await work(ask, `${name}-${'x'.repeat(300)}`);
+    };
+    await inEach(cache, both, chain);
+  }
+}
+
+/** Stores responses with `varyBy`, and of several caches in one request. */
+export const fillChains = (cache) =>
+  inEachChain(cache, async (ask, target) => {
+    const { size } = cache;
+    await ask([target], [200, {}, target]);
+    await until('the response is stored', () => cache.size > size);
+  });
+
+/** Compares a cache with what {@link fillChains} has stored a minute before, and changes that. */
+export async function compareChains(cache) {
+  let count = 0;
+  await inEachChain(cache, async (ask, target) => {
+    const [status, , body] = await ask([target], DOWN);
+    assert.deepEqual([status, String(body)], [200, target]);
+    count++;
+  });
+  assert.equal(await cache.invalidateTags('all'), count);
 }
