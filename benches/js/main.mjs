@@ -9,7 +9,7 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 stampede, shared, outages, apps, routes
+ *                                                 stampede, shared, sql, outages, apps, routes
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; with fewer, `native` and `peers` print no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -57,6 +57,7 @@ import { runRoutes } from './routes.mjs';
 import { runRustClient } from './rust-client.mjs';
 import { runShared } from './shared.mjs';
 import { runSize } from './size.mjs';
+import { runSql } from './sql/part.mjs';
 import { runStampede } from './stampede.mjs';
 import { runStartup } from './startup.mjs';
 import { ROUNDS_MIN } from './statistics.mjs';
@@ -81,6 +82,7 @@ const PARTS = {
   'client-cost': runClientCost,
   stampede: runStampede,
   shared: runShared,
+  sql: runSql,
   outages: runOutages,
   http: runHttp,
   apps: runApps,
@@ -100,6 +102,7 @@ const ASKED_FOR = [
   'client-cost',
   'stampede',
   'shared',
+  'sql',
   'outages',
   'http',
   'apps',

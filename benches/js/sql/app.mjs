@@ -1,0 +1,57 @@
+/** The process of a contestant. It runs the jobs that part.mjs sends, and answers with a number. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { CONTESTANTS } from './contestants.mjs';
+
+const { who, ...settings } = JSON.parse(process.argv[2]);
+const getOrSet = await CONTESTANTS[who](settings);
+
+const ROW = { id: 7, name: 'Ada', bio: 'x'.repeat(400) };
+const HOT_KEYS = 64;
+let misses = 0;
+
+/** Returns the CPU microseconds of one of `calls` calls, which are made one at a time. */
+async function cost(calls, keyOf, loader, tags) {
+  const before = process.cpuUsage();
+  for (let at = 0; at < calls; at++) {
+    const { id } = await getOrSet(keyOf(at), loader, tags);
+    if (id !== ROW.id) throw new Error(`${who} has returned a wrong value`);
+  }
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / calls;
+}
+
+const JOBS = {
+  calls({ name, calls, isMiss, tags }) {
+    const keyOf = (at) => `${name} ${isMiss ? misses++ : at % HOT_KEYS}`;
+    return cost(calls, keyOf, () => ROW, tags);
+  },
+
+  /** Reads random keys of a filled table; returns the microseconds that a call takes. */
+  async spread({ calls, rows }) {
+    const keyOf = () => `row ${1 + Math.floor(rows * Math.random())}`;
+    const began = performance.now();
+    await cost(calls, keyOf, () => Promise.reject(new Error('a row is missing')));
+    return (1000 * (performance.now() - began)) / calls;
+  },
+
+  /** Asks for a few keys at a steady rate; returns how often the query has run. */
+  async stampede({ beginAt, seconds, perSecond, keys, queryMs }) {
+    let queries = 0;
+    const query = () => {
+      queries++;
+      return sleep(queryMs, ROW);
+    };
+    const calls = [];
+    for (let at = 0; at < perSecond * seconds; at++) {
+      await sleep(Math.max(0, beginAt + (1000 * at) / perSecond - Date.now()));
+      calls.push(getOrSet(`hot ${beginAt} ${Math.floor(keys * Math.random())}`, query));
+    }
+    await Promise.all(calls);
+    return queries;
+  },
+};
+
+await getOrSet('first', () => ROW);
+process.on('message', async ({ job, ...parameters }) => process.send(await JOBS[job](parameters)));
+process.send('ready');

@@ -1,0 +1,188 @@
+/** `getOrSet` on PostgreSQL and SQLite, beside the database drivers of BentoCache and Keyv. */
+import { execFileSync, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
+import path from 'node:path';
+
+import { Postgres } from '../../../tests/engines/lib/postgres.mjs';
+import { root } from '../../../tests/released/api/lib/packages.mjs';
+import { figure, printHead, printTable, quotient } from '../report.mjs';
+import { median } from '../statistics.mjs';
+
+const project = path.join(root, 'target/bench/sql');
+/** Keyv 6 and `node:sqlite` need a newer Node than the oldest that the package supports. */
+const NODE = path.join(root, 'node_modules/node-24/bin/node');
+
+const ABOUT = `Microseconds of CPU time of the client's process for one call at a time, in Node 24.`;
+const CONTESTANTS = ['Tidecache', 'BentoCache', 'Keyv'];
+const HOUR_MS = 3_600_000;
+
+const CASES = [
+  { name: 'hit', calls: 200 },
+  { name: 'hit with two tags', calls: 100, tags: ['a', 'b'] },
+  { name: 'miss', calls: 100, isMiss: true },
+];
+/** How many slices of each case warm the JIT up, and how many make a round. */
+const WARM_SLICES = 15;
+const ROUND_SLICES = 3;
+
+/** With a TTL of 2 s, each key needs a query five times: 25 queries are ideal. */
+const STAMPEDE = { processes: 4, seconds: 10, perSecond: 50, keys: 5, queryMs: 50, ttl: 2_000 };
+const LEAD_MS = 200;
+
+const ROWS = [10_000, 1_000_000];
+const VECTORS = 50_000;
+
+/** Measures on both databases, and returns the report. */
+export async function runSql({ folder, rounds, onProgress }) {
+  const versions = await install();
+  const files = await mkdtemp(path.join(project, 'files-'));
+  const postgres = await Postgres.start();
+  try {
+    const [{ server_version: version }] = await postgres.query('show server_version');
+    const places = { PostgreSQL: postgres.url, SQLite: path.join(files, 'cache') };
+    const costs = [];
+    const stampedes = [];
+    const growths = [];
+    for (const [database, place] of Object.entries(places)) {
+      onProgress(database);
+      const where = { folder, place };
+      const fill = database === 'SQLite' ? fillSqlite(place) : fillPostgres(postgres);
+      costs.push(...(await measureCalls(database, where, rounds)));
+      stampedes.push([database, ...(await measureStampedes(where))]);
+      growths.push([database, ...(await measureGrowth(where, fill, rounds))]);
+    }
+    const script = measureScript({ folder, place: path.join(files, 'vectors') }, rounds);
+    onProgress('');
+    printHead('sql', ABOUT);
+    const [few, many] = ROWS.map((rows) => `${figure(rows)} rows`);
+    const tables = [
+      printTable(['µs of CPU', ...CONTESTANTS, 'Tidecache / BentoCache'], costs),
+      printTable(['queries in a stampede', ...CONTESTANTS], stampedes),
+      printTable(['µs for a hit on a random row', few, many, `${many} / ${few}`], growths),
+      printTable([`with ${figure(VECTORS)} vectors of 6 kB`, 's of CPU', 'MB'], [script]),
+    ];
+    return { tables, versions: { ...versions, PostgreSQL: version.split(' ')[0] } };
+  } finally {
+    await postgres.stop();
+    await rm(files, { recursive: true, force: true });
+  }
+}
+
+/** Copies this folder to where its libraries are installed; resolves with their versions. */
+async function install() {
+  await cp(new URL('.', import.meta.url), project, { recursive: true });
+  execFileSync('npm', ['ci', '--silent', '--prefer-offline', '--ignore-scripts'], { cwd: project });
+  return JSON.parse(await readFile(path.join(project, 'package.json'), 'utf8')).dependencies;
+}
+
+/** Calls `work` with a process of app.mjs for each of the settings. Each is a function of a job. */
+async function withApps(settings, work) {
+  const children = [];
+  const apps = [];
+  try {
+    // One after the other, because the rivals fail if two processes create their table.
+    for (const one of settings) {
+      const options = { execPath: NODE, execArgv: ['--no-warnings'] };
+      const child = fork(path.join(project, 'app.mjs'), [JSON.stringify(one)], options);
+      children.push(child);
+      const ended = once(child, 'exit');
+      const fail = () => Promise.reject(new Error(`${one.who} has ended`));
+      const next = async () => (await Promise.race([once(child, 'message'), ended.then(fail)]))[0];
+      await next();
+      apps.push((job) => {
+        child.send(job);
+        return next();
+      });
+    }
+    return await work(apps);
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+  }
+}
+
+/** Resolves with the median answer of each app to its job. The apps take turns after each slice. */
+async function inTurns(turns, rounds) {
+  const results = turns.map(() => []);
+  for (let slice = -WARM_SLICES; slice < rounds * ROUND_SLICES; slice++) {
+    for (const [at, [app, job]] of turns.entries()) {
+      const result = await app(job);
+      if (slice >= 0) results[at].push(result);
+    }
+  }
+  return results.map((all) => figure(median(all)));
+}
+
+function measureCalls(database, where, rounds) {
+  const settings = CONTESTANTS.map((who) => ({ who, ttl: HOUR_MS, ...where }));
+  return withApps(settings, async (apps) => {
+    const rows = [];
+    for (const one of CASES) {
+      // Keyv has no tags.
+      const able = one.tags ? apps.slice(0, 2) : apps;
+      const turns = able.map((app) => [app, { job: 'calls', ...one }]);
+      const [ours, bento, keyv = ''] = await inTurns(turns, rounds);
+      rows.push([`${database}: ${one.name}`, ours, bento, keyv, quotient(ours, bento)]);
+    }
+    return rows;
+  });
+}
+
+async function measureStampedes(where) {
+  const counts = [];
+  for (const who of CONTESTANTS) {
+    const settings = Array(STAMPEDE.processes).fill({ who, ttl: STAMPEDE.ttl, ...where });
+    const queries = await withApps(settings, (apps) => {
+      const job = { job: 'stampede', ...STAMPEDE, beginAt: Date.now() + LEAD_MS };
+      return Promise.all(apps.map((app) => app(job)));
+    });
+    counts.push(figure(queries.reduce((sum, count) => sum + count)));
+  }
+  return counts;
+}
+
+/** Compares the latency of hits in a small and a large table, which includes the server's work. */
+function measureGrowth(where, fill, rounds) {
+  const tableOf = (rows) => `rows_${rows}`;
+  const settings = ROWS.map((rows) => ({
+    who: 'Tidecache',
+    ttl: HOUR_MS,
+    table: tableOf(rows),
+    ...where,
+  }));
+  return withApps(settings, async (apps) => {
+    for (const rows of ROWS) await fill(tableOf(rows), rows);
+    const turns = apps.map((app, at) => [app, { job: 'spread', calls: 200, rows: ROWS[at] }]);
+    const [few, many] = await inTurns(turns, rounds);
+    return [few, many, quotient(many, few)];
+  });
+}
+
+/** Each returns a function that copies the only row of a table, which is faster than calls. */
+const fillPostgres = (postgres) => (table, rows) =>
+  postgres.query(`
+    INSERT INTO ${table} (key, version, expires, used, value)
+    SELECT convert_to('row ' || n, 'UTF8'), version, expires, used, value
+    FROM ${table}, generate_series(1, ${rows}) AS n`);
+
+const fillSqlite = (place) => (table, rows) => {
+  const sql = `
+    WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < ${rows})
+    INSERT INTO ${table} (key, version, expires, used, value)
+    SELECT CAST('row ' || n AS BLOB), version, expires, used + n, value FROM ${table}, numbers;
+    PRAGMA wal_checkpoint(TRUNCATE)`;
+  const code = 'new (require("node:sqlite").DatabaseSync)(process.argv[1]).exec(process.argv[2])';
+  execFileSync(NODE, ['--no-warnings', '--eval', code, `${place}-tidecache.db`, sql]);
+};
+
+/** Measures a whole process that adds one vector to a large file. */
+function measureScript(where, rounds) {
+  const add = (from, to) => {
+    const words = [path.join(project, 'vectors.mjs'), JSON.stringify({ from, to, ...where })];
+    return JSON.parse(execFileSync(NODE, ['--no-warnings', ...words], { encoding: 'utf8' }));
+  };
+  add(0, VECTORS);
+  const runs = Array.from({ length: rounds }, (_, at) => add(VECTORS + at, VECTORS + at + 1));
+  const shown = (field) => figure(median(runs.map((run) => run[field])));
+  return ['a script that adds one, on SQLite', shown('seconds'), shown('mb')];
+}
