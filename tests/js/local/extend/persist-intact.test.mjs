@@ -1,13 +1,14 @@
 /** An intact store is not lost to a busy process, a slow disk, its size or a second process. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { promises, readFileSync, statSync, truncateSync, unlinkSync } from 'node:fs';
+import { promises, readFileSync, statSync, truncateSync, unlinkSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
 
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { load, project } from '../../lib/package.mjs';
 import { copyOf, filesBeside, fillUp, newFile } from '../../lib/persist-files.mjs';
 import { loadSources } from '../../lib/source.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { block, elapse, timeOf, virtualTest } from '../../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
@@ -253,6 +254,23 @@ for (const [kind, make] of Object.entries({ new: newFile, existing: () => fileOf
   }
 }
 
+test('two caches that replace the file at the same moment warn too', async (t) => {
+  const warnings = watchWarnings(t);
+  const name = newFile();
+  const caches = [open(file(name, NEVER)), open(file(name, NEVER))];
+  await Promise.all(caches.map((cache, at) => cache.set(`${at}`, at)));
+  const bothAreReady = deferred();
+  const real = promises.rename;
+  let renames = 0;
+  t.mock.method(promises, 'rename', async (from, to) => {
+    if (++renames === 2) bothAreReady.resolve();
+    await bothAreReady.promise;
+    return real(from, to);
+  });
+  await Promise.all(caches.map((cache) => cache.close()));
+  assert.deepEqual([await countIn(name), warnings().length], [1, 1]);
+});
+
 test('a cache that is alone with its file never warns of another process', async (t) => {
   const warnings = watchWarnings(t);
   const name = await fileOf(100);
@@ -261,6 +279,7 @@ test('a cache that is alone with its file never warns of another process', async
   await open(file(name, NEVER)).clear();
 
   truncateSync(name, 20);
+  writeFileSync(`${name}.abc.draft`, 'left by a killed process');
   const cache = open(file(name, NEVER));
   await fillUp(cache);
   unlinkSync(name);

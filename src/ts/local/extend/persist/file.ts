@@ -114,6 +114,8 @@ export class FileStore implements Target {
   #journal: string;
   #known: Known | undefined;
   #seen: Seen | undefined;
+  /** The drafts that show no other writer: this cache's own, and those found at the start. */
+  readonly #knownDrafts = new Set<string>();
 
   constructor(files: FileSystem, paths: Paths, path: string) {
     this.path = path;
@@ -216,7 +218,7 @@ export class FileStore implements Target {
       if (!NO_SPACE.includes(codeOf(error))) {
         throw error;
       }
-      await this.#warnIfReplacing();
+      await this.#warnOfOtherWriter();
       this.#known = undefined;
       this.#seen = undefined;
       // Unlike a removal, this keeps the file's permissions.
@@ -267,6 +269,7 @@ export class FileStore implements Target {
     await this.#files.mkdir(this.#paths.dirname(this.#snapshot), { recursive: true });
     // Random, because processes in containers may write at once and have the same process id.
     const draft = `${this.#snapshot}.${Math.random().toString(36).slice(2)}${DRAFT}`;
+    this.#knownDrafts.add(draft);
     const mark = newMark();
     try {
       const snapshotBytes = await this.#writeFile(draft, 'wx', () => batch.snapshot(mark));
@@ -275,7 +278,7 @@ export class FileStore implements Target {
       const isStillWanted = (await isWanted?.()) !== false;
       this.#known = undefined;
       if (isStillWanted) {
-        const journalBytesMax = await this.#warnIfReplacing();
+        const journalBytesMax = await this.#warnOfOtherWriter();
         await rename(this.#files, draft, this.#snapshot);
         this.#seen = { identity, journalBytesMax };
         await this.#removeJournal();
@@ -285,7 +288,10 @@ export class FileStore implements Target {
           : undefined;
       }
     } finally {
-      await this.#files.rm(draft, { force: true }).catch(() => undefined);
+      await this.#files.rm(draft, { force: true }).then(
+        () => this.#knownDrafts.delete(draft),
+        () => undefined,
+      );
     }
   }
 
@@ -298,17 +304,25 @@ export class FileStore implements Target {
     );
   }
 
-  /** Warns if the files have data of another cache. Resolves with the size of the journal. */
-  async #warnIfReplacing(): Promise<number> {
+  /**
+   * Warns if another cache has written to the files, or is about to. Resolves with the size of the
+   * journal. Of two caches that compact together, the later one to get here finds the draft of the
+   * other, or else the snapshot that this draft has become.
+   */
+  async #warnOfOtherWriter(): Promise<number> {
+    const drafts = await this.#listDrafts().catch(() => []);
     const { identity, journalBytes = 0 } = await this.#look();
     const seen = this.#seen;
-    if (seen === undefined || identity === undefined) {
+    if (seen === undefined) {
       return journalBytes;
     }
-    if (identity !== seen.identity || journalBytes > seen.journalBytesMax) {
+    const isWriting = drafts.some((path) => !this.#knownDrafts.has(path));
+    const isChanged = identity !== seen.identity || journalBytes > seen.journalBytesMax;
+    const hasWritten = identity !== undefined && isChanged;
+    if (isWriting || hasWritten) {
       warnOnce(
-        `another process or cache has written to ${this.#snapshot}, and its changes are now ` +
-          'overwritten; use a separate file for each, or share a DistributedCache with ' +
+        `another process or cache also writes to ${this.#snapshot}, so they overwrite each ` +
+          "other's changes; use a separate file for each, or share a DistributedCache with " +
           'sqliteEngine from tidecache/sqlite',
       );
     }
@@ -366,19 +380,25 @@ export class FileStore implements Target {
     }
   }
 
-  /** Removes the drafts that were last written before a time. */
+  /** Removes the drafts that were last written before a time, and remembers the others. */
   async #removeDrafts(before: number): Promise<void> {
-    const folder = this.#paths.dirname(this.#snapshot);
-    const start = `${this.#paths.basename(this.#snapshot)}.`;
-    for (const name of await this.#files.readdir(folder)) {
-      const path = this.#paths.join(folder, name);
-      // A name with a further dot is the draft of another file, whose name is longer.
-      if (name.startsWith(start) && name.slice(name.indexOf('.', start.length)) === DRAFT) {
-        if ((await this.#files.stat(path)).mtimeMs < before) {
-          await this.#files.rm(path, { force: true });
-        }
+    for (const path of await this.#listDrafts()) {
+      if ((await this.#files.stat(path)).mtimeMs < before) {
+        await this.#files.rm(path, { force: true });
+      } else {
+        this.#knownDrafts.add(path);
       }
     }
+  }
+
+  async #listDrafts(): Promise<string[]> {
+    const folder = this.#paths.dirname(this.#snapshot);
+    const start = `${this.#paths.basename(this.#snapshot)}.`;
+    // A name with a further dot is the draft of another file, whose name is longer.
+    const isDraft = (name: string): boolean =>
+      name.startsWith(start) && name.slice(name.indexOf('.', start.length)) === DRAFT;
+    const names = await this.#files.readdir(folder);
+    return names.filter(isDraft).map((name) => this.#paths.join(folder, name));
   }
 }
 
