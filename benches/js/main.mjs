@@ -9,7 +9,7 @@
  *                                                 loading, growth, size; and those that are left out
  *                                                 otherwise: peers, cluster, node, http, client-cost,
  *                                                 rust-client, worker, bytes, lru, browser, playground,
- *                                                 stampede, shared, sql, outages, apps, routes
+ *                                                 stampede, single, shared, sql, outages, apps, routes
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; with fewer, `native` and `peers` print no ratios
  *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
@@ -19,9 +19,9 @@
  *         --json FILE         keeps every single measurement; an interrupted run goes on from there,
  *                             and `--only PART --docs` with the same file repeats a part that failed
  *         --docs              with the other options: writes the tables of the parts that ran
- *         --before PATH       `loading`, `sync`, `browser`, `shared`, `apps` and `routes` also
- *                             measure this build: a folder or a tarball, as in packaging/releases;
- *                             by default `TIDECACHE_BENCH_BEFORE`; not with --docs
+ *         --before PATH       `loading`, `sync`, `browser`, `single`, `shared`, `apps` and `routes`
+ *                             also measure this build: a folder or a tarball, as in
+ *                             packaging/releases; by default `TIDECACHE_BENCH_BEFORE`; not with --docs
  *
  * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
  * so that a build meanwhile changes nothing.
@@ -55,7 +55,7 @@ import { runBrowser, runSync } from './programs.mjs';
 import { runPromise } from './promise.mjs';
 import { runRoutes } from './routes.mjs';
 import { runRustClient } from './rust-client.mjs';
-import { runShared } from './shared.mjs';
+import { runShared, runSingle } from './shared.mjs';
 import { runSize } from './size.mjs';
 import { runSql } from './sql/part.mjs';
 import { runStampede } from './stampede.mjs';
@@ -81,6 +81,7 @@ const PARTS = {
   'rust-client': runRustClient,
   'client-cost': runClientCost,
   stampede: runStampede,
+  single: runSingle,
   shared: runShared,
   sql: runSql,
   outages: runOutages,
@@ -101,6 +102,7 @@ const ASKED_FOR = [
   'rust-client',
   'client-cost',
   'stampede',
+  'single',
   'shared',
   'sql',
   'outages',

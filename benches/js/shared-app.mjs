@@ -26,7 +26,16 @@ function openByHand() {
   };
 }
 
-async function openOurs(folder, { isJson, isNear } = {}) {
+/** The codec of docs/guides/redis.md. */
+function msgpackrCodec() {
+  const packr = new peers.Packr({ moreTypes: true });
+  return {
+    encode: (value) => packr.pack(value),
+    decode: (bytes) => packr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)),
+  };
+}
+
+async function openOurs(folder, { isJson, isPacked, isNear } = {}) {
   const [{ TTLCache }, { DistributedCache, jsonCodec }, { redisEngine }] = await Promise.all(
     ['index.js', 'cluster.js', 'redis.js'].map((file) => importFrom(folder, file)),
   );
@@ -35,6 +44,7 @@ async function openOurs(folder, { isJson, isNear } = {}) {
     whenUnavailable: 'load',
     timeout: '10s',
     ...(isJson && { codec: jsonCodec }),
+    ...(isPacked && { codec: msgpackrCodec() }),
     ...(isNear && { near: new TTLCache({ maxSize: 1000 }), consistency: 'one' }),
   });
   await cache.connect();
@@ -56,6 +66,7 @@ function openBentoCache(hasMemory) {
 const load = await {
   'GET by hand': openByHand,
   Tidecache: () => openOurs(folders.Tidecache),
+  'Tidecache, msgpackr': () => openOurs(folders.Tidecache, { isPacked: true }),
   'Tidecache, jsonCodec': () => openOurs(folders.Tidecache, { isJson: true }),
   'Tidecache, near': () => openOurs(folders.Tidecache, { isNear: true }),
   before: () => openOurs(folders.before),

@@ -1,4 +1,4 @@
-/** `getOrSet` on one Redis beside BentoCache: one call at a time, and 64 at once. */
+/** `getOrSet` on one Redis beside BentoCache: one call at a time (`single`), and 64 (`shared`). */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, readFile } from 'node:fs/promises';
@@ -13,9 +13,11 @@ import { chosen, runRounds } from './rounds.mjs';
 const script = fileURLToPath(new URL('shared-cell.mjs', import.meta.url));
 const app = fileURLToPath(new URL('shared-app.mjs', import.meta.url));
 
-const ABOUT = `Microseconds of CPU time of the client's process, through ioredis. First one call at a time in a
-namespace; then 64 concurrent calls, and in parentheses the commands that Redis runs for a single call,
-those of scripts included, and the round trips that the call waits for.`;
+const ABOUT_SINGLE = `Microseconds of CPU time of the client's process, through ioredis, for one call at a time in a
+namespace.`;
+const ABOUT = `Microseconds of CPU time of the client's process, through ioredis, for 64 concurrent calls. In
+parentheses are the commands that Redis runs for a single call, those of scripts included, and the
+round trips that the call waits for.`;
 
 /** The cases of one call at a time, each with the `calls` of one slice. */
 const SINGLE_CASES = [
@@ -25,7 +27,12 @@ const SINGLE_CASES = [
   { name: 'miss, one row', rows: 1, isMiss: true, calls: 100 },
 ];
 const DIRECT = ['GET by hand', 'Tidecache', 'BentoCache'];
-const TUNED = ['Tidecache, jsonCodec', 'Tidecache, near', 'BentoCache, memory'];
+const TUNED = [
+  'Tidecache, msgpackr',
+  'Tidecache, jsonCodec',
+  'Tidecache, near',
+  'BentoCache, memory',
+];
 /** How many slices of each case warm the JIT up, and how many make a round. */
 const [WARM_SLICES, ROUND_SLICES] = [40, 8];
 
@@ -44,7 +51,8 @@ export async function installPeers() {
   await cp(new URL('bentocache', import.meta.url), project, { recursive: true });
   execFileSync('npm', ['ci', '--silent', '--prefer-offline'], { cwd: project });
   const { dependencies } = JSON.parse(await readFile(path.join(project, 'package.json'), 'utf8'));
-  return { project, versions: dependencies };
+  const { msgpackr, ...versions } = dependencies;
+  return { project, versions, msgpackr };
 }
 
 /** Starts the process of a contestant. `run(slice)` resolves with the CPU nanoseconds of a call. */
@@ -110,33 +118,45 @@ async function measureConcurrent(cases, all, where, options) {
   );
 }
 
-/** Measures the cases that `--cells` names, and returns the report. */
-export async function runShared(options) {
-  const all = options.before ? [...WITH_TAGS, 'before'] : WITH_TAGS;
-  const cases = chosen(casesFor(all), options);
-  const others = options.before ? [...TUNED, 'before'] : TUNED;
-  const contestants = [...DIRECT, ...others];
-  const singles = chosen(SINGLE_CASES, options).map((one) => ({ ...one, contestants }));
-  const { project, versions } = await installPeers();
+/** Resolves with the report of `measure`, which gets a server, and with the versions. */
+async function onRedis(options, measure) {
+  const { project, versions, msgpackr } = await installPeers();
   const folders = { Tidecache: options.folder, before: options.before };
   const redis = await Server.start('redis-server');
   try {
     const where = { project, folders, port: redis.respPort, ms: options.quick ? 400 : 800 };
-    const singleResults = await measureSingles(singles, contestants, where, options);
-    const results = await measureConcurrent(cases, all, where, options);
-    printHead('shared', ABOUT);
-    const rows = cases.map(({ name }, at) => [name, ...all.map((who) => shown(results[at], who))]);
-    return {
-      tables: [
-        printSingles(singles, singleResults, others),
-        printTable(['64 concurrent calls, µs of CPU (commands, round trips)', ...all], rows),
-      ],
-      cases: casesOf([...singles, ...cases], [...singleResults, ...results]),
-      versions: { ...versions, 'redis-server': await redisVersion() },
-    };
+    const report = await measure(where, msgpackr);
+    const all = { ...versions, ...report.versions, 'redis-server': await redisVersion() };
+    return { ...report, versions: all };
   } finally {
     await redis.stop();
   }
+}
+
+/** Measures the single calls that `--cells` names, and returns the report. */
+export function runSingle(options) {
+  const others = options.before ? [...TUNED, 'before'] : TUNED;
+  const contestants = [...DIRECT, ...others];
+  const cases = chosen(SINGLE_CASES, options).map((one) => ({ ...one, contestants }));
+  return onRedis(options, async (where, msgpackr) => {
+    const results = await measureSingles(cases, contestants, where, options);
+    printHead('single', ABOUT_SINGLE);
+    const tables = [printSingles(cases, results, others)];
+    return { tables, cases: casesOf(cases, results), versions: { msgpackr } };
+  });
+}
+
+/** The same for concurrent calls. */
+export function runShared(options) {
+  const all = options.before ? [...WITH_TAGS, 'before'] : WITH_TAGS;
+  const cases = chosen(casesFor(all), options);
+  return onRedis(options, async (where) => {
+    const results = await measureConcurrent(cases, all, where, options);
+    printHead('shared', ABOUT);
+    const rows = cases.map(({ name }, at) => [name, ...all.map((who) => shown(results[at], who))]);
+    const heads = ['64 concurrent calls, µs of CPU (commands, round trips)', ...all];
+    return { tables: [printTable(heads, rows)], cases: casesOf(cases, results) };
+  });
 }
 
 function shown(rounds, who) {

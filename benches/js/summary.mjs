@@ -5,10 +5,10 @@
 import { numberIn, quotient } from './report.mjs';
 
 /** The parts whose reports the summary needs. */
-export const SUMMED_UP = ['stampede', 'loading', 'shared', 'outages', 'routes', 'worker'];
+export const SUMMED_UP = ['stampede', 'loading', 'single', 'outages', 'routes', 'worker'];
 
 /** Returns the summary, given the reports by part. */
-export function summaryOf({ stampede, loading, shared, outages, routes, worker }) {
+export function summaryOf({ stampede, loading, single, outages, routes, worker }) {
   const [hand, bento] = ['GET and SET', 'BentoCache'];
   const down = (report, head) => (who) => cellOf(report, who, head);
   const across = (report, row) => (who) => cellOf(report, row, who);
@@ -26,8 +26,8 @@ export function summaryOf({ stampede, loading, shared, outages, routes, worker }
     ),
     ...loadingRows(loading),
     rowOf(
-      '[A miss on Redis](#tags-and-stale-values-on-redis), one call at a time: µs of CPU',
-      versus(across(shared, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
+      '[A miss on Redis](data/single.md), one call at a time: µs of CPU',
+      versus(across(single, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
     ),
     rowOf(
       '[A shop](#an-application-through-outages) with two tiers: µs of CPU per request',

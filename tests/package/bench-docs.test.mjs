@@ -135,7 +135,7 @@ test('the summary has the best rival of each job, and the worst of the loading c
       'Tidecache, stale|40|5',
     ),
     loading: { compared },
-    shared: reportOf('|GET by hand|Tidecache|BentoCache', 'miss, one row|100|300|150'),
+    single: reportOf('|GET by hand|Tidecache|BentoCache', 'miss, one row|100|300|150'),
     outages: reportOf('|µs of CPU, application', 'Tidecache, near|900', 'BentoCache, memory|600'),
     routes: reportOf('|apicache|routeCache', 'Express: hit, handler of 5 ms|250|200'),
     worker: reportOf('|kB after gzip', 'generated with limits, route|27 (9)'),
