@@ -35,7 +35,7 @@ export function guardNames(prefix: string, word = 'load:'): (name: string) => Ui
 }
 
 /** Returns the slot of a name. */
-function slotOf(name: string): number {
+export function slotOf(name: string): number {
   return crcOf(encoder.encode(HASH_TAG.exec(name)?.[1] ?? name)) & 0x3fff;
 }
 

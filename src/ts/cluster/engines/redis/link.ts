@@ -32,12 +32,17 @@ export interface RedisMaster {
 
 /** A connection of the engine's own. */
 export interface OwnConnection {
+  /** The library's client, for its events. */
+  readonly events: Emitter;
   connect(): Promise<unknown>;
   call(args: readonly Argument[]): Promise<unknown>;
   /** Listens to the channel {@link CHANGES}. */
   subscribe(onMessage: (message: unknown) => void): Promise<unknown>;
   close(): void;
 }
+
+/** Settles as `work` does, or resolves with `undefined` after `ms` or when its cache is closed. */
+export type WaitLimit = <T>(ms: number, work: Promise<T>) => Promise<T | undefined>;
 
 /** A client. */
 export interface RedisLink {
@@ -53,9 +58,14 @@ export interface RedisLink {
    * Connects the client if needed, unless the application has closed it. Waits for the connection
    * if it has no offline queue.
    */
-  open(): Promise<void>;
-  /** Starts to connect a client that has stopped retrying. Cheap enough for each command. */
-  revive(): void;
+  open(limit?: WaitLimit): Promise<void>;
+  /**
+   * Starts to connect a client that has stopped retrying, as `revival.ts` allows. Returns the probe
+   * for which a command with this key should wait, if there is one. Cheap enough for each command.
+   */
+  revive(limit?: WaitLimit, key?: Argument): Promise<unknown> | undefined;
+  /** Returns the error for a command, if the application has closed the client. */
+  closedError(): Error | undefined;
   /** How often a client of one address has connected. It may lead to another server each time. */
   readonly connections?: () => number;
   /**

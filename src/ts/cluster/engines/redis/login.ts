@@ -3,7 +3,7 @@
  * trying in both cases, so that calls only time out.
  */
 
-import { messageOf } from './link.js';
+import { messageOf, type Emitter } from './link.js';
 
 /** Why the last attempt of a client to connect has failed, if it has. */
 export interface Login {
@@ -21,6 +21,14 @@ export function loginOf(client: object): Login {
     return known;
   }
   const login: Login = { refusal: undefined, socketCode: undefined };
+  logins.set(client, login);
+  followLogin(client, client as Emitter);
+  return login;
+}
+
+/** Notes the failures of `source` as those of the client: it is the client itself, or its probe. */
+export function followLogin(client: object, source: Emitter): void {
+  const login = loginOf(client);
   const note = (error?: { lastNodeError?: unknown; cause?: unknown; error?: unknown }): void => {
     const errors = [error, error?.lastNodeError, error?.cause, error?.error];
     const text = errors.map(messageOf).find((message) => /^(?:NOAUTH|WRONGPASS) /.test(message));
@@ -32,8 +40,6 @@ export function loginOf(client: object): Login {
   };
   // A Sentinel client of node-redis reports the errors of its master as `client-error`.
   for (const event of ['error', 'client-error', 'ready']) {
-    (client as { on(event: string, listener: typeof note): unknown }).on(event, note);
+    source.on(event, note);
   }
-  logins.set(client, login);
-  return login;
 }

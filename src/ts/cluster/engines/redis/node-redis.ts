@@ -2,20 +2,25 @@
 
 import { buffers } from '../../../base/platform.js';
 import { onAbort, pause } from '../../../base/waiting.js';
+import { realPause } from '../../links/real-timers.js';
 import type { NodeHealth } from '../../links/types.js';
 import type { Argument } from '../resp.js';
-import { adopt, type Lifecycle } from './lifecycle.js';
+import { slotOf } from './keys.js';
+import { adopt, destroy, type Lifecycle } from './lifecycle.js';
 import {
   CHANGES,
   countConnections,
   nextEvent,
   serverName,
+  textOf,
   toArguments,
   type Emitter,
   type OwnConnection,
   type RedisLink,
   type RedisMaster,
+  type WaitLimit,
 } from './link.js';
+import { revivalOf, type Revival } from './revival.js';
 
 /** The members that all kinds of clients have. */
 interface Connectable extends Emitter {
@@ -50,6 +55,7 @@ interface ClusterNode {
 export interface NodeRedisCluster extends Connectable {
   readonly masters: readonly ClusterNode[];
   readonly replicas: readonly ClusterNode[];
+  readonly slots: readonly ({ readonly master: ClusterNode } | undefined)[];
   /** Undocumented; the documented interface cannot read the slots again. */
   readonly _slots?: { rediscover?(from: NodeRedisClient): Promise<unknown> };
   nodeClient(node: ClusterNode): NodeRedisClient | Promise<NodeRedisClient>;
@@ -64,7 +70,7 @@ export interface NodeRedisCluster extends Connectable {
 /** The used part of a client that finds the master through Sentinel. */
 export interface NodeRedisSentinel extends Connectable {
   sendCommand(isReadonly: boolean, args: readonly Argument[], options: object): Promise<unknown>;
-  duplicate(): NodeRedisSentinel;
+  duplicate(options: object): NodeRedisSentinel;
   /** Undocumented; the documented interface does not give the client of the master. */
   _execute?(isReadonly: boolean, use: (client: NodeRedisClient) => void): Promise<unknown>;
 }
@@ -73,21 +79,25 @@ export interface NodeRedisSentinel extends Connectable {
 export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
   const lifecycle = adopt(client);
-  client.on('end', () => (lifecycle.isClosed ||= !client.isOpen));
-  const master = masterOf(serverName(client.options?.socket), client, lifecycle);
+  client.on('end', () => {
+    if (!client.isOpen) {
+      lifecycle.markClosed();
+    }
+  });
+  const revival = revivalOfServer(client, lifecycle, () => lifecycle.connect(client));
+  const master = masterOf(serverName(client.options?.socket), client, lifecycle, revival);
   const endOfAttempt = nextEvent(client, ['ready', 'error', 'end']);
   // The library merges a command's options into these, which is faster without new properties.
   const sender = client.withCommandOptions?.(commandOptions()) ?? client;
   return {
     canListen: true,
     skipsGreeting: client.options?.disableClientInfo === true,
-    open: () =>
+    open: (limit) =>
       client.isOpen && client.isReady === false && client.options?.disableOfflineQueue === true
         ? endOfAttempt()
-        : openOnce(client, lifecycle),
-    revive: () => {
-      revive(client, lifecycle);
-    },
+        : revival.open(limit),
+    revive: (limit) => revival.revive(limit),
+    closedError: () => lifecycle.closedError(),
     connections: countConnections(client),
     send: (_, args, signal) => sender.sendCommand(...commandOf(client, args, signal)),
     masters: () => Promise.resolve([master]),
@@ -99,9 +109,6 @@ export function clientLink(client: NodeRedisClient): RedisLink {
 export function clusterLink(cluster: NodeRedisCluster): RedisLink {
   ignoreErrors(cluster);
   const lifecycle = adopt(cluster);
-  const hasGivenUp = ({ client }: ClusterNode): boolean => client?.isOpen === false;
-  const connectMasters = (): Promise<unknown> =>
-    Promise.all(cluster.masters.filter(hasGivenUp).map(({ client }) => client!.connect()));
   return {
     canListen: true,
     isCluster: true,
@@ -110,14 +117,17 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
       while (cluster.isOpen && !(cluster.isReady ?? cluster.masters.length > 0)) {
         await pause(POLL_MS);
       }
-      await openOnce(cluster, lifecycle);
-    },
-    // The cluster stays open when the client of one of its servers gives up.
-    revive: () => {
-      if (cluster.masters.some(hasGivenUp) && cluster.isOpen) {
-        lifecycle.revive(connectMasters);
+      const closed = lifecycle.closedError();
+      if (closed !== undefined) {
+        throw closed;
+      }
+      // It needs no probe: while a cluster connects, the application's commands fail immediately.
+      if (!cluster.isOpen) {
+        await lifecycle.connect(cluster);
       }
     },
+    revive: (limit, key) => reviveMasters(cluster, lifecycle, limit, key),
+    closedError: () => lifecycle.closedError(),
     send: (key, args, signal) =>
       cluster.sendCommand(toArguments([key])[0]!, false, ...commandOf(cluster, args, signal)),
     masters: () =>
@@ -125,7 +135,8 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
         cluster.masters.map(async (node) => {
           const client = await cluster.nodeClient(node);
           const readSlots = () => void cluster._slots?.rediscover?.(client).catch(() => undefined);
-          return { ...masterOf(node.address, client, lifecycle), readSlots };
+          const revival = revivalOfServer(client, lifecycle);
+          return { ...masterOf(node.address, client, lifecycle, revival), readSlots };
         }),
       ),
     servers: () =>
@@ -136,6 +147,40 @@ export function clusterLink(cluster: NodeRedisCluster): RedisLink {
           }))
         : [],
   };
+}
+
+/**
+ * A cluster stays open when the client of one of its servers gives up. Each has its own probe, so
+ * that a dead master does not hold up the commands for the others. Returns the probe for `key`.
+ */
+function reviveMasters(
+  cluster: NodeRedisCluster,
+  lifecycle: Lifecycle,
+  limit: WaitLimit | undefined,
+  key: Argument | undefined,
+): Promise<unknown> | undefined {
+  let probing: Promise<unknown> | undefined;
+  for (const { client } of cluster.masters) {
+    if (client?.isOpen === false && cluster.isOpen) {
+      const probe = revivalOfServer(client, lifecycle).revive(limit);
+      if (key !== undefined && cluster.slots[slotOf(textOf(key))]?.master.client === client) {
+        probing = probe;
+      }
+    }
+  }
+  return probing;
+}
+
+function revivalOfServer(
+  client: NodeRedisClient,
+  lifecycle: Lifecycle,
+  connect = () => client.connect(),
+): Revival {
+  return revivalOf(client, lifecycle, {
+    isStopped: () => !client.isOpen,
+    connect,
+    duplicate: () => duplicate(client),
+  });
 }
 
 /** Returns the link of a client of Sentinel, which has no connection that reports changes. */
@@ -149,11 +194,7 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   const master: RedisMaster = {
     id: 'master',
     send,
-    duplicate: () => {
-      const own = sentinel.duplicate();
-      ignoreErrors(own);
-      return ownConnection(own, (args) => own.sendCommand(false, args, {}));
-    },
+    duplicate: () => duplicateSentinel(sentinel),
     onData: (listener) =>
       void withMaster((client) => {
         onData(client, listener);
@@ -165,12 +206,16 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
         client.connect().catch(() => undefined);
       }),
   };
+  const revival = revivalOf(sentinel, lifecycle, {
+    isStopped: () => !sentinel.isOpen,
+    connect: () => lifecycle.connect(sentinel),
+    duplicate: () => duplicateSentinel(sentinel),
+  });
   return {
     canListen: false,
-    open: () => openOnce(sentinel, lifecycle),
-    revive: () => {
-      revive(sentinel, lifecycle);
-    },
+    open: (limit) => revival.open(limit),
+    revive: (limit) => revival.revive(limit),
+    closedError: () => lifecycle.closedError(),
     send: (_, args, signal) => send(args, signal),
     masters: () => Promise.resolve([master]),
     servers: () => [{ id: 'master', state: stateOf(sentinel) }],
@@ -180,19 +225,6 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
 /** Without an error listener, the client's first error would end the process. */
 function ignoreErrors(client: Emitter): void {
   client.on('error', () => undefined);
-}
-
-async function openOnce(client: Connectable, lifecycle: Lifecycle): Promise<void> {
-  if (!client.isOpen) {
-    lifecycle.checkOpen();
-    await client.connect();
-  }
-}
-
-function revive(client: Connectable, lifecycle: Lifecycle): void {
-  if (!client.isOpen) {
-    lifecycle.revive(() => client.connect());
-  }
 }
 
 /** The polling interval while a cluster is connecting. */
@@ -260,7 +292,12 @@ function stateOf(client: Connectable): NodeHealth['state'] {
 /** Whether the last attempt of a client to connect has failed, so that it will make another. */
 const retries = new WeakMap<Connectable, boolean>();
 
-function masterOf(id: string, client: NodeRedisClient, lifecycle: Lifecycle): RedisMaster {
+function masterOf(
+  id: string,
+  client: NodeRedisClient,
+  lifecycle: Lifecycle,
+  revival: Revival,
+): RedisMaster {
   if (!retries.has(client)) {
     retries.set(client, false);
     client.on('error', () => retries.set(client, !client.isReady));
@@ -269,35 +306,11 @@ function masterOf(id: string, client: NodeRedisClient, lifecycle: Lifecycle): Re
   return {
     id,
     send: (args) => client.sendCommand(...commandOf(client, args)),
-    duplicate: (onLost) => {
-      // `destroy` leaves a socket that is still connecting, which node-redis 5 then keeps open.
-      const probing = onLost ? undefined : new AbortController();
-      const signal = probing && { signal: probing.signal };
-      const own = client.duplicate({
-        // With this option node-redis 5 sends `HELLO`, which a proxy may not know.
-        ...(onLost && { RESP: 2 }),
-        // These features need RESP3.
-        clientSideCache: undefined,
-        emitInvalidate: false,
-        maintNotifications: 'disabled',
-        socket: { ...client.options?.socket, ...signal, reconnectStrategy: false },
-      });
-      own.on('error', () => onLost?.());
-      own.on('end', () => onLost?.());
-      const connection = ownConnection(own, (args) => own.sendCommand(args));
-      return {
-        ...connection,
-        close: () => {
-          connection.close();
-          probing?.abort();
-        },
-        subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
-      };
-    },
+    duplicate: (onLost) => duplicate(client, onLost),
     onData: (listener) => {
       onData(client, listener);
     },
-    reconnect: () => reconnect(client, lifecycle),
+    reconnect: () => reconnect(client, lifecycle, revival),
   };
 }
 
@@ -315,27 +328,60 @@ function onData(client: NodeRedisClient, listener: () => void): void {
   };
 }
 
+function duplicate(client: NodeRedisClient, onLost?: () => void): OwnConnection {
+  // `destroy` leaves a socket that is still connecting, which node-redis 5 then keeps open.
+  const probing = onLost ? undefined : new AbortController();
+  const signal = probing && { signal: probing.signal };
+  const own = client.duplicate({
+    // With this option node-redis 5 sends `HELLO`, which a proxy may not know.
+    ...(onLost && { RESP: 2 }),
+    // These features need RESP3.
+    clientSideCache: undefined,
+    emitInvalidate: false,
+    maintNotifications: 'disabled',
+    socket: { ...client.options?.socket, ...signal, reconnectStrategy: false },
+  });
+  own.on('error', () => onLost?.());
+  own.on('end', () => onLost?.());
+  const connection = ownConnection(own, (args) => own.sendCommand(args));
+  return {
+    ...connection,
+    close: () => {
+      connection.close();
+      probing?.abort();
+    },
+    subscribe: (onMessage) => own.subscribe(CHANGES, onMessage, true),
+  };
+}
+
+function duplicateSentinel(sentinel: NodeRedisSentinel): OwnConnection {
+  const own = sentinel.duplicate({ maxCommandRediscovers: 0, clientSideCache: undefined });
+  ignoreErrors(own);
+  return ownConnection(own, (args) => own.sendCommand(false, args, {}));
+}
+
 function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {
   return {
+    events: own,
     connect: () => own.connect(),
     call,
     subscribe: () => Promise.reject(new Error('a Sentinel client cannot subscribe to changes')),
     close: () => {
-      if (own.isOpen) {
-        Promise.resolve(own.destroy()).catch(() => undefined);
-      }
+      destroy(own);
     },
   };
 }
 
 /** Closes the connection and reconnects. This also rejects the program's pending commands. */
-async function reconnect(client: Connectable, lifecycle: Lifecycle): Promise<void> {
+async function reconnect(
+  client: Connectable,
+  lifecycle: Lifecycle,
+  revival: Revival,
+): Promise<void> {
   if (client.isOpen && retries.get(client) !== true) {
-    client.destroy();
-    // It was not the application that closed it.
-    lifecycle.isClosed = false;
+    lifecycle.asCache(() => client.destroy());
     // Lets a running attempt to connect notice that the client was destroyed.
-    await pause(0);
-    openOnce(client, lifecycle).catch(() => undefined);
+    await realPause(0);
+    revival.restore();
   }
 }

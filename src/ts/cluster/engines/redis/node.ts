@@ -203,7 +203,7 @@ class RedisTransport implements Transport {
     }
     if (this.#wasLost) {
       // The library may have stopped reconnecting.
-      this.#link.open().catch(() => undefined);
+      void this.#link.revive();
       throw new Error('there is no connection to the server');
     }
     await this.#link.open();

@@ -1,7 +1,8 @@
 /**
  * Keeps the application's client usable for one cache, until that cache is closed.
  *
- * - A client that has stopped retrying is connected again when a command needs it.
+ * - A client that has stopped retrying is connected again when a command needs it, see
+ *   `revival.ts`.
  * - A half-open connection is replaced, see `silence.ts`.
  * - After a failover behind one address, the old master is a replica that keeps its connections.
  *   The client reconnects only if a new connection accepts a write that its own still rejects. So
@@ -9,8 +10,9 @@
  */
 
 import { outsideRequest } from '../../../base/platform.js';
+import type { Argument } from '../resp.js';
 import { reservedName } from './keys.js';
-import { messageOf, type RedisLink, type RedisMaster } from './link.js';
+import { messageOf, type RedisLink, type RedisMaster, type WaitLimit } from './link.js';
 import { PROBE_MS, SilenceCheck } from './silence.js';
 
 /** The minimum interval between two searches for a new master. */
@@ -26,20 +28,18 @@ export class Recovery {
   readonly #plain: RedisLink;
   readonly #prefix: string;
   readonly #silence: SilenceCheck;
+  readonly #limit: WaitLimit = (ms, work) => this.#silence.within(ms, work);
   #isClosed = false;
   #reconnecting: Promise<unknown> | undefined;
 
   constructor(link: RedisLink, prefix: string) {
-    const needed = (): RedisLink => {
-      if (!this.#isClosed) {
-        link.revive();
-      }
-      return link;
-    };
     this.link = {
       ...link,
-      send: (key, args, signal) => needed().send(key, args, signal),
-      masters: () => needed().masters(),
+      open: () => link.open(this.#limit),
+      send: (key, args, signal) =>
+        this.#prepare(key)?.then(() => link.send(key, args, signal)) ??
+        link.send(key, args, signal),
+      masters: () => this.#prepare()?.then(() => link.masters()) ?? link.masters(),
     };
     this.#plain = link;
     this.#prefix = prefix;
@@ -70,6 +70,22 @@ export class Recovery {
     this.#isClosed = true;
     this.#silence.close();
     await this.#reconnecting?.catch(() => undefined);
+  }
+
+  /** Connects a client that has given up. Returns what a command has to wait for, if anything. */
+  #prepare(key?: Argument): Promise<void> | undefined {
+    const closed = this.#plain.closedError();
+    if (closed !== undefined) {
+      return Promise.reject(closed);
+    }
+    return this.#revive(key)?.then(() => {
+      // If the probe has failed, the client stays as it is and rejects the command.
+      void this.#revive(key);
+    });
+  }
+
+  #revive(key?: Argument): Promise<unknown> | undefined {
+    return this.#isClosed ? undefined : this.#plain.revive(this.#limit, key);
   }
 
   async #followMaster(): Promise<void> {
