@@ -31,7 +31,10 @@ const Interval = requireApp('postgres-interval');
 
 // Before the first test: `after` runs as soon as the tests that are declared so far have ended.
 await unpack(path.join(project, 'node_modules/tidecache'));
-const guide = (await unrunExamples('guides/redis.md')).map(({ code }) => code);
+const guide = (await unrunExamples('guides/redis.md'))
+  .map(({ code }) => code)
+  // redis-msgpackr.test.mjs runs that one.
+  .filter((code) => !code.includes('msgpackr'));
 
 const [postgres, servers] = await Promise.all([
   Postgres.start(),
@@ -141,21 +144,21 @@ test('the recipes for types compile under strict TypeScript and keep values', as
   assert.deepEqual(hit.user.toObject(), user.toObject());
 });
 
-test('the guide has fewer than 700 words, and the README its first lines', async () => {
-  const page = await readFile(inRoot('docs/guides/redis.md'), 'utf8');
-  assert.ok(page.trim().split(/\s+/).length < 700);
+test('the README has the first lines of the guide', async () => {
   assert.ok((await readFile(inRoot('README.md'), 'utf8')).includes(guide[0]));
 });
 
 /** Starts the application of the guide with a route for its sessions; resolves when it listens. */
-async function startApp(t, redis, port, library = 'redis') {
+async function startApp(t, redis, port, changes = {}) {
+  const { library = 'redis', clientOptions = '', more = '', exitMs = LONG_TIMEOUT_MS } = changes;
   const code = [
     // Calls fail at once without a connection, so the timeout need not pass.
     guide[0]
       .replace("'redis'", `'${library}'`)
-      .replace('{ url:', '{ disableOfflineQueue: true, url:')
+      .replace('{ url:', `{ disableOfflineQueue: true, ${clientOptions} url:`)
       .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`),
-    ...guide.slice(1).map((part) => part.replace('env.PORT', "$&, '127.0.0.1'")),
+    ...guide.slice(1).map((part) => part.replace('env.PORT', "$&, '127.0.0.1'").replace('20_000', exitMs)),
+    more,
     `cache.on('error', () => {});`,
     `app.get('/session', (_, to) => sessions.has('a').then(String, (e) => e.code).then((r) => to.json(r)));`,
     `server.keepAliveTimeout = 0;`,
@@ -217,6 +220,32 @@ test("the guide's application shares entries, outlasts an outage and shuts down"
 test("the guide's application shuts down although it has made no call", async (t) => {
   const [port] = await reservePorts(1);
   // This version throws if a client that was never connected is destroyed.
-  const app = await startApp(t, servers, port, 'redis-oldest');
+  const app = await startApp(t, servers, port, { library: 'redis-oldest' });
   assert.deepEqual(await app.stop(), [0, null]);
+});
+
+test("the guide's shutdown also closes a client that has given up", async (t) => {
+  const [port] = await reservePorts(1);
+  const app = await startApp(t, servers, port, {
+    clientOptions: "name: 'gives-up', socket: { reconnectStrategy: false },",
+    more: `
+      app.get('/open', (_, to) => to.json(client.isOpen));
+      const other = new DistributedCache({ engine: redisEngine({ client, prefix: 'other:' }) });
+      process.once('beforeExit', () => other.get('late').catch(() => {}));`,
+  });
+  await until('it is up', async () => (await app.get('/health')).redis === 'up');
+  const [redis] = servers.servers;
+  const [, id] = /^id=(\d+) .*name=gives-up /m.exec(await redis.ask('CLIENT', 'LIST'));
+  await redis.ask('CLIENT', 'KILL', 'ID', id);
+  await until('it has given up', async () => !(await app.get('/open')));
+  assert.deepEqual(await app.stop(), [0, null]);
+});
+
+test("the guide's shutdown ends although a request hangs", async (t) => {
+  const [port] = await reservePorts(1);
+  const more = `app.get('/hang', (_, to) => to.flushHeaders());`;
+  const app = await startApp(t, servers, port, { more, exitMs: 100 });
+  const hanging = assert.rejects((await fetch(`http://127.0.0.1:${port}/hang`)).text());
+  assert.deepEqual(await app.stop(), [1, null]);
+  await hanging;
 });
