@@ -1,6 +1,14 @@
 /**
  * An index that evicts the response with the lowest rank. On web traffic its byte hit ratio is
  * close to that of the best policy of `TTLCache` (benches/js/http-bytes.mjs), with far less code.
+ *
+ * A service worker starts anew for each visit. The eviction hints restore the use counts and the
+ * order, but not the ages, so `frecency` alone would keep the popular files of old deployments and
+ * let the new ones evict each other. Two rules replace the ages. They concern *dormant* entries,
+ * which were restored and have not been used since:
+ *
+ * 1. They are evicted first, so a visit keeps all that it has used, if that fits.
+ * 2. The next hints have half of their uses, so four visits without a use erase any popularity.
  */
 
 /** The limits of an index. */
@@ -21,8 +29,10 @@ export interface ByteIndex {
   put(id: string, weight: number): { stored: boolean; victims: readonly string[] };
   /** Records `count` uses of `id`, by default one. Returns false if it is not in the index. */
   touch(id: string, count?: number): boolean;
-  /** Returns the ids with their numbers of uses, the last used at the end. */
+  /** Returns the ids with the uses that the next start restores, the last used at the end. */
   uses?(): { readonly id: string; readonly uses: number }[];
+  /** Notes that all uses so far were restored from before this start. */
+  markRestored?(): void;
   /** Removes `id`, if it is in the index. */
   delete(id: string): void;
   /** Changes the limit in bytes. Returns the ids of evicted responses. */
@@ -74,6 +84,8 @@ export class RankedIndex implements ByteIndex {
   readonly #ghosts = new Map<string, number>();
   #maxBytes: number;
   #now = 1;
+  /** Entries whose last use is before this time are dormant. */
+  #restoredAt = 0;
   bytes = 0;
 
   constructor({ maxBytes, maxEntries }: IndexLimits, rank: Rank) {
@@ -90,9 +102,9 @@ export class RankedIndex implements ByteIndex {
     const entry = { id, weight, uses, usedAt: now, addedAt: before?.addedAt ?? now, place: 0 };
     const isTooHeavy = weight > this.#maxBytes;
     const victims = isTooHeavy ? [] : this.#makeRoom(weight, 1);
-    // A large response must have more uses than all its victims together.
+    // A large response must have more uses than all its victims together, except dormant ones.
     const isLarge = this.#rank === RANKS.frecency && weight > this.#maxBytes / 8;
-    if (isTooHeavy || (isLarge && victims.reduce((sum, { uses }) => sum + uses, 0) > uses)) {
+    if (isTooHeavy || (isLarge && this.#usesOf(victims) > uses)) {
       for (const victim of victims) {
         this.#add(victim);
       }
@@ -103,8 +115,19 @@ export class RankedIndex implements ByteIndex {
     return { stored: true, victims: this.#remember(victims) };
   }
 
-  uses(): Entry[] {
-    return [...this.#held].sort((a, b) => a.usedAt - b.usedAt);
+  uses(): { id: string; uses: number }[] {
+    const inOrder = [...this.#held].sort((a, b) => a.usedAt - b.usedAt);
+    return inOrder.map((entry) => {
+      const uses = this.#isDormant(entry) ? Math.ceil(entry.uses / 2) : entry.uses;
+      return { id: entry.id, uses };
+    });
+  }
+
+  markRestored(): void {
+    // The other policies do not depend on ages.
+    if (this.#rank === RANKS.frecency) {
+      this.#restoredAt = this.#now;
+    }
   }
 
   touch(id: string, count = 1): boolean {
@@ -154,13 +177,24 @@ export class RankedIndex implements ByteIndex {
     let lowest = Infinity;
     for (let at = 0; at < (isScan ? held.length : SAMPLE); at++) {
       const entry = held[isScan ? at : Math.floor(Math.random() * held.length)]!;
-      const rank = this.#rank(entry, this.#now);
+      const plain = this.#rank(entry, this.#now);
+      // The ranks of `frecency` are positive, so this puts dormant entries first, in their order.
+      const rank = this.#isDormant(entry) ? -1 / plain : plain;
       if (rank < lowest) {
         lowest = rank;
         victim = entry;
       }
     }
     return victim;
+  }
+
+  #isDormant({ usedAt }: Entry): boolean {
+    return usedAt < this.#restoredAt;
+  }
+
+  /** Returns the total uses of the entries that are not dormant. */
+  #usesOf(entries: readonly Entry[]): number {
+    return entries.reduce((sum, entry) => sum + (this.#isDormant(entry) ? 0 : entry.uses), 0);
   }
 
   #add(entry: Entry): void {

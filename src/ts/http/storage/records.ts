@@ -135,6 +135,7 @@ export class Records<R extends Variant> {
         slots.delete(id!);
       }
       slots.forEach((slot) => this.#index.touch(slot, 0));
+      this.#index.markRestored?.();
     }
   }
 
