@@ -48,6 +48,26 @@ test('listen leaves to the browser what no file, route or option names', async (
   assert.equal(answered({ fallback: new NetworkOnly() }), all);
 });
 
+test('listen ignores the query of precached Next.js data, and of no other file', async () => {
+  const cache = countingCache();
+  const files = ['/about.txt', '/a/__next.$d$id.txt', '/_next/data/b1/posts/1.json'];
+  const others = ['/index.html', '/list.json'];
+  await cache.precache([...files, ...others].map((path) => ({ url: SITE + path, revision: '1' })));
+  const send = listenerOf(cache);
+  for (const path of [
+    '/about.txt?_rsc=1r34m',
+    '/about.txt?_rsc',
+    '/about.txt?tab=2&_rsc=1r34m#top',
+    '/a/__next.%24d%24id.txt?_rsc=1r34m',
+    '/_next/data/b1/posts/1.json?id=1',
+  ]) {
+    assert.match((await send(request(path))).headers.get('cache-status'), /;hit/, path);
+  }
+  for (const path of ['/about.txt?v=2', '/new.txt?_rsc=1', '/?_rsc=1', '/list.json?_rsc=1']) {
+    assert.equal(send(request(path)), undefined, path);
+  }
+});
+
 test('under listen a route is asked once, and a routed write invalidates', async (t) => {
   const cache = countingCache();
   const match = t.mock.fn(() => true);

@@ -43,9 +43,10 @@ export class PrecacheList {
       }
     });
     const href = unescaped(wanted.href);
-    return (
-      this.#files.get(href) ?? this.#files.get(href.replace(/^[^?]*\/(?=\?|$)/, '$&index.html'))
-    );
+    const other = isNextData(wanted)
+      ? href.split('?', 1)[0]!
+      : href.replace(/^[^?]*\/(?=\?|$)/, '$&index.html');
+    return this.#files.get(href) ?? this.#files.get(other);
   }
 
   /**
@@ -60,6 +61,15 @@ export class PrecacheList {
     const paths = [pathname, ...(isPage ? pages : [])];
     return paths.map((path) => this.find(origin + path + query)).find(Boolean);
   }
+}
+
+/**
+ * Whether a URL is that of the data of a link in a static export of Next.js. Both of its routers
+ * append the query of the link to the file's name, and the App Router also adds `_rsc`.
+ */
+function isNextData({ pathname, searchParams }: URL): boolean {
+  const isOfAppRouter = pathname.endsWith('.txt') && searchParams.has('_rsc');
+  return isOfAppRouter || /\/_next\/data\/.*\.json$/.test(pathname);
 }
 
 /** Returns the URL under which a version of a file is stored. */
