@@ -10,8 +10,9 @@
  * 3. Nothing is pruned while another version installs or waits; its activation does that.
  *
  * A file that differs from the build may have been changed on purpose, as by an image optimizer.
- * Unless it is clearly wrong, it is stored as *doubtful* (unverified). Each use then refetches it
- * first. If the host still does not have the built file after an hour, the stored file is accepted.
+ * Unless it is clearly wrong, it is stored as *doubtful* (unverified). Each use then first requests
+ * it as a page without a worker would: once, and through the browser's HTTP cache. After an hour a
+ * last request bypasses all caches. Unless that brings the built file, the stored one is accepted.
  */
 
 import { within } from '../../base/waiting.js';
@@ -64,6 +65,8 @@ export class PrecacheStore {
   readonly #name: string;
   protected readonly list: PrecacheList;
   #repair: Promise<unknown> | undefined;
+  /** The running checks of doubtful files, by URL. Concurrent uses share one. */
+  readonly #checks = new Map<string, Promise<void>>();
 
   /** `name` is that of the cache, escaped. */
   constructor(name: string, list: PrecacheList) {
@@ -84,15 +87,16 @@ export class PrecacheStore {
           const stored = await this.#read(file);
           if (stored) {
             // An installation that has failed may have left it doubtful.
-            if (isDoubtful(stored)) {
-              await this.#checkAgain(file, stored).catch(() => undefined);
+            if (isDoubtful(stored) && registration.installing) {
+              const fetching = this.#fetch(file);
+              await this.#settleDoubt(file, stored, fetching).catch(() => undefined);
             }
             continue;
           }
           const old = await readOld!(keyUrl(file));
           let found = old && (await this.#examine(file, old, Date.now()));
           if (!found || found.isRight === false) {
-            found = await this.#fetch(file, 'reload');
+            found = await this.#fetch(file);
             updated.push(file.url);
           }
           await this.#put(file, found);
@@ -119,12 +123,14 @@ export class PrecacheStore {
   /** Resolves with a stored file, or the part that `request` names, if it is there. */
   async match(file: ListedFile, request?: Request): Promise<Response | undefined> {
     let stored = await this.#read(file);
-    if (stored && isDoubtful(stored)) {
-      const checked = Promise.allSettled([this.#checkAgain(file, stored)]);
-      await within(CHECK_MS, checked);
+    // A check downloads the whole file, so the further ranges of a media element start none.
+    const range = request?.headers.get('range');
+    const isForWhole = !range || range === 'bytes=0-';
+    if (stored && isDoubtful(stored) && isForWhole) {
+      await within(CHECK_MS, this.#checkAgain(file, stored));
       stored = await this.#read(file);
     }
-    return stored && request?.headers.has('range') ? partOf(stored, request.headers) : stored;
+    return stored && range ? partOf(stored, request!.headers) : stored;
   }
 
   /**
@@ -228,24 +234,53 @@ export class PrecacheStore {
   }
 
   /** Fetches a file. If its content is wrong or doubtful, retries with a cache-busting URL. */
-  async #fetch(file: ListedFile, cache: RequestCache): Promise<Candidate> {
-    const askedAt = Date.now();
-    const get = async (url: string): Promise<Candidate> =>
-      this.#examine(file, await this.ask(new Request(url, { cache })), askedAt);
-    const first = await get(file.url);
+  async #fetch(file: ListedFile): Promise<Candidate> {
+    const first = await this.#download(file, new Request(file.url, { cache: 'reload' }));
     if (first.isRight || !first.response.ok) {
       return first;
     }
-    const second = await get(keyUrl({ ...file, revision: `${askedAt}` }));
-    // As a copy, so that a redirect does not show that URL.
-    return second.isRight ? { ...second, response: new Response(null, second.response) } : first;
+    const second = await this.#downloadPastCaches(file);
+    return second.isRight ? second : first;
   }
 
-  async #checkAgain(file: ListedFile, stored: Response): Promise<void> {
-    const found = await this.#fetch(file, 'no-cache');
+  async #download(file: ListedFile, request: Request): Promise<Candidate> {
+    const askedAt = Date.now();
+    return this.#examine(file, await this.ask(request), askedAt);
+  }
+
+  /** Downloads a file under a URL that neither the browser nor a CDN has seen. */
+  async #downloadPastCaches(file: ListedFile): Promise<Candidate> {
+    const url = keyUrl({ ...file, revision: `${Date.now()}` });
+    const found = await this.#download(file, new Request(url, { cache: 'reload' }));
+    // As a copy, so that a redirect does not show that URL.
+    return found.isRight ? { ...found, response: new Response(null, found.response) } : found;
+  }
+
+  /** Requests a doubtful file that is being used. Never rejects. */
+  #checkAgain(file: ListedFile, stored: Response): Promise<void> {
+    let check = this.#checks.get(file.url);
+    if (check === undefined) {
+      const fetching = isDoubtOver(stored, Date.now())
+        ? this.#downloadPastCaches(file)
+        : this.#download(file, new Request(file.url));
+      check = this.#settleDoubt(file, stored, fetching)
+        .catch(() => undefined)
+        .finally(() => this.#checks.delete(file.url));
+      this.#checks.set(file.url, check);
+    }
+    return check;
+  }
+
+  /** Replaces a doubtful file if the host has the right one, or accepts it if its time is over. */
+  async #settleDoubt(
+    file: ListedFile,
+    stored: Response,
+    fetching: Promise<Candidate>,
+  ): Promise<void> {
+    const found = await fetching;
     if (found.isRight) {
       await this.#put(file, found);
-    } else if (found.askedAt > Number(stored.headers.get(DOUBT))) {
+    } else if (isDoubtOver(stored, found.askedAt)) {
       await this.#put(file, await this.#examine(file, stored, found.askedAt));
     }
   }
@@ -284,6 +319,9 @@ export class PrecacheStore {
 }
 
 const isDoubtful = ({ headers }: Response): boolean => Number(headers.get(DOUBT)) > 0;
+
+const isDoubtOver = ({ headers }: Response, now: number): boolean =>
+  now > Number(headers.get(DOUBT));
 
 /** Returns the NAME in the name of a precache or bucket. */
 export const nameIn = (cache: string): string => cache.replace(PRECACHES, '/').split('/')[1]!;
