@@ -5,7 +5,9 @@ import { reply, startOrigin } from '../lib/origin.mjs';
 import { load } from '../lib/package.mjs';
 import { virtualTest as test } from '../lib/virtual-time.mjs';
 
-const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
+const full = await load('tidecache/http');
+const lite = await load('tidecache/http/lite');
+const { CacheFirst, CacheOnly, createCache, HttpSemantics, NetworkFirst } = full;
 
 const FOR_EVER = { 'cache-control': 'max-age=31536000, immutable', etag: '"same"' };
 
@@ -49,4 +51,72 @@ test('a stored response tells where it was found in the end', async (t) => {
   const { ask, origin } = await start(t, new CacheFirst());
   assert.deepEqual([await ask(), await ask()], [found('/1.0'), found('/1.0')]);
   assert.equal(origin.asked.length, 2);
+});
+
+/** An origin whose `/account` redirects to its sign-in page, unless the user has signed in. */
+async function startAccount(t, http = full) {
+  const site = { isSignedIn: false, headers: FOR_EVER };
+  const origin = await startOrigin(t, (_, response, { pathname }) => {
+    if (pathname === '/account' && !site.isSignedIn) {
+      reply(response, { location: '/sign-in' }, 'moved', 302);
+    } else {
+      reply(response, site.headers, pathname);
+    }
+  });
+  const cache = http.createCache({ storage: 'memory' });
+  const ask = async (strategy, redirect) => {
+    const seen = await cache
+      .fetch(fetch, strategy)(`${origin.url}/account`, { redirect })
+      .then(
+        async (response) => `${response.status} ${await response.text()}`,
+        () => 'failed',
+      );
+    await cache.settled();
+    return seen;
+  };
+  return { ask, origin, site };
+}
+
+for (const [entry, http] of Object.entries({ full, lite })) {
+  const names = ['CacheFirst', 'NetworkFirst', 'StaleWhileRevalidate'];
+  for (const name of http === full ? [...names, 'HttpSemantics'] : names) {
+    test(`${entry}: ${name} serves a redirected response only with redirect: 'follow'`, async (t) => {
+      const { ask, origin } = await startAccount(t, http);
+      const strategy = new http[name]();
+      assert.equal(await ask(strategy, 'follow'), '200 /sign-in');
+      assert.equal(await ask(strategy, 'error'), 'failed');
+      assert.equal(await ask(new http.CacheOnly(), 'manual'), '504 ');
+      assert.equal(await ask(strategy, 'manual'), '302 moved');
+      await origin.stop();
+      assert.equal(await ask(strategy, 'error'), 'failed');
+      assert.equal(await ask(strategy, 'manual'), 'failed');
+      assert.equal(await ask(strategy, 'follow'), '200 /sign-in');
+    });
+  }
+}
+
+test("the redirect of fetchOptions replaces the request's", async (t) => {
+  const { ask, origin } = await startAccount(t);
+  const using = (redirect) => new CacheFirst({ fetchOptions: { redirect } });
+  await ask(using('follow'), 'manual');
+  await origin.stop();
+  assert.equal(await ask(using('follow'), 'manual'), '200 /sign-in');
+  assert.equal(await ask(using('error'), 'follow'), 'failed');
+});
+
+test('a 200 that is not stored removes a redirected response, whatever the mode', async (t) => {
+  const { ask, site } = await startAccount(t);
+  await ask(new CacheFirst(), 'follow');
+  Object.assign(site, { isSignedIn: true, headers: { 'cache-control': 'no-store' } });
+  assert.equal(await ask(new CacheFirst(), 'error'), '200 /account');
+  assert.equal(await ask(new CacheOnly(), 'follow'), '504 ');
+});
+
+test("NetworkFirst takes a redirect for a failure with 'error', but not with 'manual'", async (t) => {
+  const { ask, site } = await startAccount(t);
+  site.isSignedIn = true;
+  await ask(new NetworkFirst(), 'follow');
+  site.isSignedIn = false;
+  assert.equal(await ask(new NetworkFirst(), 'error'), '200 /account');
+  assert.equal(await ask(new NetworkFirst(), 'manual'), '302 moved');
 });

@@ -12,6 +12,7 @@ import {
 } from '../storage/precache-store.js';
 import { storedOr } from '../storage/timeouts.js';
 import { Pages, type PageOptions } from './pages.js';
+import { isUnwantedRedirect } from './responses.js';
 import { cacheRules, networkRule, type RoutePrefix } from './static-routes.js';
 import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 
@@ -45,11 +46,13 @@ export function serveFiles(
     list.add({ ...file, url: /^\w[\w./-]*$/.test(file.url) ? base + file.url : resolve(file.url) });
   }
   const store = new PrecacheStore(BUILT, list);
-  const serve = (file: ListedFile, event?: HandlerContext, request?: Request) =>
-    storedOr(store.match(file, request), () => {
+  const serve = async (file: ListedFile, event?: HandlerContext, request?: Request) => {
+    const response = await storedOr(store.match(file, request), () => {
       event?.waitUntil?.(store.repair());
       return fetch(request ?? file.url);
     });
+    return request && isUnwantedRedirect(request, response) ? fetch(request) : response;
+  };
   const match = (url: string, event?: HandlerContext): Promise<Response | undefined> =>
     serve(list.find(resolve(url))!, event).catch(() => undefined);
   const pages = new Pages({ ...options, list, match });

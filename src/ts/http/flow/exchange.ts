@@ -4,6 +4,7 @@
  */
 
 import { within } from '../../base/waiting.js';
+import { isOfApp } from '../rules/app-rules.js';
 import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
@@ -19,7 +20,13 @@ import type { CacheState } from './cache-state.js';
 import type { Turn } from './collapsing.js';
 import { HAS_HOOKS } from './hooks.js';
 import { answerOf, send, type Answer, type Network } from './network.js';
-import { withoutRedirectFlag, isRead, isConstructibleStatus, reusable } from './responses.js';
+import {
+  followsRedirects,
+  isConstructibleStatus,
+  isRead,
+  reusable,
+  withoutRedirectFlag,
+} from './responses.js';
 
 /** A request that the cache has to answer. */
 export interface Incoming {
@@ -202,8 +209,11 @@ export class Exchange {
     return result;
   }
 
-  /** Resolves with the stored response that matches, fresh or stale, after pending changes. */
-  async lookup(): Promise<StoredRecord | undefined> {
+  /**
+   * Resolves with the stored response that matches, fresh or stale, after pending changes. With
+   * `isToRemove`, it may be a redirected one that the request must not get.
+   */
+  async lookup({ isToRemove = false } = {}): Promise<StoredRecord | undefined> {
     const { bucket } = this;
     const changing = bucket.changes.wait(this.key);
     if (!bucket.isReady) {
@@ -212,25 +222,38 @@ export class Exchange {
     if (changing !== undefined) {
       await this.waitFor(changing);
     }
-    const found = this.#choose();
+    const found = this.#choose(isToRemove);
     // Without the network, a store that has failed to open is worth another attempt.
     const isFinal = found !== undefined || bucket.isOpen || this.storageWaitMs < Infinity;
-    return isFinal ? found : bucket.open().then(() => this.#choose());
+    return isFinal ? found : bucket.open().then(() => this.#choose(isToRemove));
   }
 
-  #choose(): StoredRecord | undefined {
+  #choose(isToRemove: boolean): StoredRecord | undefined {
     const { maxAgeMs } = this.config;
     const now = this.now();
     const fitting = variantsOf(this).filter((record) => {
       const isYoung = this.config.isSemantic || now - record.receivedAt <= maxAgeMs;
       // Browsers reject an opaque response to a request with CORS.
-      return (
-        isYoung &&
-        (record.isOpaque ? this.request.mode === 'no-cors' : isConstructibleStatus(record.status))
-      );
+      const isUsable = record.isOpaque
+        ? this.request.mode === 'no-cors'
+        : isConstructibleStatus(record.status);
+      const fitsRedirectMode = isToRemove || this.#fitsRedirectMode(record);
+      return isYoung && isUsable && fitsRedirectMode;
     });
     const isWhole = ({ part }: StoredRecord): boolean => part === undefined;
     return fitting.find(isWhole) ?? fitting.find((record) => this.#isCovered(record));
+  }
+
+  /** Whether the network could have given a stored response under the request's `redirect`. */
+  #fitsRedirectMode(record: StoredRecord): boolean {
+    // An opaque response hides whether it was redirected.
+    const mayBeRedirected = record.finalUrl !== undefined || record.isOpaque === true;
+    // The handler of an app follows redirects or not, whatever the incoming request says.
+    if (!mayBeRedirected || isOfApp(record)) {
+      return true;
+    }
+    const { mode, redirect } = this.request;
+    return followsRedirects({ mode, redirect: this.config.fetchOptions?.redirect ?? redirect });
   }
 
   /** Whether a stored part contains the range of the request. */

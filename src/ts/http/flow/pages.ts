@@ -3,7 +3,7 @@
 import { within } from '../../base/waiting.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, hasQuery, type PrecacheList } from '../storage/precache-list.js';
-import { withoutRedirectFlag } from './responses.js';
+import { isUnwantedRedirect, withoutRedirectFlag } from './responses.js';
 
 /** The precached files of a handler, and which of them answer navigations. */
 export interface PageOptions {
@@ -154,7 +154,10 @@ export class Pages {
       return Response.redirect(folderOf(listed) + url.search);
     }
     const file = await this.#options.match(listed, event);
-    return file && this.#deliver(request, file);
+    if (file === undefined || isUnwantedRedirect(request, file)) {
+      return undefined;
+    }
+    return this.#deliver(request, file);
   }
 
   /** Resolves with a precached page for a navigation, which keeps its URL. */

@@ -41,7 +41,7 @@ import { cacheNames, inTime, storedOr, timed } from '../storage/timeouts.js';
 import { evictable, PRECACHE, type CacheState } from './cache-state.js';
 import type { Incoming } from './exchange.js';
 import { send, usualType, type Network } from './network.js';
-import { mustNotCopy, responseOf, reusable } from './responses.js';
+import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from './responses.js';
 import { CacheFirst } from './strategies.js';
 
 /** Answers a request with a strategy. */
@@ -97,7 +97,10 @@ export class Precache {
     if (this.#files) {
       return this.#files.serve(file, request, context);
     }
-    return storedOr(this.#readOfWorker(file), () => this.#answer(request, context));
+    const stored = this.#readOfWorker(file).then((found) =>
+      found && isUnwantedRedirect(request, found) ? undefined : found,
+    );
+    return storedOr(stored, () => this.#answer(request, context));
   }
 
   /** Resolves with a listed file; `undefined` if it is not listed, or neither stored nor online. */
@@ -298,6 +301,9 @@ class WorkerFiles extends PrecacheStore {
     if (!stored) {
       return this.#recover(file, request, context);
     }
+    if (isUnwantedRedirect(request, stored)) {
+      return undefined;
+    }
     state.emit('hit', request.url, PRECACHE, 'fresh');
     const bytes = stored.status === 200 && this.held.get(keyUrl(file))?.bytes;
     state.counts.bytesServed += bytes || Number(stored.headers.get('content-length'));
@@ -407,7 +413,9 @@ class WorkerFiles extends PrecacheStore {
       context?.waitUntil?.(work);
     } else if (await this.fill([file]).catch(() => false)) {
       const stored = await this.match(file, request);
-      return stored && this.#withStatus(request, stored, parts);
+      if (stored && !isUnwantedRedirect(request, stored)) {
+        return this.#withStatus(request, stored, parts);
+      }
     }
     return undefined;
   }

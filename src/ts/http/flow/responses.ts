@@ -21,9 +21,29 @@ export const isRead = ({ method }: { method: string }): boolean =>
 export const isConstructibleStatus = (status: number): boolean => status >= 200 && status < 600;
 
 /** Whether the caller has to get the response itself, because a copy would differ. */
-export function mustNotCopy({ status, redirected }: Response): boolean {
-  return !isConstructibleStatus(status) || (isWorker() && redirected);
+export function mustNotCopy(response: Response): boolean {
+  const { status, redirected } = response;
+  return !isConstructibleStatus(status) || (isWorker() && (redirected || hidesRange(response)));
 }
+
+/**
+ * Whether CORS hides the `Content-Range` of a partial response from scripts. A copy would lack the
+ * field, and media elements fail without it.
+ */
+function hidesRange({ status, type, headers }: Response): boolean {
+  return status === 206 && type === 'cors' && !headers.has('content-range');
+}
+
+/**
+ * Whether a stored response that was redirected may answer a request. A navigation has the mode
+ * `manual` only because the browser follows its redirects by itself.
+ */
+export const followsRedirects = ({ redirect, mode }: Pick<Request, 'redirect' | 'mode'>): boolean =>
+  redirect === 'follow' || mode === 'navigate';
+
+/** Whether a response was redirected, and the request asks to be told of that instead. */
+export const isUnwantedRedirect = (request: Request, response: Response): boolean =>
+  response.redirected && !followsRedirects(request);
 
 /**
  * Returns a response that takes the URL of the request. Browsers refuse a redirected response if
@@ -40,8 +60,11 @@ export function withoutRedirectFlag({ redirect }: Request, response: Response): 
  */
 export function reusable({ referrer }: Request, response: Response): Response {
   const isOfWorker = isWorker() && referrer === 'about:client';
-  const isCopied = isOfWorker && response.redirected && isConstructibleStatus(response.status);
-  return isCopied ? responseOf(response.body, response, response) : response;
+  if (!isOfWorker || !response.redirected) {
+    return response;
+  }
+  const canCopy = isConstructibleStatus(response.status) && !hidesRange(response);
+  return canCopy ? responseOf(response.body, response, response) : response;
 }
 
 /** Returns a response whose `url`, `redirected` and `type` are set, also in its clones. */

@@ -166,7 +166,7 @@ export async function storeQuietly(exchange: Exchange, answer: Answer, turn?: Tu
 async function refuse(exchange: Exchange, answer: Answer, reason: string): Promise<void> {
   reportRefusal(exchange, reason, isOfApp(answer));
   if (replaces(exchange, answer)) {
-    const outdated = await exchange.lookup();
+    const outdated = await exchange.lookup({ isToRemove: true });
     if (outdated) {
       await exchange.bucket.remove([outdated]);
     }
