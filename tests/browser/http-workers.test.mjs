@@ -1,0 +1,295 @@
+/**
+ * What a page gets through a generated worker and through custom ones, in Chromium: media of a CDN,
+ * data of Next.js, redirects, and files that the host rewrites. Also the advice of the manual.
+ */
+import assert from 'node:assert/strict';
+import { mkdtemp, readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import { build } from 'esbuild';
+
+import { reply, startOrigin } from '../js/lib/origin.mjs';
+import { until } from '../lib/wait.mjs';
+import { unrunExamples } from '../package/lib/manual.mjs';
+import { inRoot, makeProject, write } from '../package/lib/project.mjs';
+import { startChromium } from './lib/browsers.mjs';
+import { firstVisit } from './lib/static-host.mjs';
+
+const project = await makeProject('workers');
+const { writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');
+const browser = await startChromium();
+after(() => browser.close());
+
+const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.txt': 'text/plain' };
+const pageOf = (title) => `<!doctype html><link rel="icon" href="data:,"><title>${title}</title>`;
+
+/** Lets a page move the clock of the worker two hours ahead. */
+const CLOCK = `addEventListener('message', ({ ports: [port] }) => {
+  const { now } = Date;
+  Date.now = () => now() + 7_200_000;
+  port.postMessage('');
+});`;
+
+/**
+ * Deploys `files` with a worker: a generated one by `options`, or a custom one by `options.code`.
+ * A function in `site.special` answers for its path in place of the folder.
+ */
+async function deploy(t, files, { code, ...options }, special = {}) {
+  const folder = await mkdtemp(path.join(project, 'site-'));
+  await write(folder, { 'index.html': pageOf('home'), ...files });
+  if (code !== undefined) {
+    options.source = path.join(folder, 'sw.js');
+    const stdin = { contents: code, resolveDir: project };
+    await build({ stdin, bundle: true, outfile: options.source });
+  }
+  await writeServiceWorker(folder, options);
+  const origin = await startOrigin(t, async (request, response, { pathname }) => {
+    const name = pathname === '/' ? '/index.html' : pathname;
+    response.setHeader('content-type', TYPES[path.extname(name)] ?? 'text/html');
+    response.setHeader('cache-control', 'no-cache');
+    if (special[name] !== undefined) return special[name](response, request);
+    const body = await readFile(path.join(folder, name)).catch(() => undefined);
+    reply(response, {}, body ?? pageOf('not found'), body ? 200 : 404);
+  });
+  return { ...origin, special };
+}
+
+/** Resolves with the text of a response; with its type if it is opaque, or with `'failed'`. */
+const get = (tab, url, init) =>
+  tab.evaluate(
+    async ([url, init]) => {
+      const response = await fetch(url, init).catch(() => undefined);
+      if (response === undefined) return 'failed';
+      return response.status === 0 ? response.type : response.text();
+    },
+    [url, init],
+  );
+
+/** Resolves with the duration of a sound after a seek to its last second, or with the error. */
+const play = (tab, src) =>
+  tab.evaluate(
+    (src) =>
+      new Promise((resolve) => {
+        const audio = Object.assign(new Audio(), { crossOrigin: 'anonymous', src });
+        audio.onloadedmetadata = () => (audio.currentTime = audio.duration - 1);
+        audio.onseeked = () => resolve(audio.duration);
+        audio.onerror = () => resolve(audio.error.message);
+      }),
+    src,
+  );
+
+/** Returns ten seconds of silence as a WAV file: one channel, 8,000 samples of a byte a second. */
+function silence() {
+  const file = Buffer.alloc(44 + 80_000, 128);
+  file.write('RIFF....WAVEfmt ', 0);
+  file.write('data', 36);
+  const numbers = { 4: 80_036, 16: 16, 20: 0x10001, 24: 8_000, 28: 8_000, 32: 0x80001, 40: 80_000 };
+  for (const [at, number] of Object.entries(numbers)) file.writeUInt32LE(number, Number(at));
+  return file;
+}
+
+/** Starts a CDN that allows CORS and exposes no header. It sends a range in parts of 50 kB. */
+function startCdn(t) {
+  const file = silence();
+  return startOrigin(t, (request, response) => {
+    const headers = {
+      'access-control-allow-origin': '*',
+      'cache-control': 'max-age=600',
+      'content-type': 'audio/wav',
+    };
+    if (request.headers.range === undefined) return reply(response, headers, file);
+    const start = Number(/\d+/.exec(request.headers.range)[0]);
+    const part = file.subarray(start, start + 50_000);
+    headers['content-range'] = `bytes ${start}-${start + part.length - 1}/${file.length}`;
+    reply(response, { ...headers, 'content-length': part.length }, part, 206);
+  });
+}
+
+/** The `Cache-Control` and validator of the files that the host rewrites. */
+const REWRITTEN = {
+  '/kept.js': { 'cache-control': 'max-age=86400' },
+  '/tagged.js': { etag: '"1"' },
+  '/plain.js': {},
+};
+
+/** Returns the special paths of a host that redirects two URLs, and rewrites scripts. */
+function specialPaths(downloads) {
+  const redirect = (location) => (response) => reply(response, { location }, '', 302);
+  const special = {
+    '/routed/account': redirect('/sign-in'),
+    '/sign-in': (response) => reply(response, {}, 'sign in'),
+    '/moved.html': redirect('/about.html'),
+  };
+  for (const [name, headers] of Object.entries(REWRITTEN)) {
+    special[name] = (response, request) => {
+      if (request.headers['if-none-match'] === '"1"') return reply(response, headers, '', 304);
+      downloads.push(name);
+      reply(response, headers, 'rewritten');
+    };
+  }
+  return special;
+}
+
+const FILES = {
+  'about.html': pageOf('about'),
+  'moved.html': pageOf('about'),
+  'about.txt': 'built',
+  'kept.js': 'built',
+  'tagged.js': 'built',
+  'plain.js': 'built',
+  'clock.js': CLOCK,
+};
+
+/** Returns the options of {@link deploy} for a worker of an entry with these routes. */
+function workerWith(entry, routes) {
+  if (entry === 'generated') return { routes, importScripts: ['clock.js'] };
+  const made = routes.map(
+    ({ match, strategy, ...options }) =>
+      `http.route('${match}', new http.${strategy}(${JSON.stringify(options)}))`,
+  );
+  const code = `import * as http from '${entry}';
+    ${CLOCK}
+    const cache = http.createCache();
+    cache.precache(self.__WB_MANIFEST);
+    cache.listen({ routes: [${made.join()}] });`;
+  return { code };
+}
+
+async function checkRedirects(tab, site) {
+  const checkModes = async (url, manual) => {
+    assert.equal(await get(tab, url, { redirect: 'error' }), 'failed', url);
+    assert.equal(await get(tab, url, { redirect: 'manual' }), manual, url);
+  };
+  assert.equal(await get(tab, '/routed/account'), 'sign in');
+  site.special['/sign-in'] = (response) => reply(response, {}, 'not from the cache');
+  await until('it is stored', async () => (await get(tab, '/routed/account')) === 'sign in');
+  for (const url of ['/routed/account', '/moved.html']) await checkModes(url, 'opaqueredirect');
+  await site.stop();
+  for (const url of ['/routed/account', '/moved.html']) await checkModes(url, 'failed');
+  const asPage = { headers: { accept: 'text/html' } };
+  assert.equal(await get(tab, '/moved', { ...asPage, redirect: 'error' }), 'failed');
+  assert.match(await get(tab, '/moved', asPage), /<title>about/);
+  assert.match(await get(tab, '/about.html', { redirect: 'error' }), /<title>about/);
+  await tab.goto(`${site.url}/moved.html`);
+  assert.equal(await tab.title(), 'about');
+  await tab.goto(`${site.url}/routed/account`);
+  assert.equal(await tab.textContent('body'), 'sign in');
+}
+
+async function checkDownloads(tab, site, downloads) {
+  /** Uses each file, and resolves with those that the host has sent meanwhile. */
+  const load = async (count) => {
+    downloads.length = 0;
+    for (const name of Object.keys(REWRITTEN)) assert.equal(await get(tab, name), 'rewritten');
+    await until('the checks have arrived', () => downloads.length >= count);
+    return downloads.toSorted();
+  };
+  for (let visit = 0; visit < 2; visit++) assert.deepEqual(await load(1), ['/plain.js']);
+  assert.equal(await get(tab, '/plain.js', { headers: { range: 'bytes=2-' } }), 'written');
+  assert.deepEqual(downloads, ['/plain.js'], 'a later range starts no download');
+
+  await tab.evaluate(() => {
+    const { port1, port2 } = new MessageChannel();
+    navigator.serviceWorker.controller.postMessage('', [port2]);
+    return new Promise((resolve) => (port1.onmessage = resolve));
+  });
+  // The browser's HTTP cache still has the other content.
+  site.special['/kept.js'] = undefined;
+  await until('the built file is used', async () => (await get(tab, '/kept.js')) === 'built');
+  const isAccepted = async () => (await fetch('/plain.js')).headers.get('tidecache-doubt') === '0';
+  await until('the rewritten file is accepted', () => tab.evaluate(isAccepted));
+  downloads.length = 0;
+  assert.equal(await get(tab, '/plain.js'), 'rewritten');
+  assert.deepEqual(downloads, []);
+}
+
+for (const entry of ['generated', 'tidecache/http', 'tidecache/http/lite']) {
+  test(`the worker ${entry} answers as the network would`, async (t) => {
+    const cdn = await startCdn(t);
+    const strategies = ['CacheFirst', 'NetworkFirst', 'NetworkOnly', 'StaleWhileRevalidate'];
+    if (entry === 'tidecache/http') strategies.push('HttpSemantics');
+    const media = [
+      ...strategies.map((strategy) => ({ match: `${cdn.url}/${strategy}/*`, strategy })),
+      { match: `${cdn.url}/timed/*`, strategy: 'NetworkFirst', networkTimeoutSeconds: 3_600 },
+    ];
+    const routes = [...media, { match: '/routed/*', strategy: 'CacheFirst' }];
+    const downloads = [];
+    const site = await deploy(t, FILES, workerWith(entry, routes), specialPaths(downloads));
+    const tab = await firstVisit(t, browser, site.url);
+
+    await t.test('audio of a CDN with CORS plays through each strategy', async () => {
+      for (const { match } of media) assert.equal(await play(tab, match.replace('*', 'a')), 10);
+      const whole = `${cdn.url}/CacheFirst/whole`;
+      await get(tab, whole);
+      const isHit = async (url) => /;hit/.test((await fetch(url)).headers.get('cache-status'));
+      await until('the whole file is stored', () => tab.evaluate(isHit, whole));
+      await cdn.stop();
+      assert.equal(await play(tab, whole), 10, 'a stored file plays offline');
+    });
+    await t.test('the data of a Next.js link is that of the precached version', async () => {
+      site.special['/about.txt'] = (response) => reply(response, {}, 'deployed later');
+      assert.equal(await get(tab, '/about.txt?tab=2&_rsc=1r34m'), 'built');
+      assert.ok(!site.asked.some((line) => line.includes('_rsc')));
+      assert.equal(await get(tab, '/about.txt?v=2'), 'deployed later');
+    });
+    await t.test('a rewritten file is downloaded as often as without a worker', () =>
+      checkDownloads(tab, site, downloads),
+    );
+    await t.test("redirect: 'error' and 'manual' get no redirected response", () =>
+      checkRedirects(tab, site),
+    );
+  });
+}
+
+const migration = await readFile(inRoot('docs/from-workbox.md'), 'utf8');
+
+/** Returns the longest code in the row for an option of Workbox. */
+function codeFor(option) {
+  const row = migration.split('\n').find((line) => line.startsWith(`| \`${option}`));
+  const spans = Array.from(row.matchAll(/`([^`]+)`/g), ([, code]) => code);
+  return spans.sort((a, b) => b.length - a.length)[0];
+}
+
+test('the rows for navigateFallbackAllowlist and onOfflineReady do what they say', async (t) => {
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const script = `const onOfflineReady = () => localStorage.ready = (localStorage.ready ?? '') + '!';
+    ${codeFor('onOfflineReady')}`;
+  const files = { 'index.html': `${pageOf('home')}<script>${script}</script>` };
+  const options = new Function(`return { ${codeFor('navigateFallbackAllowlist')} }`)();
+  const site = await deploy(t, files, options);
+  assert.equal(mock.callCount(), 0);
+  const tab = await firstVisit(t, browser, site.url);
+  await tab.waitForFunction(() => localStorage.ready);
+  const titles = { '/other/app/': 'not found', '/other?/app/': 'not found', '/app/a': 'home' };
+  for (const [address, title] of Object.entries(titles)) {
+    await tab.goto(site.url + address);
+    assert.equal(await tab.title(), title, address);
+  }
+  const calls = await tab.evaluate(() =>
+    navigator.serviceWorker.ready.then(() => localStorage.ready),
+  );
+  assert.equal(calls, '!', 'only the first visit calls onOfflineReady');
+});
+
+test("a custom worker has more entries, ignores a query, and answers a share's POST", async (t) => {
+  const examples = await unrunExamples('http.md');
+  const code = `import { createCache, registerRoute as route } from 'tidecache/http/lite';
+    const cache = createCache();
+    const receiveShare = async (request) => new Response((await request.formData()).get('text'));
+    ${codeFor('additionalManifestEntries')};
+    ${codeFor('ignoreURLParametersMatching')};
+    ${examples.find((one) => one.code.includes('receiveShare')).code}`;
+  const form = '<form method="post" action="/share"><button name="text" value="tides">go</button>';
+  const files = { 'index.html': pageOf('home') + form, 'offline.html': pageOf('offline') };
+  const special = { '/terms': (response) => reply(response, {}, 'terms') };
+  const site = await deploy(t, { ...files, 'data/a.txt': 'data' }, { code }, special);
+  const tab = await firstVisit(t, browser, site.url);
+  site.special['/data/a.txt'] = (response) => reply(response, {}, 'deployed later');
+  assert.equal(await get(tab, '/data/a.txt?v=2'), 'data');
+  await site.stop();
+  assert.equal(await get(tab, '/terms'), 'terms');
+  await Promise.all([tab.waitForURL('**/share'), tab.click('button')]);
+  assert.equal(await tab.textContent('body'), 'tides');
+});
