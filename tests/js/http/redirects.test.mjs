@@ -80,7 +80,7 @@ async function startAccount(t, http = full) {
 for (const [entry, http] of Object.entries({ full, lite })) {
   const names = ['CacheFirst', 'NetworkFirst', 'StaleWhileRevalidate'];
   for (const name of http === full ? [...names, 'HttpSemantics'] : names) {
-    test(`${entry}: ${name} serves a redirected response only with redirect: 'follow'`, async (t) => {
+    test(`${entry}: ${name} serves a redirected response only for 'follow'`, async (t) => {
       const { ask, origin } = await startAccount(t, http);
       const strategy = new http[name]();
       assert.equal(await ask(strategy, 'follow'), '200 /sign-in');
@@ -112,7 +112,7 @@ test('a 200 that is not stored removes a redirected response, whatever the mode'
   assert.equal(await ask(new CacheOnly(), 'follow'), '504 ');
 });
 
-test("NetworkFirst takes a redirect for a failure with 'error', but not with 'manual'", async (t) => {
+test("NetworkFirst takes a redirect for a failure with 'error', not 'manual'", async (t) => {
   const { ask, site } = await startAccount(t);
   site.isSignedIn = true;
   await ask(new NetworkFirst(), 'follow');
