@@ -32,7 +32,15 @@ const PAGES = {
   },
   cluster: {
     title: 'Cluster API',
-    entries: { cluster: 'cluster', redis: 'redis', 'redis-node': 'redis', nats: 'nats' },
+    entries: {
+      cluster: 'cluster',
+      redis: 'redis',
+      'redis-node': 'redis',
+      nats: 'nats',
+      sqlite: 'guides/sql',
+      postgres: 'guides/sql',
+      engine: 'drivers',
+    },
   },
   lru: {
     title: 'LRUCache API',
@@ -78,7 +86,7 @@ const INDEX = `The reference has the signature and description of each export, m
 For the crate, run \`cargo doc --open\`.`;
 
 const COMPARISON = `A local cache is a \`TTLCache\`. A \`DistributedCache\` runs on
-[nodes](cluster.md) or on an engine: [Redis](redis.md), [NATS](nats.md) or a gateway.
+[nodes](cluster.md) or on [an engine](shared.md#choose-a-backend), such as Redis or SQLite.
 \`withCache\` and \`@cached\` work with all three. The options \`ifAbsent\` and \`ifVersion\` work
 where \`compareAndSet\` does. Shared members differ in [limits](details/cluster.md#limits) and
 in [some results and options](details/cluster.md#what-differs-from-a-local-cache).`;

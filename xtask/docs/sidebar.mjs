@@ -7,10 +7,10 @@
 const GROUPS = {
   Start: 'start why playground overview',
   Guides:
-    'guides/server guides/redis guides/routes guides/memoize guides/paid-calls ' +
+    'guides/server guides/redis guides/sql guides/routes guides/memoize guides/paid-calls ' +
     'guides/browser guides/service-worker guides/*',
   'In memory': 'semantics loading policies persistence bytes monitoring',
-  'Shared caches': 'shared redis cluster nats node',
+  'Shared caches': 'shared redis nats drivers cluster node',
   HTTP: 'http adapters',
   Rust: 'rust rust-cluster',
   'Migrating from': 'from-lru-cache from-keyv from-workbox from-*',
