@@ -29,8 +29,24 @@ const products = pgTable(table, {
   version: integer(),
 });
 
-/** Resolves with a client of Redis that has its default settings. */
+/** With these as `library`, the cache is in the PostgreSQL at `redisPort`, or in the file `file`. */
+const SQL_ENGINES = {
+  async postgres() {
+    const { default: pg } = await import('pg');
+    const { postgresEngine } = await importFrom(folder, 'postgres.js');
+    const login = { host: HOST, port: redisPort, user: 'postgres' };
+    const pool = new pg.Pool({ ...login, max: 4, connectionTimeoutMillis: 5000 });
+    return postgresEngine({ pool, table: 'shop' });
+  },
+  async sqlite() {
+    const { sqliteEngine } = await importFrom(folder, 'sqlite.js');
+    return sqliteEngine({ path: parameters.file });
+  },
+};
+
+/** Resolves with a client of Redis that has its default settings; with none for a SQL engine. */
 async function openClient() {
+  if (library in SQL_ENGINES) return undefined;
   if (library === 'redis') {
     const { createClient } = await import('redis');
     return createClient({ url: `redis://${HOST}:${redisPort}` });
@@ -46,7 +62,7 @@ async function openOurs(client, hasMemory) {
     files.map((file) => importFrom(folder, file)),
   );
   const cache = new DistributedCache({
-    engine: redisEngine({ client, prefix: 'shop:' }),
+    engine: client ? redisEngine({ client, prefix: 'shop:' }) : await SQL_ENGINES[library](),
     whenUnavailable: 'load',
     ...(hasMemory && { near: new TTLCache({ maxSize: COPIES_MAX }), consistency: 'one' }),
   });

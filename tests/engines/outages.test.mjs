@@ -3,37 +3,16 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
+import { Line } from '../../benches/js/links-line.mjs';
 import { OUTAGES, Shop } from '../../benches/js/outages-shop.mjs';
 import { packageFile } from '../js/lib/package.mjs';
-import { seeds } from '../js/lib/random.mjs';
-import { until } from '../lib/wait.mjs';
+import { longer, seeds } from '../js/lib/random.mjs';
 import { Postgres } from './lib/postgres.mjs';
-
-const VISITORS = 10;
+import { untilCached, visit } from './lib/visits.mjs';
 
 const folder = path.dirname(packageFile('index.js'));
 const postgres = await Postgres.start();
 after(() => postgres.stop());
-
-/** Sends `count` requests, of which each hundredth is a write. */
-function visit(shop, count) {
-  const visitor = async () => {
-    for (let sent = 0; sent < count / VISITORS; sent++) await shop.visit();
-  };
-  return Promise.all(Array.from({ length: VISITORS }, visitor));
-}
-
-/** Resolves when the cache alone gives all answers, and none is outdated. */
-async function untilCached(shop) {
-  await shop.untilAll('/health');
-  await until('all answers are current hits', async () => {
-    const before = await shop.counts();
-    const answers = await shop.readAll();
-    assert.ifError(shop.answers.find(({ error }) => error)?.error);
-    const isCurrent = !answers.some((answer) => shop.isOutdated(answer, 0));
-    return isCurrent && (await shop.counts()).queries === before.queries;
-  });
-}
 
 for (const [who, library] of [
   ['Tidecache', 'redis'],
@@ -55,4 +34,43 @@ for (const [who, library] of [
       }
     });
   }
+}
+
+/** How each outage of the cache's own PostgreSQL begins and ends. */
+const POSTGRES_OUTAGES = {
+  'shut down': { begin: (server) => server.halt('SIGINT'), end: (server) => server.resume() },
+  crashed: { begin: (server) => server.halt('SIGQUIT'), end: (server) => server.resume() },
+  ...longer(
+    {},
+    {
+      unresponsive: {
+        begin: (_server, line) => line.silence('up', 'down'),
+        end: (_server, line) => line.mend(),
+      },
+    },
+  ),
+};
+
+for (const seed of seeds(1)) {
+  test(`postgresEngine, SEED=${seed}: outages fail no request and lose no write`, async (t) => {
+    const server = await Postgres.start();
+    const line = await Line.before(server.port);
+    const stop = () => server.stop().then(() => line.close());
+    const app = { who: 'Tidecache', library: 'postgres', folder, seed, products: 20 };
+    const shop = await Shop.start(postgres, {
+      ...app,
+      servers: { servers: [], port: line.port, stop },
+    });
+    t.after(() => shop.stop());
+    await untilCached(shop);
+    for (const [name, { begin, end }] of Object.entries(POSTGRES_OUTAGES)) {
+      await t.test(`PostgreSQL is ${name}`, async () => {
+        await Promise.all([visit(shop, 50), begin(server, line)]);
+        await visit(shop, 200);
+        assert.deepEqual(await shop.askAll('/health'), [false, false]);
+        await Promise.all([visit(shop, 50), end(server, line)]);
+        await untilCached(shop);
+      });
+    }
+  });
 }

@@ -6,6 +6,9 @@ const { DistributedCache } = await load('tidecache/cluster');
 const { natsEngine } = await load('tidecache/nats');
 const { redisNode } = await load('tidecache/redis-node');
 const { redisEngine } = await loadFresh('redis.js');
+const { customEngine } = await loadFresh('engine.js');
+const { postgresEngine } = await loadFresh('postgres.js');
+const { sqliteEngine } = await loadFresh('sqlite.js');
 
 /** Resolves with the first frame of this form that is sent by a cache that is used. */
 async function frameOf(form, sent, options) {
@@ -184,5 +187,76 @@ const NATS = {
   'NatsConnection.request': { headers: 'it is what the program gives' },
 };
 
+const driverWith = (members) => ({ get() {}, set() {}, delete() {}, clear() {}, ...members });
+
+const ENGINE = {
+  customEngine: {
+    name: (option) => customEngine(driverWith(option('mine'))).name,
+    maxValueBytes: (option) => customEngine(driverWith(option(2048))).capabilities,
+    async close(option) {
+      let closes = 0;
+      const engine = customEngine(driverWith(option(() => closes++)));
+      await new DistributedCache({ engine }).close();
+      return closes;
+    },
+  },
+  checkDriver: {
+    disconnect: 'it adds a check: tests/engines/check-driver.test.mjs',
+  },
+};
+
+/** Resolves with the statements of a write. `engineOf` gets a function that takes them. */
+async function statementsOf(engineOf) {
+  const sent = [];
+  const cache = new DistributedCache({ engine: engineOf((text) => sent.push(text)) });
+  await cache.set('k', 'v');
+  await cache.close();
+  return sent;
+}
+
+/** Returns a connection to SQLite whose queries find nothing. */
+function database(send) {
+  const prepare = (text) => {
+    send(text);
+    return { get() {}, run: () => ({ changes: 1 }) };
+  };
+  return { exec: send, prepare, close() {} };
+}
+
+/** Returns a pool whose queries find nothing but the time. */
+function pool(send) {
+  const query = async ({ text }) => {
+    send(text);
+    return { rows: text.startsWith('SELECT (date_part') ? [['0']] : [], rowCount: 1 };
+  };
+  const client = { query, on() {}, off() {}, release() {} };
+  return { idleCount: 0, on() {}, connect: async () => client };
+}
+
+const ofSqlite = (value) => (option) =>
+  statementsOf((send) =>
+    sqliteEngine({ path: ':memory:', open: () => database(send), ...option(value) }),
+  );
+const ofPostgres = (value) => (option) =>
+  statementsOf((send) => postgresEngine({ pool: pool(send), ...option(value) }));
+
+const SQLITE = {
+  sqliteEngine: {
+    open: (option) =>
+      statementsOf((send) => sqliteEngine({ path: ':memory:', ...option(() => database(send)) })),
+    table: ofSqlite('mine'),
+    maxSize: ofSqlite(1),
+  },
+};
+
+const POSTGRES = { postgresEngine: { table: ofPostgres('mine'), maxSize: ofPostgres(1) } };
+
 /** The stories, by entry. */
-export const ENGINES = { redis: REDIS, 'redis-node': REDIS_NODE, nats: NATS };
+export const ENGINES = {
+  redis: REDIS,
+  'redis-node': REDIS_NODE,
+  nats: NATS,
+  engine: ENGINE,
+  sqlite: SQLITE,
+  postgres: POSTGRES,
+};

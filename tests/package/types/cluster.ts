@@ -14,9 +14,12 @@ import {
   DistributedCache,
   jsonCodec,
 } from 'tidecache/cluster';
+import { checkDriver, customEngine, type Driver, type DriverRow } from 'tidecache/engine';
 import { natsEngine, type NatsConnection } from 'tidecache/nats';
+import { postgresEngine, type PostgresPool } from 'tidecache/postgres';
 import { redisEngine, type RedisOptions } from 'tidecache/redis';
 import { redisNode, type RedisNodeOptions } from 'tidecache/redis-node';
+import { sqliteEngine, type SqliteDatabase } from 'tidecache/sqlite';
 import type {
   CacheNodeOptions,
   Codec,
@@ -107,6 +110,28 @@ export function redisNodesAreTyped(client: object): void {
   void new DistributedCache<User>({ nodes: [redisNode(options), redisNode({ client })] });
   // @ts-expect-error an address is no client
   redisNode({ client: 'redis://cache.test' });
+}
+
+export function sqlEnginesAreTyped(pool: PostgresPool, database: SqliteDatabase): void {
+  void new DistributedCache<User>({ engine: postgresEngine({ pool, table: 'users' }) });
+  void new DistributedCache<User>({ engine: sqliteEngine({ path: 'a.db', open: () => database }) });
+  // @ts-expect-error an address is no pool
+  postgresEngine({ pool: 'postgres://db.test' });
+  // @ts-expect-error the path is required
+  sqliteEngine({ maxSize: 10 });
+}
+
+export function driversAreTyped(rows: Map<string, DriverRow>): void {
+  const driver: Driver = {
+    get: async (keys) => keys.map((key) => rows.get(key)),
+    set: async (_key, _value, { deadline }) => (Date.now() < deadline ? 'version' : undefined),
+    delete: async (key) => rows.delete(key),
+    clear: async () => rows.clear(),
+  };
+  void new DistributedCache<User>({ engine: customEngine(driver) });
+  void checkDriver(() => ({ ...driver, cut() {} }), { disconnect: (own) => own.cut() });
+  // @ts-expect-error set resolves with the version
+  customEngine({ ...driver, set: async () => true });
 }
 
 export function loadsAreTyped(users: DistributedCache<User>): void {

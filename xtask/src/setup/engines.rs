@@ -44,6 +44,12 @@ fn postgres(project: &Project) -> String {
     format!("PostgreSQL {server}; its clients: {clients}")
 }
 
+/// Brings PgBouncer.
+pub(super) fn pooler(project: &Project) -> String {
+    let is_there = || Path::new("/usr/sbin/pgbouncer").exists();
+    system_programs(project, || is_there() || find(project, "pgbouncer").is_some(), &["pgbouncer"])
+}
+
 /// nginx and twemproxy: Debian's packages, whose programs have the same names.
 const PROXIES: [&str; 2] = ["nginx", "nutcracker"];
 

@@ -44,6 +44,8 @@ pub(crate) enum Need {
     Engines,
     /// actionlint, which only `soak matrix` needs.
     Actionlint,
+    /// Debian's pooler for PostgreSQL, which only `soak matrix` needs.
+    PgBouncer,
 }
 
 impl Need {
@@ -75,6 +77,7 @@ impl Need {
             Self::Browsers => part(project, "setup: browsers", || Ok(browsers::ensure(project))),
             Self::Engines => part(project, "setup: engines", || Ok(engines::ensure(project))),
             Self::Actionlint => part(project, "setup: actionlint", || tools::actionlint(project)),
+            Self::PgBouncer => part(project, "setup: PgBouncer", || Ok(engines::pooler(project))),
         }
     }
 }

@@ -136,7 +136,7 @@ pub(super) const STEPS: &[Step] = &[
         from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
-             {tests:tests/engines!gateway}",
+             {tests:tests/engines!gateway,pgbouncer}",
         ],
     },
     Step {
@@ -359,6 +359,13 @@ pub(super) const STEPS: &[Step] = &[
              tests/node/clients.test.mjs tests/node/cluster.test.mjs \
              tests/node/http.test.mjs tests/node/process.test.mjs tests/node/scan.test.mjs",
         ],
+    },
+    Step {
+        name: "pgbouncer", about: "the engine for PostgreSQL behind PgBouncer in transaction mode",
+        tier: Matrix, counting: NodeTest,
+        needs: &[Package, Programs, ENGINES, Wait::Setup(Need::PgBouncer)],
+        from: &[PACKAGE, &["tests/engines"]],
+        commands: &["{node-test} tests/engines/pgbouncer.test.mjs"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",

@@ -118,7 +118,12 @@ export class Server {
       return false;
     }
     const [comment, persistence] = rows[0];
-    checkComment(this.#table, comment!);
+    try {
+      checkComment(this.#table, comment!);
+    } catch (error) {
+      this.#phase = 'unchecked';
+      throw error;
+    }
     if (persistence === 'p') {
       const { quoted } = this.#table;
       warnOnce(

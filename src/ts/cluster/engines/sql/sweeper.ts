@@ -9,6 +9,8 @@
  * written once and read with each of their entries.
  */
 
+import { outsideRequest } from '../../../base/platform.js';
+
 /** The statements of a sweep. Those that remove rows resolve with how many they have removed. */
 export interface SweptTable {
   removeExpired(most: number): Promise<number>;
@@ -72,7 +74,7 @@ export class Sweeper {
     this.#writesToCheck--;
     const hasWaited = performance.now() - this.#sweptAt > SWEEP_INTERVAL_MS;
     if (this.#writesToSweep <= 0 || this.#writesToCheck <= 0 || hasWaited) {
-      this.#running ??= this.#run();
+      this.#running ??= outsideRequest(() => this.#run());
     }
   }
 

@@ -28,6 +28,9 @@ export interface SqliteOptions extends TableOptions {
 
 const NAMES: readonly (keyof SqliteOptions)[] = ['path', 'open', 'table', 'maxSize'];
 
+/** A URL's scheme, or the `~` of a shell. Either would become the name of a folder. */
+const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
+
 /**
  * Returns an engine that keeps a `DistributedCache` in a SQLite file. All processes that use the
  * file share its entries, tags and loads. The file is opened by the first call, and closed by
@@ -57,7 +60,17 @@ export function sqliteDriver(options: SqliteOptions): SqliteDriver {
   checkNames(options, NAMES);
   const { path, open } = options;
   if (typeof path !== 'string' || path === '' || path.includes('\0')) {
-    throw wrongType(`path is ${describe(path)}; pass the name of a file, such as '.cache/app.db'`);
+    throw wrongType(
+      `path is ${describe(path)}; pass a string, such as '.cache/app.db' or fileURLToPath(url)`,
+    );
+  }
+  // Only the start is shown, since the address of another database may hold a password.
+  const start = NOT_A_PATH.exec(path)?.[0];
+  if (start !== undefined) {
+    throw wrongType(
+      `path starts with ${describe(start)}; pass a plain path, using fileURLToPath() for a URL ` +
+        'and os.homedir() for ~',
+    );
   }
   checkFunction(open, 'open');
   const table = readTable(options, false);

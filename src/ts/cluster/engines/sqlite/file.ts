@@ -41,14 +41,14 @@ interface FileModule {
   mkdirSync(path: string, options: { recursive: true }): unknown;
 }
 
-interface TimersModule {
-  readonly setImmediate: (callback: () => void) => unknown;
+interface Threads {
+  readonly MessageChannel: typeof MessageChannel;
 }
 
 /** The name of a database that only its own connection sees. */
 const IN_MEMORY = ':memory:';
 /** How long statements may run before the event loop gets a turn. */
-const SLICE_MS = 5;
+const SLICE_MS = 2;
 /** The longest pause between two tries for a lock. */
 const LOCK_PAUSE_MS_MAX = 10;
 
@@ -138,12 +138,13 @@ export class SqliteFile {
   readonly #open: (path: string) => SqliteDatabase;
   readonly #table: Table;
   readonly #paths = nodeBuiltin('path') as PathModule | undefined;
-  /** Fake timers replace the global one later, and would stop all calls. */
-  readonly #setImmediate = (nodeBuiltin('timers') as TimersModule | undefined)?.setImmediate;
+  /** Jest's jsdom has no global one. */
+  readonly #Channel = ((nodeBuiltin('worker_threads') ?? globalThis) as Threads).MessageChannel;
   #phase: 'unopened' | 'opened' | 'ready' | 'closed' = 'unopened';
   #session: Session | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
-  #sliceEndsAt = 0;
+  /** The time of the statements since the event loop was last given a turn. */
+  #busyMs = 0;
   #nextTurn: Promise<void> | undefined;
 
   constructor(path: string, open: (path: string) => SqliteDatabase, table: Table) {
@@ -156,14 +157,17 @@ export class SqliteFile {
   /** Calls `work`, again and again while it meets a lock. */
   async read<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
     for (let tries = 1; ; tries++) {
-      if (performance.now() > this.#sliceEndsAt) {
+      if (this.#busyMs > SLICE_MS) {
         await this.#letLoopTurn();
       }
+      const began = performance.now();
       try {
         signal.throwIfAborted();
         return work(this.#ready());
       } catch (error) {
         this.#recoverOrThrow(error);
+      } finally {
+        this.#busyMs += performance.now() - began;
       }
       await pause(1 + Math.random() * Math.min(tries, LOCK_PAUSE_MS_MAX));
     }
@@ -182,12 +186,17 @@ export class SqliteFile {
     this.#session = undefined;
   }
 
+  /** It uses a message, because fake timers in an application's tests would hold up any timer. */
   #letLoopTurn(): Promise<void> {
-    this.#nextTurn ??= new Promise<void>((resolve) => {
-      (this.#setImmediate ?? setTimeout)(resolve);
-    }).then(() => {
-      this.#nextTurn = undefined;
-      this.#sliceEndsAt = performance.now() + SLICE_MS;
+    this.#nextTurn ??= new Promise((resolve) => {
+      const { port1, port2 } = new this.#Channel();
+      port1.onmessage = () => {
+        port1.close();
+        this.#nextTurn = undefined;
+        this.#busyMs = 0;
+        resolve();
+      };
+      port2.postMessage(0);
     });
     return this.#nextTurn;
   }
@@ -231,11 +240,12 @@ export class SqliteFile {
       return;
     }
     // A new connection finds a file that was repaired or replaced meanwhile.
-    if (this.#phase === 'opened' || (this.#phase === 'ready' && DAMAGED.test(message))) {
+    const { code } = Object(error) as DriverError;
+    const isUnusable = DAMAGED.test(message) || code === 'ERR_CACHE_FORMAT';
+    if (this.#phase === 'opened' || (this.#phase === 'ready' && isUnusable)) {
       this.close();
       this.#phase = 'unopened';
     }
-    const { code } = Object(error) as DriverError;
     const problem = PROBLEMS.find(([pattern]) => pattern.test(message))?.[1];
     const text = problem === undefined ? message : `the file ${this.#path} ${problem} (${message})`;
     throw driverError(text, code, true);

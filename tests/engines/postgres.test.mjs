@@ -1,0 +1,284 @@
+/** `postgresEngine` on a real server: its table, its roles, its connections and its locks. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { inspect } from 'node:util';
+
+import { Line } from '../../benches/js/links-line.mjs';
+import { checkDriver } from '../../pkg/engine.js';
+import { postgresEngine } from '../../pkg/postgres.js';
+import { longer } from '../js/lib/random.mjs';
+import { letTimePass, until } from '../lib/wait.mjs';
+import { assertUnreachable } from './lib/caches.mjs';
+import { GUARDED_ROLE, poolAt, Postgres, requireApp } from './lib/postgres.mjs';
+import { cacheOn, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
+
+const server = await Postgres.start();
+after(() => server.stop());
+const postgresDriver = await driverOf('postgres');
+
+const HASTY = { ...LOAD, timeout: 200 };
+const range = (count) => Array.from({ length: count }, (_, at) => at);
+let tables = 0;
+
+/** Returns a pool that ends with the test. */
+function poolOf(t, options, port = server.port) {
+  const pool = poolAt(port, options);
+  // The caches of the test are closed by later hooks, which must not wait for this one.
+  t.after(() => void setImmediate(() => pool.end()));
+  return pool;
+}
+
+function newPlace(t) {
+  const table = `cache_${tables++}`;
+  const sql = (text) => server.query(text);
+  const setVersion = (version) => sql(`COMMENT ON TABLE ${table} IS 'tidecache format ${version}'`);
+  const fill = (rows) =>
+    sql(`INSERT INTO ${table} SELECT int4send(at), 'filled', 1e15, at, 'x'
+      FROM generate_series(1, ${rows}) AS at`);
+  const engine = (options) => postgresEngine({ pool: poolOf(t), table, ...options });
+  return { table, engine, sql, setVersion, fill, child: { port: server.port, table } };
+}
+
+/** Begins a transaction with these statements. Resolves with a function that ends it. */
+async function hold(statements) {
+  const client = await server.connect();
+  await client.query(`BEGIN; ${statements}`);
+  return (how = 'ROLLBACK') => client.query(how).then(() => client.end());
+}
+
+/** Resolves with the number of a pool's sessions on the server that meet a condition. */
+async function sessions(name, condition = 'true') {
+  const [{ count }] = await server.query(
+    `SELECT count(*) FROM pg_stat_activity WHERE application_name = '${name}' AND ${condition}`,
+  );
+  return Number(count);
+}
+
+testSqlRules(newPlace);
+
+test('the driver passes checkDriver', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const line = await Line.before(server.port);
+  t.after(() => line.close());
+  const ports = [line.port, server.port];
+  const open = () => postgresDriver({ pool: poolOf(t, {}, ports.shift()) });
+  const { passed } = await checkDriver(open, { disconnect: () => line.reset() });
+  assert.equal(passed.length, 10);
+});
+
+test('pool must be a Pool, and no error shows an address', (t) => {
+  const address = 'postgres://ada:hush@127.0.0.1/app';
+  const { Client } = requireApp('pg');
+  const wrong = [
+    [{ pool: new Client(address) }, /a single client/],
+    [{ pool: address }, /pool is a string/],
+    [{}, /pool is undefined/],
+    [poolOf(t), /pass \{ pool \}/],
+    [address, /pass an object/],
+  ];
+  for (const [options, message] of wrong) {
+    assert.throws(
+      () => postgresEngine(options),
+      (error) => message.test(error.message) && !inspect(error).includes('hush'),
+    );
+  }
+});
+
+test('the table is unlogged, may be in a schema, and has the documented format', async (t) => {
+  await server.query('CREATE SCHEMA "Other"');
+  const cache = cacheOn(t, postgresEngine({ pool: poolOf(t), table: 'Other.pages' }));
+  await cache.connect();
+  const found = await server.query(`SELECT relpersistence, obj_description(oid) AS comment
+    FROM pg_class WHERE oid = '"Other".pages'::regclass`);
+  assert.deepEqual(found, [{ relpersistence: 'u', comment: 'tidecache format 1' }]);
+  await server.query(`INSERT INTO "Other".pages (key, version, expires, used, value)
+    VALUES ('k', 'v', ${2 ** 52}, 1, '\\xff010100${'00'.repeat(16)}6869')`);
+  const { value, expiresAt } = await cache.getEntry('k');
+  assert.deepEqual([value, expiresAt], ['hi', Infinity]);
+
+  const warn = t.mock.method(console, 'warn', () => {});
+  await server.query('ALTER TABLE "Other".pages SET LOGGED');
+  await cacheOn(t, postgresEngine({ pool: poolOf(t), table: 'Other.pages' })).connect();
+  assert.match(warn.mock.calls[0].arguments[0], /is logged.*SET UNLOGGED/);
+});
+
+test('a hit is one statement, even with tags, and a miss is three', async (t) => {
+  const cache = cacheOn(t, newPlace(t).engine());
+  const tagged = () => cache.getOrSet('tagged', () => 1, { tags: ['a', 'b'] });
+  const plain = () => cache.getOrSet('plain', () => 1);
+  await tagged();
+  const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
+  // Sweeps and readings of the clock depend on the time, and name no key of a call.
+  const count = () =>
+    mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0].text));
+  const counts = [];
+  for (const call of [tagged, plain, plain]) {
+    mock.resetCalls();
+    await call();
+    counts.push(count().length);
+  }
+  assert.deepEqual(counts, [1, 3, 1]);
+});
+
+test("the pool's type parsers, output formats and isolation level change nothing", async (t) => {
+  const { engine } = newPlace(t);
+  const settings = ['default_transaction_isolation=serializable', 'bytea_output=escape'];
+  const options = settings.map((setting) => `-c ${setting}`).join(' ');
+  const types = { getTypeParser: (oid) => (oid === 25 ? String : () => 'parsed') };
+  const caches = range(3).map(() => cacheOn(t, engine({ pool: poolOf(t, { options, types }) })));
+  const work = async (cache) => {
+    for (const at of range(8)) {
+      await cache.set('k', 'value', { tags: ['t'] });
+      assert.equal(await cache.getOrSet('k', () => 'value'), 'value');
+      await (at % 4 === 0 ? cache.clear() : cache.delete('k'));
+    }
+  };
+  await Promise.all(caches.map(work));
+});
+
+test("a wrong password is not hidden by 'load', and is in no error", async (t) => {
+  await server.query(`CREATE ROLE ${GUARDED_ROLE} LOGIN PASSWORD 'right'`);
+  const logins = [
+    { user: GUARDED_ROLE, password: 'hush' },
+    { user: GUARDED_ROLE },
+    { user: 'nobody', password: 'hush' },
+    { database: 'nothing', password: 'hush' },
+  ];
+  for (const login of logins) {
+    const cache = cacheOn(t, postgresEngine({ pool: poolOf(t, login) }), LOAD);
+    const error = await cache.getOrSet('k', assert.fail).catch((reason) => reason);
+    assert.equal(error.code, 'ERR_CACHE_CONNECTION');
+    assert.match(error.message, /^the engine 'postgres' refuses the login: /);
+    assert.doesNotMatch(inspect(error, { depth: 9, showHidden: true }), /hush/);
+    if (login === logins[0]) await assertUnreachable(cache);
+    assert.equal(cache.getStats().debts, 0);
+  }
+});
+
+test('a role without CREATE works after the statements that the error names', async (t) => {
+  const { table, engine } = newPlace(t);
+  await server.query('CREATE ROLE the_role LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC');
+  const cache = cacheOn(t, engine({ pool: poolOf(t, { user: 'the_role' }), maxSize: 2 }), LOAD);
+  const { message } = await cache.get('k').catch((error) => error);
+  const [, create, grant] = /run (CREATE UNLOGGED .*); (GRANT .*)$/.exec(message);
+  await server.query(create);
+  await assert.rejects(cache.get('k'), /permission denied.*; run GRANT/);
+  await server.query(grant);
+  for (const revoked of ['REFERENCES', 'TRUNCATE']) {
+    await server.query(`REVOKE ${revoked} ON ${table} FROM the_role`);
+    assert.deepEqual([await cache.getOrSet('k', () => 1), await cache.get('k')], [1, 1]);
+    await cache.clear();
+    assert.deepEqual([await cache.get('k'), cache.getStats().debts], [undefined, 0]);
+  }
+});
+
+test('clear does not wait for a backup that reads the table', async (t) => {
+  const { table, engine } = newPlace(t);
+  const cache = cacheOn(t, engine());
+  await cache.set('k', 1);
+  const release = await hold(`SELECT FROM ${table}`);
+  await cache.clear();
+  assert.equal(await cache.get('k'), undefined);
+  await release();
+});
+
+test('a burst takes four connections, which close leaves in the pool', async (t) => {
+  const pool = poolOf(t);
+  const cache = cacheOn(t, newPlace(t).engine({ pool }));
+  await Promise.all(range(50).map((at) => cache.getOrSet(`k${at}`, () => at)));
+  await cache.close();
+  assert.deepEqual([pool.totalCount, pool.idleCount], [4, 4]);
+  assert.equal((await pool.query('SELECT 1')).rowCount, 1);
+});
+
+test('a locked table fails no load, and no sessions pile up behind it', async (t) => {
+  const { table, engine } = newPlace(t);
+  const pool = poolOf(t, { application_name: table });
+  let removed = 0;
+  pool.on('remove', () => removed++);
+  const cache = cacheOn(t, engine({ pool }), { timeout: 100, logger: LOAD.logger });
+  await cache.connect();
+  const release = await hold(`LOCK ${table}`);
+  const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
+  const probes = () => mock.calls.filter((call) => /; LOCK/.test(call.arguments[0].text)).length;
+  await until('the dropped connections are replaced, and their probes time out', async () => {
+    await assert.rejects(cache.set(`k${Math.random()}`, 1), /did not answer/);
+    return probes() > longer(4, 16);
+  });
+  assert.equal(await cache.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
+  assert.ok(removed > 0 && (await sessions(table)) <= 8);
+  await release();
+  await until('it works again', () => cache.set('new', 1).catch(() => false));
+  await until('the dropped sessions have ended', async () => (await sessions(table)) <= 4);
+  assert.deepEqual(await server.query(`SELECT encode(key, 'escape') FROM ${table}`), [
+    { encode: 'new' },
+  ]);
+});
+
+/** Locks for which a write of `k` waits at different steps of its statement. */
+const LOCKS = {
+  'the table': (table) => `LOCK ${table}`,
+  'its row': (table) => `SELECT FROM ${table} FOR UPDATE`,
+  'a delete of its row': (table) => `DELETE FROM ${table}`,
+};
+
+for (const [name, lock] of Object.entries(LOCKS)) {
+  test(`a write that waits for ${name} beyond its deadline is undone`, async (t) => {
+    const { table } = newPlace(t);
+    const driver = postgresDriver({ pool: poolOf(t, { application_name: table }), table });
+    const { signal } = new AbortController();
+    const write = (byte, deadline) =>
+      driver.set('k', Uint8Array.of(byte), { ttl: 1e7, ifAbsent: false, deadline, signal });
+    await write(1, Date.now() + 60_000);
+    await driver.close();
+    const release = await hold(lock(table));
+    // The two clocks are an hour apart.
+    const { now } = Date;
+    t.mock.method(Date, 'now', () => now() + 3_600_000);
+    const writing = write(2, Date.now() + 300);
+    await letTimePass(350);
+    await release('COMMIT');
+    assert.equal(await writing, undefined);
+    assert.notEqual((await driver.get(['k'], { signal }))[0]?.value[0], 2);
+  });
+}
+
+test('a write that times out behind a lock does not undo its pending delete', async (t) => {
+  const { table, engine } = newPlace(t);
+  const cache = cacheOn(t, engine(), HASTY);
+  const other = cacheOn(t, engine());
+  await Promise.all([cache.connect(), other.connect()]);
+  // The write waits for this row, which a delete does not see.
+  const release = await hold(`INSERT INTO ${table} VALUES ('k', 'v', 0, 0, 'x')`);
+  assert.equal(await cache.set('k', 'late'), false);
+  await letTimePass(400);
+  await release();
+  await until('no delete is pending', () => cache.getStats().debts === 0);
+  assert.equal(await other.get('k'), undefined);
+});
+
+test('unresponsive connections are replaced', async (t) => {
+  const line = await Line.before(server.port);
+  t.after(() => line.close());
+  const cache = cacheOn(t, newPlace(t).engine({ pool: poolOf(t, {}, line.port) }));
+  await cache.setMany(range(8).map((at) => [`k${at}`, at]));
+  line.silence('up', 'down');
+  line.mend();
+  const read = () => cache.get('k7', undefined, { timeout: 100 }).catch(() => false);
+  assert.equal(await until('a new connection answers', read), 7);
+});
+
+test('a restart keeps the entries and a crash empties the table; neither ends the process', async (t) => {
+  const cache = cacheOn(t, newPlace(t).engine());
+  await cache.set('k', 'kept');
+  for (const [signal, left] of [
+    ['SIGINT', 'kept'],
+    ['SIGQUIT', undefined],
+  ]) {
+    await server.halt(signal);
+    await assertUnreachable(cache);
+    await assert.rejects(cache.get('k'), /ECONNREFUSED/);
+    await server.resume();
+    assert.equal(await cache.get('k'), left);
+  }
+});

@@ -1,0 +1,30 @@
+/** The shop of ../outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs starts it. */
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import { Shop } from '../../../benches/js/outages-shop.mjs';
+import { packageFile } from '../../js/lib/package.mjs';
+import { seeds } from '../../js/lib/random.mjs';
+import { Postgres } from '../lib/postgres.mjs';
+import { connectTo, newFile } from '../lib/sqlite.mjs';
+import { untilCached, visit } from '../lib/visits.mjs';
+
+const folder = path.dirname(packageFile('index.js'));
+const postgres = await Postgres.start();
+after(() => postgres.stop());
+
+for (const seed of seeds(1)) {
+  test(`SEED=${seed}: a locked file fails no request and loses no write`, async (t) => {
+    const file = newFile();
+    const app = { who: 'Tidecache', library: 'sqlite', file, folder, seed, products: 20 };
+    const shop = await Shop.start(postgres, { ...app, servers: { servers: [], stop() {} } });
+    t.after(() => shop.stop());
+    await untilCached(shop);
+    const lock = connectTo(t, file);
+    lock.exec('PRAGMA busy_timeout = 60000; BEGIN IMMEDIATE');
+    await visit(shop, 100);
+    lock.exec('COMMIT');
+    await visit(shop, 100);
+    await untilCached(shop);
+  });
+}
