@@ -19,7 +19,7 @@ export function ownCookies(header = '') {
 export function filterCookies({ headers, rawHeaders }) {
   headers.cookie = ownCookies(headers.cookie);
   if (headers.cookie === '') delete headers.cookie;
-  let rest = headers.cookie ?? '';
+  let rest = headers.cookie ?? ''; // Of several Cookie headers, the first gets them all.
   for (let at = 0; at < rawHeaders.length; at += 2) {
     if (rawHeaders[at].toLowerCase() !== 'cookie') continue;
     rawHeaders[at + 1] = rest;

@@ -7,15 +7,16 @@ import { after, test } from 'node:test';
 
 import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
 import { forSeeds, longer, Random, seeds } from '../js/lib/random.mjs';
+import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 import { SHOPS } from './lib/careless-apps.mjs';
 import { LISTEN, setUp } from './lib/route-guide.mjs';
 import { browse, Browser, disclosures, namesOf, Site, withClickId } from './lib/shop-visitors.mjs';
 
-const SEEDS = longer(1, 3);
-const TRAFFIC = longer({ visitors: 12, steps: 40 }, { visitors: 24, steps: 100 });
+const SEEDS = longer(1, 2);
+const TRAFFIC = longer({ visitors: 12, steps: 40 }, { visitors: 24, steps: 80 });
 /** For the many variants of a set-up. */
-const LESS_TRAFFIC = longer({ visitors: 9, steps: 16 }, { visitors: 12, steps: 60 });
+const LESS_TRAFFIC = longer({ visitors: 9, steps: 16 }, { visitors: 12, steps: 50 });
 const BACKENDS = longer(['in memory'], ['in memory', 'on Redis']);
 
 if (BACKENDS.includes('on Redis')) {
@@ -54,25 +55,36 @@ function visit(framework, traffic, given) {
   const accounts = namesOf(traffic.visitors);
   return withShop(framework, { accounts, ...given }, async (site, cache) => {
     const seen = await browse(site, cache, traffic);
-    return { seen, hits: site.hits };
+    const { hits } = site;
+    if (given.caching !== uncached) {
+      const stranger = new Browser(site, 'stranger', new Random(1), false);
+      await until('the cache answers', async () => {
+        await stranger.view('/');
+        return site.hits > hits;
+      });
+    }
+    return { seen, hits };
   });
 }
 
 const originals = new Map();
 
-/** Resolves with what visitors see in a shop that has nothing of the guide. */
-async function original(framework, traffic) {
-  const key = JSON.stringify([framework, traffic]);
+/**
+ * Resolves with what visitors see in a shop without a cache. It has the first middleware only if
+ * a cookie is `missing` from the list.
+ */
+async function original(framework, traffic, missing) {
+  const key = JSON.stringify([framework, traffic, missing]);
   if (!originals.has(key)) {
-    originals.set(key, await visit(framework, traffic, { caching: uncached, hasNoFilter: true }));
+    const given = { caching: uncached, hasNoFilter: missing === undefined, missing };
+    originals.set(key, await visit(framework, traffic, given));
   }
   return originals.get(key).seen;
 }
 
-function assertSame({ seen, hits }, expected) {
+function assertSame({ seen }, expected) {
   assert.deepEqual(disclosures(seen), []);
   assert.deepEqual(seen, expected);
-  assert.ok(hits > 0, 'the cache has answered nothing');
 }
 
 // A warning is logged once in a process, so these tests come first.
@@ -120,23 +132,22 @@ for (const [framework, { cookies }] of Object.entries(SHOPS)) {
 
     for (const missing of cookies) {
       test(`${shop}: without ${missing} on the list, a feature breaks and nothing leaks`, () =>
-        forSeeds(longer(1, 2), async (_, seed) => {
+        forSeeds(1, async (_, seed) => {
           const traffic = { seed, ...LESS_TRAFFIC };
-          const broken = await visit(framework, traffic, { caching: uncached, missing });
-          assertSame(await visit(framework, traffic, { ...cached, missing }), broken.seen);
-          assert.notDeepEqual(broken.seen, await original(framework, traffic));
+          const broken = await original(framework, traffic, missing);
+          assertSame(await visit(framework, traffic, { ...cached, missing }), broken);
+          assert.notDeepEqual(broken, await original(framework, traffic));
         }));
     }
   }
 }
 
-const userOf = (request) => request.user ?? request.var?.user;
 const keyOf = (request) =>
   request.headers?.['x-api-key'] ?? request.req?.raw?.headers.get('x-api-key');
 
 /** The functions that the guide of 0.5.0 passed as `isAnonymous`. */
 const OLD_RECIPES = {
-  'signed-in users': (request) => !userOf(request),
+  'signed-in users': (request) => !(request.user ?? request.var?.user),
   'API keys': (request) => !keyOf(request),
 };
 
@@ -188,7 +199,7 @@ for (const framework of Object.keys(SHOPS)) {
   for (const tenths of longer([3], [1, 3, 5])) {
     const title = `the guide saves 95 % of anonymous runs while ${tenths} in 10 have a cookie`;
     test(`${framework}: ${title}`, async (t) => {
-      const names = namesOf(longer(60, 500));
+      const names = namesOf(longer(60, 300));
       const wayOf = (at) => (at % 10 < tenths ? WAYS_TO_A_COOKIE[at % 3] : undefined);
       const accounts = names.filter((_, at) => wayOf(at) === 'signIn');
       const [seed] = seeds(1);

@@ -17,6 +17,7 @@ import { until } from '../lib/wait.mjs';
 import { lastJson, run } from '../package/lib/project.mjs';
 import { BUN, DENO } from '../package/lib/runtimes.mjs';
 import { TODAY } from '../package/lib/workerd.mjs';
+import { serveHono } from './lib/hono-server.mjs';
 import { HONO, need } from './lib/route-apps.mjs';
 import { ask } from './lib/route-client.mjs';
 import {
@@ -95,11 +96,9 @@ const ECHOES = {
   hono(app) {
     app.all('/echo', async (context) => {
       const { views, body } = await echoInHono(context);
-      const parser = joined(need(`${HONO}/cookie`).getCookie(context));
-      return context.json({
-        views: { ...views, ...viewsOfNode(context.env.incoming), parser },
-        body,
-      });
+      views.parser = joined(need(`${HONO}/cookie`).getCookie(context));
+      if (context.env?.incoming) Object.assign(views, viewsOfNode(context.env.incoming));
+      return context.json({ views, body });
     });
   },
   fastify(app) {
@@ -158,12 +157,14 @@ async function echoingApp(framework, code = appBlock(framework)) {
   return app;
 }
 
-// Once a server has replaced the global `Request`, it stays so. So this test comes first.
-test("hono: the middleware works on the server's stand-in for a native Request", async (t) => {
-  const server = await LISTEN.hono(await echoingApp('hono'), { overrideGlobalObjects: false });
-  t.after(server.stop);
-  await assertFiltered(server, sendHttp1);
-});
+// Once a server has replaced the global `Request`, it stays so. So these tests come first.
+for (const name of ['native-request', 'srvx']) {
+  test(`hono: the middleware works on the stand-in Request of the server ${name}`, async (t) => {
+    const server = await listening(await serveHono(await echoingApp('hono'), name));
+    t.after(server.stop);
+    await assertFiltered(server, sendHttp1);
+  });
+}
 
 for (const framework of Object.keys(ECHOES)) {
   test(`${framework}: no view of an HTTP/1 request has an unlisted cookie`, async (t) => {

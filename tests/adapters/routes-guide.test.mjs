@@ -55,6 +55,18 @@ for (const framework of Object.keys(LISTEN)) {
   });
 }
 
+test('the guide has the anchors that its released versions had', async () => {
+  const guide = await readFile(inRoot('docs/guides/routes.md'), 'utf8');
+  const anchors = [...guide.matchAll(/^## (.*)|<a id="(.*?)">/gm)].map(
+    ([, title, id]) => id ?? title.toLowerCase().replaceAll(' ', '-'),
+  );
+  const released = `express hono fastify visitors-with-cookies tracking-parameters-and-languages
+    two-caches-in-one-request several-processes koa what-is-stored routecache-or-responsecache
+    stale-while-revalidate-and-stale-if-error limits`.split(/\s+/);
+  const lost = released.filter((anchor) => !anchors.includes(anchor));
+  assert.deepEqual(lost, []);
+});
+
 test('the recipe for API keys keeps the responses of partners and of users apart', async (t) => {
   const { app, cache } = await setUp('express');
   const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'usageOf'];
