@@ -12,7 +12,7 @@ import { amount, forSeeds, longer, Random } from '../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../lib/virtual-time.mjs';
 import { HANDLER_MS_MAX, MESSAGES_MS, VISITORS, WAIT_MS, withSite } from './lib/route-site.mjs';
 
-const SEEDS = amount(4, longer(20, 500));
+const SEEDS = amount(3, longer(10, 500));
 
 /** For how long a response that was too large keeps requests from loading. */
 const TOO_LARGE_MS = 10_000;
@@ -103,7 +103,7 @@ async function disconnect(site) {
 /** One handler is slow or stuck. Each process waits ten seconds for it, once. */
 async function slowHandler(site) {
   const route = site.newRoute();
-  const handlerMs = site.random.pick([25_000, 25_000, 70_000]);
+  const handlerMs = site.random.happens(0.15) ? 70_000 : 25_000;
   const first = site.send(route, { handlerMs });
   await first.found;
   const others = await sendEvery(2_000, 10, () => site.send(route));

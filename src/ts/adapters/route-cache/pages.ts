@@ -375,7 +375,7 @@ export function writePage(head: PageHead, chunks: readonly Uint8Array[]): Uint8A
   return bytes;
 }
 
-/** Returns the response in a value of the cache, or `undefined` if it is damaged or something else. */
+/** Returns the response in a value of the cache; `undefined` if it is damaged or something else. */
 export function readPage(value: unknown): CachedResponse | undefined {
   const known = pagesRead.get(value as Uint8Array);
   if (known !== undefined || !isA(value, 'Uint8Array')) {

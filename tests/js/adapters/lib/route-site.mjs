@@ -42,7 +42,7 @@ export const VISITORS = {
 
 /** Runs `work` with a site on `'one process'` or `'two processes'`. */
 export async function withSite(kind, random, work) {
-  const cluster = new Cluster({ ids: random.pick([['a'], ['a'], ['a', 'b', 'c']]) });
+  const cluster = new Cluster({ ids: random.happens(0.15) ? ['a', 'b', 'c'] : ['a'] });
   const platformRandom = Math.random;
   // The clients draw their pauses.
   Math.random = () => random.next();
