@@ -24,28 +24,30 @@ export const names: (string | undefined)[] = [
   (await getUser()).name,
   inReact('/api/me', fetchJson<User>).value?.name,
   inVue(() => '/api/me', fetchJson<User>).value.value?.name,
+  inReact('/api/me', fetchJson<User>, { tags: ['user'], ttl: '5m' }).value?.name,
+  inVue('/api/me', fetchJson<User>, { shouldCache: ({ name }) => name !== '' }).value.value?.name,
 ];
 // @ts-expect-error The value has the type of the loader's result.
 inReact('/api/me', fetchJson<User>).value?.age;
 // @ts-expect-error
 inVue('/api/me', fetchJson<User>).value.value?.age;`;
 
-/** Each defines `mount(element, key, loader)`, which returns a function that changes the key. */
+/** Each defines `mount(element, key, loader, options)`, whose result changes the key. */
 const MOUNT = {
   React: `import { createElement, StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
-function mount(element, key, loader) {
-  const View = ({ id }) => textOf(useCached(id, (one) => loader(one)));
+function mount(element, key, loader, options) {
+  const View = ({ id }) => textOf(useCached(id, (one) => loader(one), { ...options }));
   const root = createRoot(element);
   const render = (id) => root.render(createElement(StrictMode, null, createElement(View, { id })));
   render(key);
   return render;
 }`,
   Vue: `import { createApp, ref } from 'vue';
-function mount(element, key, loader) {
+function mount(element, key, loader, options) {
   const id = ref(key);
   const setup = () => {
-    const { value, error } = useCached(id, loader);
+    const { value, error } = useCached(id, loader, options);
     return () => textOf({ value: value.value, error: error.value });
   };
   createApp({ setup }).mount(element);
@@ -60,17 +62,27 @@ import * as api from './api.js';
 import { cache } from './cache.js';
 import { useCached } from './${framework}.js';
 const textOf = ({ value, error }) => (value?.name ?? 'nothing') + (error ? ', failed' : '');
-const add = (id, loader) =>
-  mount(document.body.appendChild(Object.assign(document.createElement('p'), { id })), id, loader);
-Object.assign(self, api, { cache, add, TTLCache, indexedDb, texts: [] });
+const add = (id, loader = api.fetchJson, options) => {
+  const element = Object.assign(document.createElement('p'), { id });
+  return mount(document.body.appendChild(element), id, loader, options);
+};
+Object.assign(self, api, { cache, add, TTLCache, indexedDb, texts: [], clears: 0 });
+cache.on('invalidate', ({ key }) => key ?? clears++);
 new MutationObserver(() => {
-  const text = document.getElementById('/api/me').textContent;
-  if (text !== '' && text !== texts.at(-1)) texts.push(text);
+  const text = document.getElementById('/api/me')?.textContent;
+  if (text && text !== texts.at(-1)) texts.push(text);
 }).observe(document.body, { subtree: true, childList: true, characterData: true });
-// A tab gets the focus at any time, which would repeat a failed load.
-addEventListener('focus', (event) => event.stopImmediatePropagation());
 addEventListener('pageshow', ({ persisted }) => (self.isRestored = persisted));
-if (location.pathname === '/') add('/api/me', api.fetchJson);`;
+if (location.pathname === '/') add('/api/me');`;
+
+/**
+ * A tab gets the focus at any time, which would repeat a failed load or a sign-out. And it counts
+ * as visible, like a window of its own, which would cost much more; except with `?hideable`.
+ */
+const STEADY_TAB = `<script>
+if (location.search !== '?hideable') Object.defineProperty(document, 'hidden', { value: false });
+addEventListener('focus', (event) => event.isTrusted && event.stopImmediatePropagation());
+</script>`;
 
 /** Makes a project with the guide's files, and the frameworks that the step `adapters` uses. */
 export async function makeApp(name) {
@@ -96,23 +108,32 @@ export async function makeApp(name) {
 /** Resolves with the compiler's complaint about the guide's files, if it has one. */
 export const checkTypes = (project) => typeCheck(project, [...FILES, 'types.ts'], ['DOM']);
 
+/** Answers a request to the API, whose one session belongs to the user `api.name`. */
+async function answerApi(api, request, response, pathname) {
+  if (api.isOffline) return request.socket.destroy();
+  if (pathname === '/api/sign-out') {
+    api.signOuts++;
+    if (api.signOutStatus !== 500) api.name = undefined;
+    return response.writeHead(api.signOutStatus).end();
+  }
+  if (pathname === '/api/sign-in' || request.method === 'PUT')
+    api.name = (await json(request)).name;
+  const name = pathname === '/api/news' ? 'News' : api.name;
+  if (request.method === 'GET') api.loads++;
+  if (request.method !== 'POST' && pathname !== '/api/ping') await api.gate;
+  response.writeHead(name === undefined ? 401 : 200).end(JSON.stringify({ name }));
+}
+
 /** Serves the app on a new origin. Its API has one user, who may be signed out or unreachable. */
 async function startApp(t, browser, script) {
-  const api = { name: 'Ada', isOffline: false, gate: undefined, loads: 0 };
-  const origin = await startOrigin(t, async (request, response, { pathname }) => {
-    if (!pathname.startsWith('/api/')) {
-      const tag = pathname === '/away' ? '' : '<script type="module" src="/app.js"></script>';
-      const isScript = pathname === '/app.js';
-      response.writeHead(200, { 'content-type': isScript ? 'text/javascript' : 'text/html' });
-      return response.end(isScript ? script : `<!doctype html><link rel=icon href=data:,>${tag}`);
-    }
-    if (api.isOffline) return request.socket.destroy();
-    if (request.method === 'POST') api.name = undefined;
-    if (request.method === 'PUT') api.name = (await json(request)).name;
-    const { name } = api;
-    if (request.method === 'GET') await (api.loads++, api.gate);
-    response.writeHead(name === undefined && request.method === 'GET' ? 401 : 200);
-    response.end(JSON.stringify({ name }));
+  const api = { name: 'Ada', isOffline: false, signOutStatus: 204, loads: 0, signOuts: 0 };
+  const origin = await startOrigin(t, (request, response, { pathname }) => {
+    if (pathname.startsWith('/api/')) return answerApi(api, request, response, pathname);
+    const app = `${STEADY_TAB}<script type="module" src="/app.js"></script>`;
+    const html = `<!doctype html><link rel=icon href=data:,>${pathname === '/away' ? '' : app}`;
+    const isScript = pathname === '/app.js';
+    response.writeHead(200, { 'content-type': isScript ? 'text/javascript' : 'text/html' });
+    return response.end(isScript ? script : html);
   });
   const open = async (where = '/') => {
     const tab = await browser.newPage();
@@ -177,7 +198,7 @@ async function usualLife({ api, open, hold }) {
   await tab.evaluate(() => cache.flush());
   const second = await open();
   await shows(second, 'Grace');
-  await second.evaluate(() => rename('Alan').then(() => cache.flush()));
+  await second.evaluate(() => rename('Alan'));
   for (const one of [tab, second]) await shows(one, 'Alan');
   assert.deepEqual(await textsOf(tab), ['Grace', 'Alan']);
   assert.equal(api.loads, 3, 'the TTL and the write cause one request each');
@@ -194,8 +215,9 @@ async function usualLife({ api, open, hold }) {
   await shows(tab, 'Alan');
 
   const release = hold();
-  await second.evaluate(() => signOut());
-  for (const one of [tab, second]) await shows(one, 'nothing');
+  assert.equal(await second.evaluate(() => signOut()), true);
+  const isEmpty = () => document.getElementById('/api/me').textContent.startsWith('nothing');
+  for (const one of [tab, second]) await untilIn(one, 'the value is dropped', isEmpty);
   release();
   for (const one of [tab, second]) await shows(one, 'nothing, failed');
   await reload(tab);
@@ -205,7 +227,7 @@ async function usualLife({ api, open, hold }) {
 /** A message makes Chromium and Firefox discard a frozen page, so one sign-out sends none. */
 async function signOutWhileAway({ api, open }, hasChannel) {
   const other = await open('/other');
-  const tab = await open();
+  const tab = await open('/?hideable');
   await shows(tab, 'Ada');
   await textsOf(tab);
   const isKept = await awayAndBack(tab, async () => {
@@ -278,6 +300,167 @@ async function overtakenLoads({ open }) {
   await shows(tab, 'nothing', 'k');
 }
 
+const clearsOf = (tab) => tab.evaluate(() => clears);
+const dispatch = (tab, type) => tab.evaluate((type) => dispatchEvent(new Event(type)), type);
+
+/** Waits until another tab's write to localStorage has arrived. */
+function knowsSession(tab, state) {
+  const isKnown = (state) => localStorage.getItem('api-session')?.startsWith(state);
+  return untilIn(tab, `the session is known as ${state}`, isKnown, state);
+}
+
+/** Resolves with the keys that a visit without a network would find. */
+const storedKeys = (tab) =>
+  tab.evaluate(async () => {
+    const visit = new TTLCache({ persist: indexedDb('api') });
+    const entries = ['/api/me', '/api/orders'].map((key) =>
+      visit.getEntry(key, { allowStale: true }),
+    );
+    const found = await Promise.all(entries);
+    await visit.close();
+    return found.flatMap((entry) => entry?.key ?? []);
+  });
+
+async function expiredSession({ api, open, hold }) {
+  const tab = await open();
+  await tab.evaluate(() => void [add('/api/orders'), add('/api/news')]);
+  for (const key of ['/api/me', '/api/orders']) await shows(tab, 'Ada', key);
+  await shows(tab, 'News', '/api/news');
+  await tab.evaluate(() => cache.flush());
+  const second = await open();
+  await shows(second, 'Ada');
+
+  api.name = undefined;
+  // The 401 is for a URL that is not in the cache.
+  const release = hold();
+  await tab.evaluate(() => fetchJson('/api/ping').catch(() => undefined));
+  await knowsSession(second, 'ended');
+  release();
+  for (const one of [tab, second]) await shows(one, 'nothing, failed');
+  await shows(tab, 'nothing, failed', '/api/orders');
+  await shows(tab, 'News', '/api/news');
+  // Neither a public response nor another 401 causes another clear.
+  await second.evaluate(() => getUser().catch(() => cache.flush()));
+  assert.deepEqual([await clearsOf(tab), await clearsOf(second)], [1, 1]);
+  assert.deepEqual(await storedKeys(tab), []);
+
+  // This sign-in does not call the recipe, and the session ends during a refresh.
+  api.name = 'Grace';
+  await dispatch(tab, 'focus');
+  for (const key of ['/api/me', '/api/orders']) await shows(tab, 'Grace', key);
+  api.name = undefined;
+  await tab.evaluate(() => cache.expire('/api/me'));
+  for (const key of ['/api/me', '/api/orders']) await shows(tab, 'nothing, failed', key);
+  await tab.evaluate(() => cache.flush());
+  assert.equal(await clearsOf(tab), 2);
+  assert.deepEqual(await storedKeys(tab), []);
+}
+
+async function nextUser({ api, open, hold }) {
+  const tab = await open();
+  await shows(tab, 'Ada');
+  const second = await open('/other');
+  // Two answers of the last session arrive after the sign-in: a new name, and a 401.
+  const release = hold();
+  await tab.evaluate(() => void (self.renamed = rename('Ada L.')));
+  await until('the server has the name', () => api.name === 'Ada L.');
+  api.name = undefined;
+  await tab.evaluate(() => void (self.refused = fetchJson('/api/cart').catch(() => undefined)));
+  await until('the server has the request', () => api.loads === 2);
+  api.gate = undefined;
+  await second.evaluate(() => signIn({ name: 'Grace' }));
+  await shows(tab, 'Grace');
+  await knowsSession(tab, 'started');
+  release();
+  await tab.evaluate(() => Promise.all([renamed, refused]));
+  assert.deepEqual(await tab.evaluate(() => getUser()), { name: 'Grace' });
+  assert.equal(await clearsOf(tab), 1);
+
+  await second.evaluate(() => rename('Alan'));
+  assert.deepEqual(await storedKeys(second), ['/api/me'], 'rename has awaited flush');
+  api.name = undefined;
+  await second.evaluate(() => fetchJson('/api/cart').catch(() => undefined));
+  await shows(tab, 'nothing, failed');
+}
+
+async function unconfirmedSignOut({ api, open }) {
+  const tab = await open();
+  await shows(tab, 'Ada');
+  await tab.evaluate(() => cache.flush());
+  const second = await open();
+  await shows(second, 'Ada');
+  api.isOffline = true;
+  assert.equal(await tab.evaluate(() => signOut()), false);
+  await knowsSession(second, 'signing-out');
+  await untilIn(second, 'the storage event has caused a clear, too', () => clears === 2);
+  for (const one of [tab, second]) await shows(one, 'nothing, failed');
+  assert.deepEqual(await storedKeys(tab), []);
+
+  // The session is still valid, and only the sign-out fails.
+  Object.assign(api, { isOffline: false, signOutStatus: 500 });
+  await reload(tab);
+  await until('the reload has retried the sign-out', () => api.signOuts === 1);
+  await dispatch(second, 'focus');
+  await until('the focus has retried the sign-out', () => api.signOuts === 2);
+  const signingIn = tab.evaluate(() => signIn({ name: 'Grace' }));
+  await assert.rejects(signingIn, /the sign-out is not confirmed yet/);
+  for (const one of [tab, second]) await shows(one, 'nothing, failed');
+  assert.deepEqual([api.name, api.loads], ['Ada', 1], 'nothing was loaded');
+
+  // The server has ended the session by itself.
+  api.signOutStatus = 401;
+  await dispatch(tab, 'online');
+  await until('the components load again', () => api.loads > 1);
+  assert.equal(api.name, undefined);
+  await tab.evaluate(() => signIn({ name: 'Grace' }));
+  await shows(tab, 'Grace');
+  assert.ok(!(await textsOf(tab)).includes('Ada'));
+}
+
+async function hiddenTab({ api, open }) {
+  const tab = await open('/?hideable');
+  await shows(tab, 'Ada');
+  await open('/away');
+  await untilIn(tab, 'the tab is hidden', () => document.hidden);
+  api.name = 'Grace';
+  await tab.evaluate(() => {
+    self.loads = 0;
+    add('/api/orders', (key) => (loads++, fetchJson(key)));
+    return cache.touch('/api/me', 1);
+  });
+  await untilIn(tab, 'the TTL has ended', () => !cache.sync.has('/api/me'));
+  await shows(tab, 'nothing', '/api/orders');
+  await dispatch(tab, 'online');
+  await tab.evaluate(() => cache.delete('/api/me'));
+  await shows(tab, 'Ada');
+  await tab.evaluate(() => cache.clear());
+  await shows(tab, 'nothing');
+  assert.deepEqual([api.loads, await tab.evaluate(() => loads)], [1, 0]);
+  await tab.bringToFront();
+  for (const key of ['/api/me', '/api/orders']) await shows(tab, 'Grace', key);
+  assert.equal(api.loads, 3);
+}
+
+async function taggedLoads({ open }) {
+  const tab = await open('/other');
+  await tab.evaluate(() => {
+    globalThis.answers = [];
+    add('k', () => new Promise((resolve) => answers.push(resolve)), { tags: ['t'] });
+  });
+  const loading = (count) => untilIn(tab, `load ${count}`, (n) => answers.length === n, count);
+  const answer = (at, name) => tab.evaluate((at, name) => answers[at]({ name }), at, name);
+  await loading(1);
+  await tab.evaluate(() => cache.invalidateTags('t'));
+  await loading(2);
+  await answer(1, 'current');
+  await answer(0, 'outdated');
+  await shows(tab, 'current', 'k');
+  await tab.evaluate(() => cache.invalidateTags('t'));
+  await loading(3);
+  await answer(2, 'next');
+  await shows(tab, 'next', 'k');
+}
+
 /** Declares the tests of one framework. `start` resolves with a browser of puppeteer. */
 export function recipeTests(project, framework, browserName, start) {
   describe(`the guide's recipe for ${framework} in ${browserName}`, () => {
@@ -296,6 +479,11 @@ export function recipeTests(project, framework, browserName, start) {
       'the same sign-out with a channel leaves nothing': (app) => signOutWhileAway(app, true),
       'failing, unstored and evicted values are loaded once': noLoops,
       'a load from before a sign-out or a change is never shown': overtakenLoads,
+      'a 401 clears the cache once, in all tabs': expiredSession,
+      'a sign-in clears the cache, and late answers of the last session change nothing': nextUser,
+      'a sign-out clears offline, and nothing loads until it is confirmed': unconfirmedSignOut,
+      'a hidden tab loads nothing until it is visible': hiddenTab,
+      'the hook passes tags, whose invalidation reloads, also during a load': taggedLoads,
     };
     for (const [name, run] of Object.entries(tests)) {
       test(name, async (t) => run(await startApp(t, browser, script)));
