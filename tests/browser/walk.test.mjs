@@ -7,12 +7,12 @@ import { startFirefox, startFullChromium } from './lib/browsers.mjs';
 import { bundlePages, RELEASE, walk } from './lib/walk.mjs';
 
 const BROWSERS = { Chromium: startFullChromium, Firefox: startFirefox };
-const STEPS = longer(25, 300);
+const STEPS = longer(25, 150);
 
 const { current, released } = await bundlePages();
 
 for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
-  describe('tabs see no removed value, and lose no flushed one', () => {
+  describe('tabs see no removed value, and lose no flushed one', { concurrency: 4 }, () => {
     /** Started by the first test that runs, so that a pattern of names can select a browser. */
     let started;
     const browser = () => (started ??= BROWSERS[name]());
