@@ -1,7 +1,7 @@
 /**
  * A random walk over two or three real tabs: writes, removals, slow loads, late messages, links,
  * Back, Forward and reloads. After each step, every tab and the store are compared with the model.
- * The seed fixes the steps. It does not fix the order within a race, or which pages a browser keeps.
+ * The seed fixes the steps. It fixes neither the order in a race nor the pages that are kept.
  */
 import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
@@ -52,7 +52,7 @@ export async function bundlePages() {
 
 /**
  * Makes a walk on a new origin, and rejects at the first fault. `scripts` has the script of the
- * pages under test as `current`, and that of some other pages as `released`, if there are to be any.
+ * pages under test as `current`, and that of some other pages as `released`, if any.
  * `removals` are the kinds of removals in races. Resolves with counts of what it has done.
  */
 export async function walk(t, browser, { scripts, seed, steps, removals = REMOVALS }) {
@@ -114,7 +114,7 @@ class Tab {
     return this.#arrive();
   }
 
-  /** Goes back or forward, or reloads with 0. Resolves with whether the browser has kept the page. */
+  /** Goes back or forward, or reloads with 0. Resolves with whether the page was kept. */
   async go(delta) {
     this.position += delta;
     const move = (delta) => void setTimeout(() => (delta ? history.go(delta) : location.reload()));
