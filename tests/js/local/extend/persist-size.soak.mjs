@@ -1,5 +1,5 @@
 /**
- * Files at full size, for `cargo xtask soak persist`. It needs 12 GB of memory and 5 GB of disk.
+ * Files at full size, for `cargo xtask soak persist`. It needs about 12 GB of memory.
  */
 import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
