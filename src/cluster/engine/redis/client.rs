@@ -3,6 +3,9 @@
 //!
 //! The library's cluster client is not used: it blocks all commands while it waits for one
 //! unresponsive server, and retries writes whose answers are missing.
+//!
+//! A sentinel that has missed a failover names the old master, which is a replica by then. So every
+//! new connection to a master asks for its `ROLE`, and a lookup skips sentinels that name a replica.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,6 +15,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{join_all, select_ok};
+use redis::aio::MultiplexedConnection;
 use redis::{Arg, AsyncConnectionConfig, Cmd, RedisConnectionInfo, Value, cmd};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -30,10 +34,12 @@ pub(super) struct RedisClient {
     /// The replicas of a cluster, which know its masters, too.
     replicas: Shared<Vec<Server>>,
     links: Shared<HashMap<Server, Arc<Link>>>,
+    /// The connections to sentinels that have answered their last request.
+    sentinels: Shared<HashMap<Server, MultiplexedConnection>>,
     /// The time of the last successful lookup of the masters.
     lookup: Reconnecting<Instant, RedisFailure>,
     /// Rotates the server that is asked first, since a partitioned server reports old masters.
-    failures: AtomicUsize,
+    rotation: AtomicUsize,
 }
 
 /// The last slot of a range, its master, and then its replicas.
@@ -41,10 +47,18 @@ type SlotRange = (u16, Vec<Server>);
 
 impl RedisClient {
     pub(crate) fn new(address: Address, topology: RedisTopology) -> Self {
-        let (roots, proxy, opened) = Default::default();
-        let connector = Connector { address, takes_flags: true.into(), roots, proxy, opened };
-        let (ranges, replicas, links, lookup, failures) = Default::default();
-        Self { connector: Arc::new(connector), topology, ranges, replicas, links, lookup, failures }
+        let (roots, proxy, false_masters, opened) = Default::default();
+        let connector = Arc::new(Connector {
+            address,
+            takes_flags: true.into(),
+            roots,
+            proxy,
+            checks_role: matches!(topology, RedisTopology::Sentinel(_)),
+            false_masters,
+            opened,
+        });
+        let (ranges, replicas, links, sentinels, lookup, rotation) = Default::default();
+        Self { connector, topology, ranges, replicas, links, sentinels, lookup, rotation }
     }
 
     /// Whether keys lie in slots, which can move between masters.
@@ -165,8 +179,10 @@ impl RedisClient {
 
     /// Asks for the masters after one has failed.
     async fn look_again(self: &Arc<Self>) {
-        self.failures.fetch_add(1, Relaxed);
-        let _ = self.look_up(LOOKUP_INTERVAL).await;
+        self.rotation.fetch_add(1, Relaxed);
+        let is_replica = |master| self.connector.reject_false_master(&master).is_err();
+        let is_outdated = self.sentinel_master().is_some_and(is_replica);
+        let _ = self.look_up(if is_outdated { Duration::ZERO } else { LOOKUP_INTERVAL }).await;
     }
 
     /// Fails unless every master serves `probe`. Follows failovers, and drops other servers' links.
@@ -200,14 +216,19 @@ impl RedisClient {
             servers.retain(|server| !known.contains(server));
             servers.splice(..0, known);
         }
-        let (first, start) = (self.failures.load(Relaxed) % servers.len(), Instant::now());
+        let (first, start) = (self.rotation.load(Relaxed) % servers.len(), Instant::now());
         servers.rotate_left(first);
         let ask = async |turn: u32, server| {
             sleep_until(start + ASK_DELAY * turn.min(10)).await;
-            timeout(2 * PING_TIMEOUT, self.ask(server)).await?
+            let answer = timeout(2 * PING_TIMEOUT, self.ask(server)).await?;
+            answer.map(|ranges| (turn, ranges))
         };
         let all = (0..).zip(&servers).map(|(turn, server)| Box::pin(ask(turn, server)));
-        let (mut ranges, _) = select_ok(all.collect::<Vec<_>>()).await?;
+        let ((turn, mut ranges), _) = select_ok(all.collect::<Vec<_>>()).await?;
+        if matches!(self.topology, RedisTopology::Sentinel(_)) {
+            // The next lookup begins with the sentinel whose answer was used.
+            self.rotation.fetch_add(turn as usize, Relaxed);
+        }
         ranges.sort();
         self.ranges.set(ranges.iter().map(|(last, all)| (*last, self.link(&all[0]))).collect());
         let mut replicas: Vec<_> = ranges.iter().flat_map(|it| &it.1[1..]).cloned().collect();
@@ -222,10 +243,14 @@ impl RedisClient {
         let master = match &self.topology {
             RedisTopology::One => server.clone(),
             RedisTopology::Sentinel(name) => {
-                self.ask_sentinel(server, name).await.map_err(|failure| {
+                let master = self.ask_sentinel(server, name).await.map_err(|failure| {
                     let is_login = failure.text.to_lowercase().contains("authentication");
                     if is_login { RedisFailure::of(SENTINEL_LOGIN) } else { failure }
-                })?
+                })?;
+                // Connecting asks for the role. Other failures are left to the commands.
+                let _ = self.link(&master).connection().await;
+                self.connector.reject_false_master(&master)?;
+                master
             }
             RedisTopology::Cluster => {
                 let answer = self.link(server).send(cmd("CLUSTER").arg("SLOTS"), false).await?;
@@ -238,14 +263,31 @@ impl RedisClient {
         Ok(vec![(SLOTS - 1, vec![master])])
     }
 
+    /// Returns the master that a sentinel names. Its connection is kept only after an answer, so a
+    /// failure, a timeout or another sentinel's earlier answer drops it.
     async fn ask_sentinel(&self, sentinel: &Server, name: &str) -> RedisResult<Server> {
+        let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name).to_owned();
+        let ask = async |mut socket: MultiplexedConnection| {
+            let master: Option<Server> = request.query_async(&mut socket).await?;
+            self.sentinels.lock().insert(sentinel.clone(), socket);
+            RedisResult::Ok(master)
+        };
+        let kept = self.sentinels.lock().remove(sentinel);
+        let master = if let Some(socket) = kept
+            && let Ok(Ok(master)) = timeout(PING_TIMEOUT, ask(socket)).await
+        {
+            master
+        } else {
+            ask(self.open_sentinel(sentinel).await?).await?
+        };
+        master.ok_or_else(|| RedisFailure::of(format!("no sentinel knows the master `{name}`")))
+    }
+
+    async fn open_sentinel(&self, sentinel: &Server) -> RedisResult<MultiplexedConnection> {
         let password = self.connector.address.sentinel_password.iter();
         let login =
             password.fold(RedisConnectionInfo::default(), RedisConnectionInfo::set_password);
-        let mut socket = self.connector.open(sentinel, login, AsyncConnectionConfig::new()).await?;
-        let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name).to_owned();
-        let master: Option<Server> = request.query_async(&mut socket).await?;
-        master.ok_or_else(|| RedisFailure::of(format!("no sentinel knows the master `{name}`")))
+        self.connector.open(sentinel, login, AsyncConnectionConfig::new()).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! The connection to one server, which is replaced when it is lost or silent, or when the server is
 //! no longer the master: its address may lead to the new one by now.
 
+use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -55,6 +56,10 @@ pub(super) struct Connector {
     pub(super) roots: OnceLock<Option<Vec<u8>>>,
     /// A server that cannot serve the cache, and until when no connection to it is opened.
     pub(super) proxy: Shared<Option<(Server, Instant)>>,
+    /// Whether the masters are those that Sentinel names, which may be replicas by now.
+    pub(super) checks_role: bool,
+    /// The servers that Sentinel has named and that were replicas, with the time of that answer.
+    pub(super) false_masters: Shared<HashMap<Server, Instant>>,
     /// Notified when a link has opened a connection.
     pub(super) opened: Notify,
 }
@@ -244,7 +249,30 @@ impl Connector {
 
     /// Opens a connection to a master.
     pub(super) async fn open_one(&self, server: &Server) -> RedisResult<MultiplexedConnection> {
-        self.open(server, self.login(), AsyncConnectionConfig::new()).await
+        self.open_master(server, self.login(), AsyncConnectionConfig::new()).await
+    }
+
+    /// Like [`Connector::open`], for a master. Fails if Sentinel has named a replica.
+    pub(super) async fn open_master(
+        &self,
+        server: &Server,
+        login: RedisConnectionInfo,
+        config: AsyncConnectionConfig,
+    ) -> RedisResult<MultiplexedConnection> {
+        self.reject_false_master(server)?;
+        let mut socket = self.open(server, login, config).await?;
+        if self.checks_role && timeout(PING_TIMEOUT, is_replica(&mut socket)).await?? {
+            self.false_masters.lock().insert(server.clone(), Instant::now());
+            return Err(RedisFailure::false_master(server));
+        }
+        Ok(socket)
+    }
+
+    /// Fails if the server has answered within [`LEAVE_INTERVAL`] that it is a replica.
+    pub(super) fn reject_false_master(&self, server: &Server) -> RedisResult<()> {
+        let mut recent = self.false_masters.lock();
+        recent.retain(|_, answered_at| answered_at.elapsed() < LEAVE_INTERVAL);
+        if recent.contains_key(server) { Err(RedisFailure::false_master(server)) } else { Ok(()) }
     }
 
     /// Opens the connection of a link. It loads the scripts, if that is allowed, and notes whether
@@ -271,6 +299,16 @@ impl Connector {
         socket.req_packed_command(&write).await?;
         Ok(socket.req_packed_command(&write).await?)
     }
+}
+
+/// Whether a server answers `ROLE` as a replica. One that forbids or lacks the command is trusted.
+async fn is_replica(socket: &mut MultiplexedConnection) -> RedisResult<bool> {
+    let role: Value = match cmd("ROLE").query_async(socket).await {
+        Err(error) if matches!(error.code(), Some("NOPERM" | "ERR")) => return Ok(false),
+        answer => answer?,
+    };
+    let name = role.as_sequence().and_then(<[Value]>::first);
+    Ok(matches!(name, Some(Value::BulkString(name)) if matches!(&name[..], b"slave" | b"replica")))
 }
 
 /// How long a connection may go without a whole answer.
@@ -316,6 +354,13 @@ impl RedisFailure {
 
     fn lost(text: &str) -> Self {
         Self { is_lost: true, ..Self::of(text) }
+    }
+
+    fn false_master((host, port): &Server) -> Self {
+        Self::lost(&format!(
+            "Sentinel names {host}:{port} as the master, but it is a replica; unless a failover \
+             is running, check what the sentinels monitor"
+        ))
     }
 }
 

@@ -106,7 +106,7 @@ impl Redis {
         let sender = move |push: PushInfo| sender.send((number, push)).map_err(drop);
         let config = AsyncConnectionConfig::new().set_push_sender(sender);
         let login = self.client.connector.login().set_protocol(ProtocolVersion::RESP3);
-        let mut socket = self.client.connector.open(&link.server, login, config).await?;
+        let mut socket = self.client.connector.open_master(&link.server, login, config).await?;
         let mut tracking = cmd("CLIENT");
         tracking.arg("TRACKING").arg("ON").arg("BCAST").arg("PREFIX").arg(&self.prefix);
         tracking.query_async::<Value>(&mut socket).await?;

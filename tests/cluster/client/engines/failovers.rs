@@ -45,6 +45,29 @@ async fn an_idle_client_follows_sentinel_although_the_old_master_still_takes_wri
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sentinel_that_names_a_replica_is_skipped() {
+    let (mut old, new) = (Peer::start("redis", &[]), Peer::start("redis", &[]));
+    old.client().set("k", "old").await.unwrap();
+    new.client().set("k", "new").await.unwrap();
+    old.run("await peer.server.ask('REPLICAOF', '127.0.0.1', `${peer.server.port}`)");
+    let monitor =
+        |peer: &Peer| format!("sentinel monitor main {} 2", peer.url[8..].replace(':', " "));
+    let outdated = Peer::start("redis", &[&monitor(&old)]);
+    let current = Peer::start("redis", &[&monitor(&new)]);
+    let client = |hosts: &str| new.builder().engine(format!("redis+sentinel://{hosts}/main"));
+
+    let both = format!("{},{}", &outdated.url[8..], &current.url[8..]);
+    let cache = client(&both).near_cache(10).build().unwrap();
+    assert_eq!(text(&cache, "k").await.as_deref(), Some("new"));
+    cache.set("k", "newer").await.unwrap();
+    assert_eq!(text(&new.client(), "k").await.as_deref(), Some("newer"));
+
+    let misled = client(&outdated.url[8..]).build().unwrap();
+    let error = misled.get::<String>("k").await.unwrap_err();
+    assert!(error.to_string().contains("it is a replica"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_that_leads_to_a_replica_gets_one_new_connection_a_second() {
     let mut peer = Peer::start("redis", &[]);
     peer.run("await peer.server.ask('REPLICAOF', '127.0.0.1', `${peer.server.port}`)");

@@ -1,0 +1,126 @@
+/** A gateway whose sentinels are outdated, and its connections to them. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+
+import { Line } from '../../benches/js/links-line.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { of } from './lib/gateway.mjs';
+import { gateway, one, open, reached } from './lib/gateway-client.mjs';
+import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
+import { RewritingProxy } from './lib/rewriting-proxy.mjs';
+
+/** Resolves with a server that ends with the test. */
+async function redis(t, ...lines) {
+  const all = await RedisServers.start(PROGRAMS.redis, lines);
+  t.after(() => all.stop());
+  return all.servers[0];
+}
+
+/** Resolves with a sentinel that keeps naming `server`, since it never has a quorum. */
+const sentinelOf = (t, server) => redis(t, `sentinel monitor main 127.0.0.1 ${server.port} 9`);
+
+/** Makes a server a replica that keeps its data, because it replicates itself. */
+const demote = (server) => server.ask('REPLICAOF', '127.0.0.1', `${server.port}`);
+
+/** Resolves with a gateway that asks these sentinels, and a client of it. */
+async function behind(t, ...sentinels) {
+  const ports = sentinels.map(({ port }) => port);
+  const flags = ['--max-timeout', `${ENDLESS_TIMEOUT_MS}ms`];
+  const native = await gateway(t, `${of('redis+sentinel', ports)}/main`, { flags });
+  return { native, client: await open(t, native) };
+}
+
+/** Resolves with a server whose key `k` has this value. */
+async function holding(t, value) {
+  const server = await redis(t);
+  const client = await open(t, await gateway(t, of('redis', [server.port])));
+  assert.equal(await one(client, 'SET', 'k', value), 'OK');
+  return server;
+}
+
+/** Resolves with a proxy before a server, which counts its clients' connections and requests. */
+async function counted(server, command) {
+  const counts = { connections: 0, requests: 0 };
+  const up = (text) => {
+    // The gateway's library sends its name once on each connection.
+    counts.connections += Number(text.includes('LIB-NAME'));
+    counts.requests += Number(text.includes(command));
+    return text;
+  };
+  const { port } = await RewritingProxy.before(server.port, { up });
+  return { port, counts };
+}
+
+describe('a gateway with Sentinel', { concurrency: true }, () => {
+  test('skips a sentinel that names a replica', async (t) => {
+    const [old, master] = await Promise.all([holding(t, 'old'), holding(t, 'new')]);
+    await demote(old);
+    const { client } = await behind(t, await sentinelOf(t, old), await sentinelOf(t, master));
+    assert.equal(await one(client, 'GET', 'k'), 'new');
+    assert.equal(await one(client, 'SET', 'other', 'v'), 'OK');
+    assert.equal(await master.ask('EXISTS', 'tidecache:other'), '1');
+  });
+
+  test('asks for the role again when it reconnects to the same address', async (t) => {
+    const old = await holding(t, 'old');
+    const { client } = await behind(t, await sentinelOf(t, old));
+    assert.equal(await one(client, 'GET', 'k'), 'old');
+    // This is what Sentinel does to the old master after a failover.
+    await demote(old);
+    await old.ask('CLIENT', 'KILL', 'TYPE', 'normal');
+    for (let count = 0; count < 40; count++) {
+      const answer = await one(client, 'GET', 'k');
+      assert.match(answer.text ?? answer, /^ENGINE .*as the master, but it is a replica/);
+    }
+    await old.ask('REPLICAOF', 'NO', 'ONE');
+    await until('it is used again', async () => (await one(client, 'GET', 'k')) === 'old');
+  });
+
+  test('connects to a replica that a sentinel names at most once a second', async (t) => {
+    const replica = await redis(t);
+    await demote(replica);
+    const proxy = await counted(replica, 'ROLE');
+    const start = performance.now();
+    const { client } = await behind(t, await sentinelOf(t, proxy));
+    for (let count = 0; count < 100; count++) {
+      assert.equal((await one(client, 'GET', 'k')).word, 'ENGINE');
+    }
+    const seconds = (performance.now() - start) / 1000;
+    const { requests } = proxy.counts;
+    assert.ok(requests >= 1 && requests <= 2 + seconds, `${requests} in ${seconds} s`);
+  });
+
+  for (const [name, line] of Object.entries({
+    forbids: 'user default on nopass ~* &* +@all -role',
+    lacks: 'rename-command ROLE ""',
+  })) {
+    test(`uses a master that ${name} ROLE`, async (t) => {
+      const { client } = await behind(t, await sentinelOf(t, await redis(t, line)));
+      assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
+      assert.equal(await one(client, 'GET', 'k'), 'v');
+    });
+  }
+
+  test('keeps its connection to a sentinel, and replaces one that is closed', async (t) => {
+    const sentinel = await sentinelOf(t, await redis(t));
+    const { port, counts } = await counted(sentinel, 'GET-MASTER-ADDR-BY-NAME');
+    await behind(t, { port });
+    await until('it has reused a connection', () => counts.requests >= counts.connections + 2);
+    const before = { ...counts };
+    await sentinel.ask('CLIENT', 'KILL', 'TYPE', 'normal');
+    await until('it has reconnected', () => counts.connections > before.connections);
+    await until('it asks again', () => counts.requests > before.requests);
+  });
+
+  test('replaces a connection to a sentinel that no longer answers', async (t) => {
+    const [old, master] = await Promise.all([holding(t, 'old'), holding(t, 'new')]);
+    const line = await Line.before((await sentinelOf(t, old)).port);
+    t.after(() => line.close());
+    const { native, client } = await behind(t, line);
+    await reached(native);
+    line.to = (await sentinelOf(t, master)).port;
+    line.silence('up', 'down');
+    line.mend();
+    await until('it follows', async () => (await one(client, 'GET', 'k')) === 'new');
+  });
+});
