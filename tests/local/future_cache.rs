@@ -5,6 +5,8 @@
 mod entry;
 #[path = "future_cache/loads.rs"]
 mod loads;
+#[path = "future_cache/sizes.rs"]
+mod sizes;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;

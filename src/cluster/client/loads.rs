@@ -63,7 +63,7 @@ impl Client {
         key: &str,
         load: impl Future<Output = T>,
     ) -> Result<T, ClientError> {
-        self.try_get_with(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
+        self.load_in_place(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
     }
 
     /// As [`get_with`](Self::get_with), with a loader that may fail. Its error is not stored; the
@@ -81,10 +81,7 @@ impl Client {
         T: Serialize + DeserializeOwned,
         E: Send + Sync + 'static,
     {
-        match self.begin(key, false).await? {
-            Begun::Value(value, _) => Ok(value),
-            Begun::Load(permit) => self.run(permit, load).await.map(|it| self.count_loaded(it)),
-        }
+        self.load_in_place(key, load).await
     }
 
     /// As [`get_with`](Self::get_with), with a loader that can outlive the call. Within
@@ -102,7 +99,7 @@ impl Client {
         key: &str,
         load: impl Future<Output = T> + MaybeSend + 'static,
     ) -> Result<T, ClientError> {
-        self.try_get_or_load(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
+        self.load_or_spawn(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
     }
 
     /// As [`get_or_load`](Self::get_or_load), with a loader that may fail. An error in the
@@ -119,24 +116,66 @@ impl Client {
         T: Serialize + DeserializeOwned + MaybeSend + 'static,
         E: Send + Sync + 'static,
     {
-        match self.begin(key, true).await? {
-            Begun::Value(value, None) => Ok(value),
-            Begun::Value(value, Some(leader)) => {
-                let client = self.clone();
-                in_background(async move {
-                    if let Ok(Turn::Load(target)) =
-                        client.claim(leader.key(), Wait::new(false)).await
-                    {
-                        let _ =
-                            client.run(Permit { leader, target, was_misfit: false }, load).await;
-                    }
-                })?;
-                Ok(value)
+        self.load_or_spawn(key, load).await
+    }
+
+    /// Returns the value of a key, or runs `load` in the caller's task.
+    ///
+    /// A loader can be large, and cached functions call each other, so its copies multiply. The
+    /// future holds it once, and a miss moves it to the heap.
+    #[expect(clippy::manual_async_fn, reason = "an `async fn` would hold `load` twice")]
+    fn load_in_place<T, E>(
+        &self,
+        key: &str,
+        load: impl Future<Output = Result<T, E>>,
+    ) -> impl Future<Output = Result<T, LoadError<E>>>
+    where
+        T: Serialize + DeserializeOwned,
+        E: Send + Sync + 'static,
+    {
+        async move {
+            match self.begin(key, false).await? {
+                Begun::Value(value, _) => Ok(value),
+                Begun::Load(permit) => {
+                    self.run(permit, Box::pin(load)).await.map(|it| self.count_loaded(it))
+                }
             }
-            Begun::Load(permit) => {
-                let (client, alone) = (self.clone(), Some(permit.leader.alone()));
-                let run = Some(Box::pin(async move { client.run(permit, load).await }));
-                Handover { run, alone }.await.map(|it| self.count_loaded(it))
+        }
+    }
+
+    /// Like [`Client::load_in_place`], for a loader that can move to a task.
+    #[expect(clippy::manual_async_fn, reason = "an `async fn` would hold `load` twice")]
+    fn load_or_spawn<T, E>(
+        &self,
+        key: &str,
+        load: impl Future<Output = Result<T, E>> + MaybeSend + 'static,
+    ) -> impl Future<Output = Result<T, LoadError<E>>>
+    where
+        T: Serialize + DeserializeOwned + MaybeSend + 'static,
+        E: Send + Sync + 'static,
+    {
+        async move {
+            match self.begin(key, true).await? {
+                Begun::Value(value, None) => Ok(value),
+                Begun::Value(value, Some(leader)) => {
+                    let (client, load) = (self.clone(), Box::pin(load));
+                    in_background(async move {
+                        if let Ok(Turn::Load(target)) =
+                            client.claim(leader.key(), Wait::new(false)).await
+                        {
+                            let _ = client
+                                .run(Permit { leader, target, was_misfit: false }, load)
+                                .await;
+                        }
+                    })?;
+                    Ok(value)
+                }
+                Begun::Load(permit) => {
+                    let (client, alone) = (self.clone(), Some(permit.leader.alone()));
+                    let load = Box::pin(load);
+                    let run = Some(Box::pin(async move { client.run(permit, load).await }));
+                    Handover { run, alone }.await.map(|it| self.count_loaded(it))
+                }
             }
         }
     }

@@ -5,12 +5,14 @@ use alloc::sync::Arc;
 use core::borrow::Borrow;
 use core::future::poll_fn;
 use core::hash::{BuildHasher, Hash};
-use core::pin::pin;
+use core::pin::{Pin, pin};
+
+use hashbrown::DefaultHashBuilder;
 
 use crate::local::sync::{Inner, LoadKind, Loaded, Op, infallible};
 
 use super::cache::{Cache, downcast_error, erase_error};
-use super::loads::{Caller, Step, poll_load};
+use super::loads::{Caller, Step, inside_load, poll_load};
 use super::platform::{MaybeSend, MaybeSync};
 
 impl<K, V, S> Cache<K, V, S> {
@@ -45,12 +47,12 @@ impl<K, V, S> Cache<K, V, S> {
 /// returned but not stored.
 #[derive(Debug)]
 #[must_use = "it does nothing until one of its calls is awaited"]
-pub struct EntrySelector<'a, K, V, S> {
+pub struct EntrySelector<'a, K, V, S = DefaultHashBuilder> {
     cache: &'a Cache<K, V, S>,
     key: K,
 }
 
-impl<K, V, S> EntrySelector<'_, K, V, S>
+impl<'a, K, V, S> EntrySelector<'a, K, V, S>
 where
     K: Hash + Eq + Clone,
     V: Clone + MaybeSend + 'static,
@@ -58,7 +60,8 @@ where
 {
     /// Returns the entry. On a miss, inserts the output of `load` with the default TTL.
     pub async fn or_insert_with(self, load: impl Future<Output = V>) -> Entry<K, V> {
-        let (result, is_fresh) = self.load(load, Ok).await;
+        let mut leader = None;
+        let (result, is_fresh) = self.load(&mut leader, pin!(load), Ok).await;
         Entry::new(self.key, infallible(result), is_fresh)
     }
 
@@ -72,7 +75,8 @@ where
         F: Future<Output = Result<V, E>>,
         E: MaybeSend + MaybeSync + 'static,
     {
-        let (result, is_own) = self.load(load, |result| result).await;
+        let mut leader = None;
+        let (result, is_own) = self.load(&mut leader, pin!(load), |result| result).await;
         let is_fresh = is_own && result.is_ok();
         let value = result.or_else(|error| self.cache.stale(&self.key).ok_or(error))?;
         Ok(Entry::new(self.key, value, is_fresh))
@@ -85,7 +89,9 @@ where
         load: impl Future<Output = Option<V>>,
     ) -> Option<Entry<K, V>> {
         struct Absent;
-        let (result, is_fresh) = self.load(load, |value| value.ok_or(Absent)).await;
+        let mut leader = None;
+        let (result, is_fresh) =
+            self.load(&mut leader, pin!(load), |value| value.ok_or(Absent)).await;
         Some(Entry::new(self.key, result.ok()?, is_fresh))
     }
 
@@ -130,9 +136,9 @@ where
         let old = ticket.map_or_else(|| cache.get(&key), |ticket| inner.restart(ticket));
         let op = {
             let entry = old.clone().map(|value| Entry::new(key.clone(), value, false));
-            let mut compute = pin!(async { compute(entry).await });
-            poll_fn(|context| poll_load(load_id(LoadKind::AsyncQueue), compute.as_mut(), context))
-                .await
+            let queue_id = load_id(LoadKind::AsyncQueue);
+            let mut compute = pin!(inside_load(queue_id, || compute(entry)));
+            poll_fn(|context| poll_load(queue_id, compute.as_mut(), context)).await
         };
         match (&op, &mut writer) {
             (Op::Put(value), Some(writer)) => {
@@ -159,27 +165,30 @@ where
     }
 
     /// Returns the value or error for the key, and whether it came from this call's `load`.
+    ///
+    /// `load` comes pinned, because each `async fn` that takes it by value stores another copy.
+    /// `leader` outlives it, so a cancelled load is dropped before a waiter starts its own.
     async fn load<F: Future, E: MaybeSend + MaybeSync + 'static>(
         &self,
-        load: F,
+        leader: &mut Option<Caller<'a, K, V, S>>,
+        mut load: Pin<&mut F>,
         into_result: impl FnOnce(F::Output) -> Result<V, E>,
     ) -> (Result<V, Arc<E>>, bool) {
         let Self { cache, key } = self;
         let load_id = (cache.id, cache.entries.0.hash(key), LoadKind::AsyncLoad);
         let mut joined = Caller::join(&cache.entries.0, load_id, key, true);
-        let mut caller = loop {
+        let caller = loop {
             let mut caller = match joined {
                 Ok(value) => return (Ok(value), false),
                 Err(caller) => caller,
             };
             let step = poll_fn(|context| caller.poll_wait(context, false)).await;
-            let Step::End(outcome) = step else { break caller };
+            let Step::End(outcome) = step else { break leader.insert(caller) };
             if let Some(result) = outcome.and_then(downcast_error) {
                 return (result, false);
             }
             joined = cache.join_unless(load_id, key, || cache.peek(key));
         };
-        let mut load = pin!(load);
         let output = poll_fn(|context| poll_load(load_id, load.as_mut(), context)).await;
         let outcome = caller.finish(into_result(output).map(Loaded::new).map_err(erase_error));
         (downcast_error(outcome).unwrap_or_else(|| unreachable!("this call made the error")), true)

@@ -347,10 +347,16 @@ pub(super) fn poll_load<F: Future + ?Sized>(
     load: Pin<&mut F>,
     context: &mut Context<'_>,
 ) -> Poll<F::Output> {
+    inside_load(load_id, || load.poll(context))
+}
+
+/// Calls `run` as a part of the load `load_id`.
+#[inline]
+pub(super) fn inside_load<T>(load_id: LoadId, run: impl FnOnce() -> T) -> T {
     // This fails only during thread shutdown.
     _ = POLLED.try_with(|polled| polled.borrow_mut().push(load_id));
     let _polled = Polled;
-    load.poll(context)
+    run()
 }
 
 /// Pops the last load from [`POLLED`], also after a panic.

@@ -1,5 +1,6 @@
 //! `get_with`: one load in the cluster.
 
+use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -249,4 +250,30 @@ async fn close_ends_a_load_and_the_calls_that_wait_for_it() {
         cache.close().await;
     };
     assert_eq!(join(calls, close).await.0, vec![Err(ClientError::Closed); 3]);
+}
+
+/// Returns a loader that holds this many bytes while it waits.
+async fn holding<const BYTES: usize>() -> Result<u8, Infallible> {
+    let buffer = [7; BYTES];
+    pending::<()>().await;
+    Ok(std::hint::black_box(&buffer)[0])
+}
+
+#[test]
+fn a_loading_call_holds_at_most_two_copies_of_its_loader() {
+    fn sizes<const BYTES: usize>(cache: &Client) -> [(&'static str, usize); 4] {
+        let plain = || holding::<BYTES>().map(Result::unwrap);
+        [
+            ("get_with", size_of_val(&cache.get_with("k", plain()))),
+            ("try_get_with", size_of_val(&cache.try_get_with("k", holding::<BYTES>()))),
+            ("get_or_load", size_of_val(&cache.get_or_load("k", plain()))),
+            ("try_get_or_load", size_of_val(&cache.try_get_or_load("k", holding::<BYTES>()))),
+        ]
+    }
+    // No call is polled, so the client never connects.
+    let cache = Client::new(["ws://127.0.0.1:1"]).unwrap();
+    let (small, large) = (sizes::<8192>(&cache), sizes::<16_384>(&cache));
+    for ((call, small), (_, large)) in small.into_iter().zip(large) {
+        assert!(large - small <= 2 * 8192, "{call} grows from {small} to {large} bytes");
+    }
 }
