@@ -1,5 +1,16 @@
-//! Caches with TTLs, limits by count or weight, and single-flight loads: concurrent misses share
-//! one load. They need no background thread, and run natively and in browsers.
+//! In-memory and distributed caches for slow queries and API calls.
+//!
+//! - **TTLs and limits**: [per cache](sync::CacheBuilder::default_ttl) or
+//!   [per entry](sync::Cache::insert_with_ttl), [time to idle](sync::CacheBuilder::time_to_idle),
+//!   and a limit by count or [by weight](sync::CacheBuilder::weigher).
+//! - **Stampede protection**: concurrent misses [share one load](future::Cache::get_with), and a
+//!   load never overwrites a newer write or removal.
+//! - **Stale values**: served [while a refresh runs](future::CacheBuilder::stale_while_revalidate),
+//!   or [if the load fails](future::CacheBuilder::stale_if_error).
+//! - **Tags**: [one call](sync::Cache::invalidate_tag) removes all entries with a tag.
+//! - **A [distributed cache](cluster)** on Redis, Valkey, NATS or Tidecache's own nodes.
+//!
+//! The in-memory caches need no runtime and no background thread, and also run in browsers.
 //!
 //! | Use | For |
 //! |---|---|
@@ -27,6 +38,22 @@
 //! ```
 //!
 //! ```
+//! // Stale values and tags.
+//! use std::time::Duration;
+//! use tidecache::future::{Cache, Loaded};
+//!
+//! # futures::executor::block_on(async {
+//! let prices = Cache::<String, u32>::builder()
+//!     .default_ttl(Duration::from_secs(60))
+//!     .stale_if_error(Duration::from_secs(3600)) // the old value if a load fails
+//!     .build()?;
+//! let select = async { Ok::<_, std::io::Error>(Loaded::new(499).tags(["drinks"])) };
+//! assert_eq!(prices.try_get_or_load_entry("tea", select).await?, 499);
+//! assert_eq!(prices.invalidate_tag("drinks"), 1);
+//! # Ok::<(), Box<dyn std::error::Error>>(()) }).unwrap();
+//! ```
+//!
+//! ```
 //! // One thread: no locks and no clones.
 //! let mut users = tidecache::Cache::builder().max_entries(10_000).build()?;
 //! users.insert(1, "Ada");
@@ -47,7 +74,13 @@
 //! # Ok(()) }
 //! ```
 //!
-//! The crate's README has the guide, and a table from moka's calls to these.
+//! The crate includes [a guide], [a guide to the distributed cache], and a table for
+//! [migrating from moka].
+//!
+//! [a guide]: https://docs.rs/crate/tidecache/latest/source/docs/rust.md
+//! [a guide to the distributed cache]:
+//!     https://docs.rs/crate/tidecache/latest/source/docs/rust-cluster.md
+//! [migrating from moka]: https://docs.rs/crate/tidecache/latest/source/docs/from-moka.md
 //!
 //! # Features
 //!
@@ -99,6 +132,8 @@ pub use local::{future, sync};
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use deprecated::js;
+/// The hasher of a cache unless its builder gets another: fast and seeded, but not cryptographic.
+pub use hashbrown::DefaultHashBuilder;
 #[cfg(all(feature = "tokio", not(all(target_arch = "wasm32", target_os = "unknown"))))]
 pub use local::native::TokioClock;
 #[cfg(feature = "std")]

@@ -149,6 +149,21 @@ where
 pub fn f() {}
 ";
 
+#[test]
+fn a_type_may_gain_a_default_but_not_lose_or_change_one() {
+    let (plain, with_default) = ("a::T: pub struct T<K, S>", "a::T: pub struct T<K, S = H>");
+    let holds = |old: &str, now: &str| gone(old, &BTreeSet::from([now.to_string()])).is_empty();
+    assert!(holds(plain, with_default));
+    assert!(!holds(with_default, plain));
+    assert!(!holds(with_default, "a::T: pub struct T<K, S = Other>"));
+}
+
+/// Returns the line of a struct without the default of its last type parameter, if it has one.
+fn without_last_default(line: &str) -> Option<String> {
+    let (start, _default) = line.strip_suffix('>')?.rsplit_once(" = ")?;
+    start.contains(": pub struct ").then(|| format!("{start}>"))
+}
+
 /// Returns the lines of a list that hold no more, each with what has its name now.
 fn gone(list: &str, today: &BTreeSet<String>) -> Vec<String> {
     let key = |line: &str| {
@@ -156,8 +171,11 @@ fn gone(list: &str, today: &BTreeSet<String>) -> Vec<String> {
         (path.to_string(), name_of(item).to_string())
     };
     // A function that may now be called in a constant may still be called elsewhere.
+    // A type parameter that now has a default may still be given.
     let holds = |line: &str| {
-        today.contains(line) || today.contains(&line.replacen("pub fn", "pub const fn", 1))
+        today.contains(line)
+            || today.iter().any(|now| without_last_default(now).is_some_and(|it| it == line))
+            || today.contains(&line.replacen("pub fn", "pub const fn", 1))
     };
     let missing = list.lines().filter(|line| !holds(line));
     let missing = missing.map(|line| match today.iter().find(|other| key(other) == key(line)) {

@@ -5,6 +5,8 @@
 mod compute;
 #[path = "sync_cache/housekeeping.rs"]
 mod housekeeping;
+#[path = "sync_cache/surface.rs"]
+mod surface;
 #[path = "sync_cache/update.rs"]
 mod update;
 

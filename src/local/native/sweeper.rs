@@ -1,4 +1,4 @@
-//! A task that frees the expired entries of a shared cache.
+//! A task that frees the expired entries of a single-threaded cache.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -12,8 +12,13 @@ use std::time::Duration;
 use crate::local::store::{Cache, NextSweep};
 use crate::time::{Clock, Instant};
 
-/// Frees the entries of a shared cache soon after they expire, until the cache is dropped. Only
-/// caches that are idle for long periods need it, because inserts also free expired entries.
+/// Frees the entries of a [`tidecache::Cache`](crate::Cache) soon after they expire, until the
+/// cache is dropped. Only caches that are idle for long periods need it, because inserts also free
+/// expired entries.
+///
+/// `cache` is a `Weak` to an `Arc<Mutex<Cache>>`, an `Arc<RwLock<Cache>>` or an
+/// `Rc<RefCell<Cache>>`, with the locks of `std`. It does not accept a `sync::Cache` or a
+/// `future::Cache`: call their [`sweep`](crate::sync::Cache::sweep) method from a timer instead.
 ///
 /// `after` is the runtime's sleep function. The task wakes at most four times a second, and also
 /// when an entry gets a deadline earlier than all others. It has no timer while nothing can expire.

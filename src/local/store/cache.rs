@@ -22,7 +22,7 @@ use core::time::Duration;
 
 use hashbrown::DefaultHashBuilder;
 
-use crate::policy::STAMP_LIMIT;
+use crate::policy::{Capacity, STAMP_LIMIT};
 use crate::time::{Clock, Instant, SteadyClock, Timer};
 
 use super::builder::{CacheBuilder, ConfigError, Listener};
@@ -572,6 +572,17 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Returns the total weight, including expired entries that have not been swept. O(1).
     pub fn weight(&self) -> u64 {
         self.slots.weight()
+    }
+
+    /// Returns the entry limit; `None` if there is none.
+    pub fn max_entries(&self) -> Option<usize> {
+        let max = self.slots.capacity().entries;
+        (max != Capacity::UNLIMITED.entries).then_some(max as usize)
+    }
+
+    /// Returns the weight limit; `None` if there is none.
+    pub fn max_weight(&self) -> Option<u64> {
+        Some(self.slots.capacity().weight).filter(|&max| max != Capacity::UNLIMITED.weight)
     }
 
     /// Iterates over the unexpired entries in no particular order, without recording uses.

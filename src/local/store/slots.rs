@@ -305,6 +305,11 @@ impl<T: Moment, const IS_FAST: bool> Slots<T, IS_FAST> {
         u64::try_from(self.slab.weight_held()).unwrap_or(u64::MAX)
     }
 
+    /// Returns the limits.
+    pub(super) fn capacity(&self) -> Capacity {
+        self.capacity
+    }
+
     /// Returns the weight of the entry in `slot`. O(1).
     pub fn weight_of(&self, slot: u32) -> u64 {
         self.slab.weight(slot)

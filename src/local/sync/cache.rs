@@ -25,6 +25,9 @@ use super::table::Walk;
 /// deadline and is a miss from then on, even if its memory has not been freed yet. Nothing is
 /// evicted while there is room. A full cache evicts rarely used entries.
 ///
+/// Entries are stored inline, and groups of 16 are built on the stack. Keep the `size_of` of a key
+/// and its value within 8 kB, and put larger ones in an [`Arc`], or the stack can overflow.
+///
 /// A call locks its key's group of about a dozen entries. `Eq`, `Hash` and `Clone` of keys and
 /// values run under that lock and must not use the cache; loaders and listeners may.
 ///
@@ -111,8 +114,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         Some(deadline.saturating_since(self.0.time.now())).filter(|left| !left.is_zero())
     }
 
-    /// Sets the entry for `key` to expire `ttl` from now. Returns false if it is missing or
-    /// expired. O(1).
+    /// Sets the entry for `key` to expire `ttl` from now, even if that is later than the default
+    /// TTL allows. Returns false if it is missing or expired. O(1).
     pub fn touch<Q>(&self, key: &Q, ttl: Duration) -> bool
     where
         K: Borrow<Q>,
@@ -295,6 +298,22 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
 }
 
 impl<K, V, S> Cache<K, V, S> {
+    /// Returns the entry limit, as set by the builder or [`Cache::resize`]; `None` without one.
+    ///
+    /// ```
+    /// let cache = tidecache::sync::Cache::<u32, String>::new(100);
+    /// assert_eq!((cache.max_entries(), cache.max_weight()), (Some(100), None));
+    /// ```
+    pub fn max_entries(&self) -> Option<usize> {
+        Some(self.0.limits.entries_max()).filter(|&max| max != usize::MAX)
+    }
+
+    /// Returns the weight limit, as set by the builder or [`Cache::resize_weight`]; `None` if there
+    /// is none.
+    pub fn max_weight(&self) -> Option<u64> {
+        Some(self.0.limits.weight_max()).filter(|&max| max != u64::MAX)
+    }
+
     /// Returns the counters. O(n): it visits each group of about a dozen entries.
     pub fn stats(&self) -> Stats {
         let expirations = self.0.expirations.load(Relaxed);
@@ -389,7 +408,7 @@ impl<K: Hash + Eq, V, S: BuildHasher> Inner<K, V, S> {
 }
 
 /// An iterator over clones of the unexpired entries of a [`Cache`].
-pub struct Iter<'a, K, V, S> {
+pub struct Iter<'a, K, V, S = DefaultHashBuilder> {
     inner: &'a Inner<K, V, S>,
     walk: Walk<'a, K, V>,
     batch: vec::IntoIter<(K, V)>,

@@ -66,6 +66,10 @@ impl Limits {
         self.entries() > if self.admits(0) { self.entries_max.load(Relaxed) } else { 0 }
     }
 
+    pub(super) fn entries_max(&self) -> usize {
+        self.entries_max.load(Relaxed)
+    }
+
     #[inline]
     pub(super) fn weight_max(&self) -> u64 {
         self.weight_max.load(Relaxed)
