@@ -386,10 +386,10 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "searches-more", about: "the other random tests of Rust with all seeds",
         tier: Matrix, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        from: &[RUST, &["*.rs", "tests/golden", "docs/from-moka.md"]],
         commands: &[
             "{optimised-test} --test cluster --test wire --test store --test policies_twins \
-             --test http_oracle",
+             --test http_oracle --test from_moka",
         ],
     },
     Step {
