@@ -157,7 +157,9 @@ async function startApp(t, redis, port, changes = {}) {
       .replace("'redis'", `'${library}'`)
       .replace('{ url:', `{ disableOfflineQueue: true, ${clientOptions} url:`)
       .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`),
-    ...guide.slice(1).map((part) => part.replace('env.PORT', "$&, '127.0.0.1'").replace('20_000', exitMs)),
+    ...guide
+      .slice(1)
+      .map((part) => part.replace('env.PORT', "$&, '127.0.0.1'").replace('20_000', exitMs)),
     more,
     `cache.on('error', () => {});`,
     `app.get('/session', (_, to) => sessions.has('a').then(String, (e) => e.code).then((r) => to.json(r)));`,

@@ -197,6 +197,24 @@ test("a callback of ioredis' connect gets the error of the cache's attempt", asy
   await reading;
 });
 
+for (const [name, retryStrategy, options] of [
+  ['gives up', (times) => (times > 1 ? null : 20), {}],
+  ['does not resend', () => 20, { autoResendUnfulfilledCommands: false }],
+]) {
+  test(`the cache starts although ioredis loses its first command and ${name}`, async (t) => {
+    const line = await lineTo(t, redis.port);
+    const client = ioredis(line.port, retryStrategy, options);
+    await once(client, 'ready');
+    const { cache } = open(t, client);
+    line.silence('up');
+    await cache.get('k', undefined, { timeout: 50 });
+    line.reset();
+    await until('it is lost', () => client.retryAttempts > 1);
+    line.mend();
+    await until('k is stored', () => cache.set('k', 1, { timeout: 500 }));
+  });
+}
+
 for (const method of ['close', 'quit']) {
   test(`${method} of node-redis ends while the cache's attempt is failing`, async (t) => {
     const line = await lineTo(t, redis.port);
@@ -238,6 +256,12 @@ for (const [name, create] of Object.entries(CLIENTS)) {
       assert.equal(isOpen(real), false);
     });
   }
+
+  test(`${name}: the cache takes at most two of the ten listeners of an event`, async (t) => {
+    const client = create(redis.port);
+    await open(t, client).cache.set('k', 1);
+    for (const event of client.eventNames()) assert.ok(client.listenerCount(event) <= 2, event);
+  });
 
   test(`${name}: a spy stays a spy, and its call closes a client that has given up`, async (t) => {
     const line = await lineTo(t, redis.port);
@@ -284,7 +308,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
     await cache.set('k', 1);
     line.reset();
     await cache.delete('k');
-    t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+    t.mock.timers.enable({ apis: ['setTimeout'] });
     await cache.close();
     t.mock.timers.reset();
     assert.match(logged.at(-1), /pending delete.* lost/);

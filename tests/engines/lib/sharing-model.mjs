@@ -192,7 +192,10 @@ class Model {
   #untilSettled() {
     const isSettled = (app) => (this.isUp ? app.isReady : !this.givesUp && !app.isReady);
     return until('the clients have settled', () => {
-      assert.ok(this.shared.runs <= this.shared.runsMax, 'the cache has restarted the retry strategy');
+      assert.ok(
+        this.shared.runs <= this.shared.runsMax,
+        'the cache has restarted the retry strategy',
+      );
       return this.apps.every((app) => app.isStopped || isSettled(app));
     });
   }

@@ -1,5 +1,7 @@
 /** Waits that also end in a test whose fake timers were installed after the import. */
 
+import { setTimer } from '../../base/clock.js';
+
 const realSetTimeout = globalThis.setTimeout;
 
 /** How many pauses make a second. Each lets the event loop turn, however long it was blocked. */
@@ -22,7 +24,12 @@ export async function unlessTimeStops(work: Promise<void>, progress: () => numbe
     return work;
   }
   const state = { ticks: 0, hasEnded: false };
-  const ticker = setInterval(() => state.ticks++, STEP_MS);
+  // Not an interval: a test may replace `setTimeout` alone.
+  const tick = (): void => {
+    state.ticks++;
+    stopTicks = setTimer(tick, STEP_MS);
+  };
+  let stopTicks = setTimer(tick, STEP_MS);
   const untilStopped = async (): Promise<void> => {
     let stillSteps = 0;
     while (stillSteps < STEPS && !state.hasEnded) {
@@ -37,6 +44,6 @@ export async function unlessTimeStops(work: Promise<void>, progress: () => numbe
     await Promise.race([work, untilStopped()]);
   } finally {
     state.hasEnded = true;
-    clearInterval(ticker);
+    stopTicks();
   }
 }

@@ -14,7 +14,7 @@
  */
 
 import { finalError } from '../../links/errors.js';
-import type { Emitter } from './link.js';
+import { follow, type Emitter } from './link.js';
 import { behindProxy, wrapMethod } from './wrappers.js';
 
 /** The methods that close a client, in all libraries. The graceful ones wait for replies. */
@@ -63,10 +63,10 @@ export class Lifecycle {
   /** `given` is what the application has passed: the client, a view of it or a Proxy. */
   constructor(client: Client, given: object) {
     this.#client = client;
-    client.on('error', () => {
+    follow(client, 'error', () => {
       this.#hasFailed = true;
     });
-    client.on('ready', () => {
+    follow(client, 'ready', () => {
       this.#hasFailed = false;
     });
     const methods = [...CLOSING, 'connect'];

@@ -120,6 +120,26 @@ export interface Emitter {
   off(event: string, listener: () => void): unknown;
 }
 
+type Listener = (value?: never) => void;
+
+const followers = new WeakMap<Emitter, Map<string, Listener[]>>();
+
+/** Listens to an event for good. All share one listener, since Node warns at more than ten. */
+export function follow(client: Emitter, event: string, listener: Listener): void {
+  const events = followers.get(client) ?? new Map<string, Listener[]>();
+  followers.set(client, events);
+  const listeners = events.get(event) ?? [];
+  if (listeners.length === 0) {
+    events.set(event, listeners);
+    client.on(event, (value?: never) => {
+      for (const one of listeners) {
+        one(value);
+      }
+    });
+  }
+  listeners.push(listener);
+}
+
 /** Returns a function that waits for the next of `events`; its callers share the listeners. */
 export function nextEvent(client: Emitter, events: readonly string[]): () => Promise<void> {
   let next: Promise<void> | undefined;
@@ -137,7 +157,7 @@ export function nextEvent(client: Emitter, events: readonly string[]): () => Pro
 /** Returns a function that tells how often a client has become ready from now on. */
 export function countConnections(client: Emitter): () => number {
   let count = 0;
-  client.on('ready', () => count++);
+  follow(client, 'ready', () => count++);
   return () => count;
 }
 

@@ -3,7 +3,7 @@
  * trying in both cases, so that calls only time out.
  */
 
-import { messageOf, type Emitter } from './link.js';
+import { follow, messageOf, type Emitter } from './link.js';
 
 /** Why the last attempt of a client to connect has failed, if it has. */
 export interface Login {
@@ -40,6 +40,6 @@ export function followLogin(client: object, source: Emitter): void {
   };
   // A Sentinel client of node-redis reports the errors of its master as `client-error`.
   for (const event of ['error', 'client-error', 'ready']) {
-    source.on(event, note);
+    follow(source, event, note);
   }
 }

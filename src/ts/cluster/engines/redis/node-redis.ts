@@ -10,6 +10,7 @@ import { adopt, destroy, type Lifecycle } from './lifecycle.js';
 import {
   CHANGES,
   countConnections,
+  follow,
   nextEvent,
   serverName,
   textOf,
@@ -79,7 +80,7 @@ export interface NodeRedisSentinel extends Connectable {
 export function clientLink(client: NodeRedisClient): RedisLink {
   ignoreErrors(client);
   const lifecycle = adopt(client);
-  client.on('end', () => {
+  follow(client, 'end', () => {
     if (!client.isOpen) {
       lifecycle.markClosed();
     }
@@ -224,7 +225,7 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
 
 /** Without an error listener, the client's first error would end the process. */
 function ignoreErrors(client: Emitter): void {
-  client.on('error', () => undefined);
+  follow(client, 'error', () => undefined);
 }
 
 /** The polling interval while a cluster is connecting. */
@@ -300,8 +301,8 @@ function masterOf(
 ): RedisMaster {
   if (!retries.has(client)) {
     retries.set(client, false);
-    client.on('error', () => retries.set(client, !client.isReady));
-    client.on('connect', () => retries.set(client, false));
+    follow(client, 'error', () => retries.set(client, !client.isReady));
+    follow(client, 'connect', () => retries.set(client, false));
   }
   return {
     id,

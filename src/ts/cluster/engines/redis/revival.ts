@@ -11,7 +11,7 @@
 import { outsideRequest } from '../../../base/platform.js';
 import { within } from '../../../base/waiting.js';
 import type { Lifecycle } from './lifecycle.js';
-import { unlessRefused, type Emitter, type OwnConnection, type WaitLimit } from './link.js';
+import { follow, unlessRefused, type Emitter, type OwnConnection, type WaitLimit } from './link.js';
 import { followLogin } from './login.js';
 import { PROBE_MS } from './silence.js';
 
@@ -53,7 +53,7 @@ export class Revival {
     this.#lifecycle = lifecycle;
     this.#how = how;
     // In ioredis a retry can succeed after `connect` has rejected.
-    client.on('ready', () => {
+    follow(client, 'ready', () => {
       this.#needsProbe = false;
     });
   }
