@@ -57,9 +57,9 @@ function visit(framework, traffic, given) {
     const seen = await browse(site, cache, traffic);
     const { hits } = site;
     if (given.caching !== uncached) {
-      const stranger = new Browser(site, 'stranger', new Random(1), false);
       await until('the cache answers', async () => {
-        await stranger.view('/');
+        // A new browser has no ETag. The 304 of Hono's `etag()` would not show that it is a hit.
+        await new Browser(site, 'stranger', new Random(1), false).view('/');
         return site.hits > hits;
       });
     }
