@@ -16,7 +16,7 @@ import { browse, Browser, disclosures, namesOf, Site, withClickId } from './lib/
 const SEEDS = longer(1, 2);
 const TRAFFIC = longer({ visitors: 12, steps: 40 }, { visitors: 24, steps: 80 });
 /** For the many variants of a set-up. */
-const LESS_TRAFFIC = longer({ visitors: 9, steps: 16 }, { visitors: 12, steps: 50 });
+const LESS_TRAFFIC = longer({ visitors: 9, steps: 14 }, { visitors: 12, steps: 50 });
 const BACKENDS = longer(['in memory'], ['in memory', 'on Redis']);
 
 if (BACKENDS.includes('on Redis')) {

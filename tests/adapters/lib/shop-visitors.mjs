@@ -197,11 +197,18 @@ const STEPS = [
   ],
 ].flatMap(([weight, step]) => Array(weight).fill(step));
 
+/** What the first visitors do first, so that every seed uses every cookie. */
+const OPENINGS = ['chooseLanguage', 'signIn', 'addToCart', 'signOut'];
+
 /** Lets visitors take their steps concurrently. Resolves with what each has seen, by name. */
 export async function browse(site, cache, { seed, visitors, steps }) {
   const visit = async (name, at) => {
     const random = new Random(seed * 1_000 + at);
     const browser = new Browser(site, name, random, at % 3 !== 0);
+    if (at < OPENINGS.length) {
+      await browser[OPENINGS[at]]();
+      await browser.view('/');
+    }
     for (let step = 0; step < steps; step++) {
       await random.pick(STEPS)(browser, random, cache);
     }
