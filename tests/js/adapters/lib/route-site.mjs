@@ -219,9 +219,7 @@ class Site {
     const chunks = [`${index} `, request.response === 'too large' ? LARGE : ''];
     if (!isCutShort) chunks.push('end');
     await this.#transmit(run, head, head.status === 304 ? [] : chunks);
-    const isUncacheable =
-      ['private', 'too large'].includes(request.response) || handlerMs >= HANDLER_MS_MAX;
-    if (this.#isAnonymous(request) && isUncacheable) {
+    if (this.#isAnonymous(request) && isUncacheable(request)) {
       route.hadUncacheable = true;
       route.hadTooLarge ||= request.response === 'too large';
     }
@@ -267,6 +265,14 @@ class Site {
     const isUnchanged = request.headers['if-none-match'] === `"${version}"`;
     assert.equal(pages.headOfHit(cached, request, new FieldMap()).status, isUnchanged ? 304 : 200);
   }
+}
+
+/** Whether the whole response to a request shows that it cannot be stored. */
+function isUncacheable({ route, response, lifetime, handlerMs }) {
+  const hasNoLifetime = route.isPublic && Object.values(lifetime).every((span) => span === 0);
+  return (
+    hasNoLifetime || ['private', 'too large'].includes(response) || handlerMs >= HANDLER_MS_MAX
+  );
 }
 
 /** Returns the head of a handler's response. */
