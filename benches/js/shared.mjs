@@ -13,11 +13,11 @@ import { chosen, runRounds } from './rounds.mjs';
 const script = fileURLToPath(new URL('shared-cell.mjs', import.meta.url));
 const app = fileURLToPath(new URL('shared-app.mjs', import.meta.url));
 
-const ABOUT_SINGLE = `Microseconds of CPU time of the client's process, through ioredis, for one call at a time in a
-namespace.`;
-const ABOUT = `Microseconds of CPU time of the client's process, through ioredis, for 64 concurrent calls. In
-parentheses are the commands that Redis runs for a single call, those of scripts included, and the
-round trips that the call waits for.`;
+const ABOUT_SINGLE = `Microseconds of CPU time of the client's process, through ioredis,
+for one call at a time in a namespace.`;
+const ABOUT = `Microseconds of CPU time of the client's process, through ioredis, for 64 concurrent
+calls. In parentheses are the commands that Redis runs for a single call, those of scripts included,
+and the round trips that the call waits for.`;
 
 /** The cases of one call at a time, each with the `calls` of one slice. */
 const SINGLE_CASES = [

@@ -177,7 +177,7 @@ describe('in an outage the cache connects a client once', { concurrency: true },
   }
 });
 
-test("the application's first connect gets the cache's attempt, and its second rejects", async (t) => {
+test("the application's first connect gets the cache's attempt; its second rejects", async (t) => {
   const clients = [nodeRedis(redis.port), ioredis(redis.port, null, { lazyConnect: true })];
   for (const client of clients) {
     await open(t, client).cache.set('k', 1);

@@ -1,4 +1,4 @@
-/** An application that shares its Redis client with a cache, by the model in lib/sharing-model.mjs. */
+/** An application that shares its Redis client with a cache, by lib/sharing-model.mjs. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import path from 'node:path';

@@ -53,9 +53,9 @@ let plain;
 
 /**
  * Returns a client of node-redis. `createClient` builds a class of some hundred commands for each
- * new set of options, in a tenth of a second, so clients that differ only in their socket are copies
- * of one. Dozens of those calls in a row would block the event loop until `connectTimeout` has
- * passed for the first client, whose timer then runs before its socket is read.
+ * new set of options, in a tenth of a second, so clients that differ only in their socket are
+ * copies of one. Dozens of those calls in a row would block the event loop until `connectTimeout`
+ * has passed for the first client, whose timer then runs before its socket is read.
  */
 function nodeRedis(port, { socket: own, ...others }) {
   const all = { ...others, socket: { host, port, ...socket, ...own } };

@@ -248,8 +248,8 @@ export class Outage<V> {
   }
 
   /**
-   * Resolves when nothing is owed or can be paid, or after {@link DELIVERY_MS}, and keeps the process
-   * alive until then. With `paysNow` it does not wait for the next round.
+   * Resolves when nothing is owed or can be paid, or after {@link DELIVERY_MS}, and keeps the
+   * process alive until then. With `paysNow` it does not wait for the next round.
    */
   #untilPaid(paysNow: boolean): Promise<void> {
     return new Promise((resolve) => {

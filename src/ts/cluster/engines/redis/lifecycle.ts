@@ -8,7 +8,8 @@
  *
  * The wrappers also hide that the cache has opened a client which the application takes for closed:
  *
- * - The libraries would reject its next `connect()`, so that gets the result of the cache's attempt.
+ * - The libraries would reject its next `connect()`, so that gets the result of the cache's
+ *   attempt.
  * - `close()` and `quit()` of node-redis can wait forever while the client fails to connect, so the
  *   cache ends its attempt first.
  */
