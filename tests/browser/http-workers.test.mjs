@@ -157,15 +157,24 @@ function workerWith(entry, routes) {
   return { code };
 }
 
-async function checkRedirects(tab, site) {
+async function checkRedirects(t, tab, site) {
   const checkModes = async (url, manual) => {
     assert.equal(await get(tab, url, { redirect: 'error' }), 'failed', url);
     assert.equal(await get(tab, url, { redirect: 'manual' }), manual, url);
   };
   assert.equal(await get(tab, '/routed/account'), 'sign in');
-  site.special['/sign-in'] = (response) => reply(response, {}, 'not from the cache');
+  site.special['/sign-in'] = (response) => reply(response, {}, 'not from the cache', 500);
   await until('it is stored', async () => (await get(tab, '/routed/account')) === 'sign in');
   for (const url of ['/routed/account', '/moved.html']) await checkModes(url, 'opaqueredirect');
+
+  const other = await startOrigin(t, (_, response) => reply(response));
+  site.special['/routed/away'] = (response) => reply(response, { location: other.url }, '', 302);
+  const getAway = (redirect) => get(tab, '/routed/away', { mode: 'no-cors', redirect });
+  await getAway('follow');
+  await other.stop();
+  await until('it is stored, though opaque', async () => (await getAway('follow')) === 'opaque');
+  assert.equal(await getAway('error'), 'failed');
+
   await site.stop();
   for (const url of ['/routed/account', '/moved.html']) await checkModes(url, 'failed');
   const asPage = { headers: { accept: 'text/html' } };
@@ -179,16 +188,15 @@ async function checkRedirects(tab, site) {
 }
 
 async function checkDownloads(tab, site, downloads) {
-  /** Uses each file, and resolves with those that the host has sent meanwhile. */
-  const load = async (count) => {
-    downloads.length = 0;
+  downloads.length = 0;
+  for (let use = 0; use < 2; use++) {
     for (const name of Object.keys(REWRITTEN)) assert.equal(await get(tab, name), 'rewritten');
-    await until('the checks have arrived', () => downloads.length >= count);
-    return downloads.toSorted();
-  };
-  for (let visit = 0; visit < 2; visit++) assert.deepEqual(await load(1), ['/plain.js']);
+  }
   assert.equal(await get(tab, '/plain.js', { headers: { range: 'bytes=2-' } }), 'written');
-  assert.deepEqual(downloads, ['/plain.js'], 'a later range starts no download');
+  await until('a check has arrived', () => downloads.length > 0);
+  assert.deepEqual(new Set(downloads), new Set(['/plain.js']));
+  // A use may share a slow check with the one before it.
+  assert.ok(downloads.length <= 2, `${downloads.length} downloads for two uses and a range`);
 
   await tab.evaluate(() => {
     const { port1, port2 } = new MessageChannel();
@@ -214,7 +222,8 @@ for (const entry of ['generated', 'tidecache/http', 'tidecache/http/lite']) {
       ...strategies.map((strategy) => ({ match: `${cdn.url}/${strategy}/*`, strategy })),
       { match: `${cdn.url}/timed/*`, strategy: 'NetworkFirst', networkTimeoutSeconds: 3_600 },
     ];
-    const routes = [...media, { match: '/routed/*', strategy: 'CacheFirst' }];
+    const opaque = { maxEntries: 1, bytes: '1MB' };
+    const routes = [...media, { match: '/routed/*', strategy: 'CacheFirst', opaque }];
     const downloads = [];
     const site = await deploy(t, FILES, workerWith(entry, routes), specialPaths(downloads));
     const tab = await firstVisit(t, browser, site.url);
@@ -238,7 +247,7 @@ for (const entry of ['generated', 'tidecache/http', 'tidecache/http/lite']) {
       checkDownloads(tab, site, downloads),
     );
     await t.test("redirect: 'error' and 'manual' get no redirected response", () =>
-      checkRedirects(tab, site),
+      checkRedirects(t, tab, site),
     );
   });
 }
@@ -271,6 +280,10 @@ test('the rows for navigateFallbackAllowlist and onOfflineReady do what they say
     navigator.serviceWorker.ready.then(() => localStorage.ready),
   );
   assert.equal(calls, '!', 'only the first visit calls onOfflineReady');
+  await tab.goto(site.url);
+  const session = await tab.context().newCDPSession(tab);
+  await Promise.all([tab.waitForEvent('load'), session.send('Page.reload', { ignoreCache: true })]);
+  await tab.waitForFunction(() => localStorage.ready === '!!');
 });
 
 test("a custom worker has more entries, ignores a query, and answers a share's POST", async (t) => {

@@ -4,7 +4,6 @@
  */
 
 import { within } from '../../base/waiting.js';
-import { isOfApp } from '../rules/app-rules.js';
 import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
@@ -247,9 +246,7 @@ export class Exchange {
   /** Whether the network could have given a stored response under the request's `redirect`. */
   #fitsRedirectMode(record: StoredRecord): boolean {
     // An opaque response hides whether it was redirected.
-    const mayBeRedirected = record.finalUrl !== undefined || record.isOpaque === true;
-    // The handler of an app follows redirects or not, whatever the incoming request says.
-    if (!mayBeRedirected || isOfApp(record)) {
+    if (record.finalUrl === undefined && record.isOpaque !== true) {
       return true;
     }
     const { mode, redirect } = this.request;

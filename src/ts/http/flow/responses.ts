@@ -41,7 +41,7 @@ function hidesRange({ status, type, headers }: Response): boolean {
 export const followsRedirects = ({ redirect, mode }: Pick<Request, 'redirect' | 'mode'>): boolean =>
   redirect === 'follow' || mode === 'navigate';
 
-/** Whether a response was redirected, and the request asks to be told of that instead. */
+/** Whether a response was redirected, although the request does not follow redirects. */
 export const isUnwantedRedirect = (request: Request, response: Response): boolean =>
   response.redirected && !followsRedirects(request);
 

@@ -75,8 +75,11 @@ export class PrecacheStore {
     this.list = list;
   }
 
-  /** Stores the files that are missing. Rejects if the host lacks one or has other content. */
-  async fill(files = this.list.all()): Promise<PrecacheResult> {
+  /**
+   * Stores the files that are missing. Rejects if the host lacks one or has other content. A repair
+   * may run at each page load, so it does not fetch doubtful files again.
+   */
+  async fill(files = this.list.all(), { isRepair = false } = {}): Promise<PrecacheResult> {
     const missing = await this.missing(files);
     const updated: string[] = [];
     const readOld = missing[0] && (await bucketReader());
@@ -87,7 +90,7 @@ export class PrecacheStore {
           const stored = await this.#read(file);
           if (stored) {
             // An installation that has failed may have left it doubtful.
-            if (isDoubtful(stored) && registration.installing) {
+            if (isDoubtful(stored) && !isRepair) {
               const fetching = this.#fetch(file);
               await this.#settleDoubt(file, stored, fetching).catch(() => undefined);
             }
@@ -115,9 +118,10 @@ export class PrecacheStore {
 
   /** Refills the cache after a miss, one run at a time. Fails if the host has another version. */
   repair(): Promise<unknown> {
-    return (this.#repair ??= Promise.allSettled([this.fill()]).then(
-      () => (this.#repair = undefined),
-    ));
+    this.#repair ??= this.fill(this.list.all(), { isRepair: true })
+      .catch(() => undefined)
+      .finally(() => (this.#repair = undefined));
+    return this.#repair;
   }
 
   /** Resolves with a stored file, or the part that `request` names, if it is there. */
