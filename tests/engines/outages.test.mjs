@@ -39,10 +39,10 @@ for (const [who, library] of [
 /** How each outage of the cache's own PostgreSQL begins and ends. */
 const POSTGRES_OUTAGES = {
   'shut down': { begin: (server) => server.halt('SIGINT'), end: (server) => server.resume() },
-  crashed: { begin: (server) => server.halt('SIGQUIT'), end: (server) => server.resume() },
   ...longer(
     {},
     {
+      crashed: { begin: (server) => server.halt('SIGQUIT'), end: (server) => server.resume() },
       unresponsive: {
         begin: (_server, line) => line.silence('up', 'down'),
         end: (_server, line) => line.mend(),

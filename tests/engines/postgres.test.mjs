@@ -110,7 +110,7 @@ test('a hit is one statement, even with tags, and a miss is three', async (t) =>
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
   // Sweeps and readings of the clock depend on the time, and name no key of a call.
   const count = () =>
-    mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0].text));
+    mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0]));
   const counts = [];
   for (const call of [tagged, plain, plain]) {
     mock.resetCalls();
@@ -200,7 +200,7 @@ test('a locked table fails no load, and no sessions pile up behind it', async (t
   await cache.connect();
   const release = await hold(`LOCK ${table}`);
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
-  const probes = () => mock.calls.filter((call) => /; LOCK/.test(call.arguments[0].text)).length;
+  const probes = () => mock.calls.filter((call) => /; LOCK/.test(call.arguments[0])).length;
   await until('the dropped connections are replaced, and their probes time out', async () => {
     await assert.rejects(cache.set(`k${Math.random()}`, 1), /did not answer/);
     return probes() > longer(4, 16);

@@ -13,8 +13,8 @@ import { CoverageReport } from 'monocart-coverage-reports';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const FOLDERS = ['tests/js', 'tests/engines'];
-/** Tests that need a release, or run the package outside of Node. */
-const LEFT_OUT = /-packed\.|chromium|workerd|node_modules/;
+/** Tests that need a release or PgBouncer, or run the package outside of Node. */
+const LEFT_OUT = /-packed\.|chromium|workerd|pgbouncer|node_modules/;
 
 const only = new RegExp(process.env.ONLY ?? '.');
 const files = FOLDERS.flatMap((folder) =>

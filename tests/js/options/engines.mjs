@@ -225,9 +225,9 @@ function database(send) {
 
 /** Returns a pool whose queries find nothing but the time. */
 function pool(send) {
-  const query = async ({ text }) => {
+  const query = async (text) => {
     send(text);
-    return { rows: text.startsWith('SELECT (date_part') ? [['0']] : [], rowCount: 1 };
+    return { rows: text.startsWith('SELECT (date_part') ? [{ answer: '0' }] : [], rowCount: 1 };
   };
   const client = { query, on() {}, off() {}, release() {} };
   return { idleCount: 0, on() {}, connect: async () => client };

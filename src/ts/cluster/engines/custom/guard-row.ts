@@ -64,9 +64,18 @@ export function guardIdOf(row: Row): Uint8Array | undefined {
   return isGuard(row) ? row!.value.subarray(GUARD_AT, HOLDER_AT) : undefined;
 }
 
-/** Whether a row is the guard with this id. */
-export function hasGuardId(row: Row, id: Uint8Array): boolean {
-  return guardIdOf(row)?.every((byte, at) => byte === id[at]) === true;
+/** Whether a row is the same guard as `first`, even if its lease has changed hands. */
+export function isSameGuard(row: Row, first: DriverRow): boolean {
+  return hasSameBytes(row, first, HOLDER_AT);
+}
+
+/** Whether a row is the same guard as `first`, and its lease has the same holder. */
+export function isSameLease(row: Row, first: DriverRow): boolean {
+  return hasSameBytes(row, first, LEASE_END_AT);
+}
+
+function hasSameBytes(row: Row, { value }: DriverRow, length: number): boolean {
+  return isGuard(row) && row!.value.every((byte, at) => at >= length || byte === value[at]);
 }
 
 /** Returns the name of the client that last took the lease; `undefined` unless it is a guard. */

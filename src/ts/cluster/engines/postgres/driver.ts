@@ -44,20 +44,23 @@ function statementsOf({ quoted: table }: Table) {
   const expired = "expires <= date_part('epoch', now()) * 1000";
   return {
     select: `
-      SELECT array_position($1::bytea[], key)::text, version, (expires - ${NOW})::text,
-        encode(value, 'hex')
+      SELECT concat_ws(' ',
+        array_position($1::bytea[], key), expires - ${NOW}, encode(value, 'hex'), version) AS answer
       FROM ${table} WHERE key = ANY($1::bytea[])`,
     upsert: `${upsert} ${inTime}`,
     insert: `${upsert} WHERE held.expires <= ${NOW} ${inTime}`,
     update: `
       UPDATE ${table} SET version = $2, value = $3, expires = ${NOW} + $4::float8, used = ${NOW}
       WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMITED} ${inTime}`,
-    delete: `DELETE FROM ${table} WHERE key = $1 AND ${LIMITED} RETURNING (expires > ${NOW})::text`,
+    delete: `
+      DELETE FROM ${table} WHERE key = $1 AND ${LIMITED}
+      RETURNING (expires > ${NOW})::text AS answer`,
     truncate: `SET LOCAL lock_timeout = ${TRUNCATE_LOCK_MS}; TRUNCATE ${table}`,
     deleteAll: `SET LOCAL lock_timeout = ${LOCK_MS}; DELETE FROM ${table}`,
     removeExpired: `DELETE FROM ${table} WHERE ${some(expired, 'ORDER BY expires LIMIT $1')}`,
     markUsed: `UPDATE ${table} SET used = ${NOW} WHERE ${some('key = ANY($1::bytea[])', '')}`,
-    findCutoff: `SELECT (SELECT used FROM ${table} ORDER BY used DESC LIMIT 1 OFFSET $1)::text`,
+    findCutoff: `
+      SELECT (SELECT used FROM ${table} ORDER BY used DESC LIMIT 1 OFFSET $1)::text AS answer`,
     removeUsedBefore: `DELETE FROM ${table} WHERE ${some('used < $1', 'ORDER BY used LIMIT $2')}`,
   };
 }
@@ -79,7 +82,8 @@ export class PostgresDriver implements Driver {
   async get(keys: readonly string[], { signal }: DriverCall): Promise<(DriverRow | undefined)[]> {
     const { rows } = await this.#send(signal, this.#sql.select, [this.#bytesOfAll(keys)]);
     const found = keys.map((): DriverRow | undefined => undefined);
-    for (const [position, version, leftMs, hex] of rows) {
+    for (const { answer } of rows) {
+      const [position, leftMs, hex, version] = answer!.split(' ');
       const at = Number(position) - 1;
       const ttl = remainingTtl(Number(leftMs));
       if (ttl > 0) {
@@ -103,7 +107,7 @@ export class PostgresDriver implements Driver {
 
   async delete(key: string, { signal }: DriverCall): Promise<boolean> {
     const { rows } = await this.#send(signal, this.#sql.delete, [this.#bytesOf(key)]);
-    return rows[0]?.[0] === 'true';
+    return rows[0]?.answer === 'true';
   }
 
   clear({ signal }: DriverCall): Promise<void> {
@@ -174,7 +178,7 @@ export class PostgresDriver implements Driver {
         await send(sql.markUsed, this.#bytesOfAll(keys));
       },
       findCutoff: async (count) => {
-        const used = (await send(sql.findCutoff, count - 1)).rows[0]?.[0];
+        const used = (await send(sql.findCutoff, count - 1)).rows[0]?.answer;
         return typeof used === 'string' ? Number(used) : undefined;
       },
       removeUsedBefore: async (cutoff, most) =>

@@ -16,9 +16,12 @@ export interface PostgresPool {
   on(event: 'error', listener: () => void): unknown;
 }
 
-/** The result of a statement. Statements return only text, which no type parser changes. */
+/**
+ * The result of a statement. Statements return text, which no type parser changes, and only one
+ * column, because `pg` spends more time on describing a column than on reading it.
+ */
 export interface Result {
-  readonly rows: readonly (readonly string[])[];
+  readonly rows: readonly { readonly answer: string | null }[];
   readonly rowCount: number | null;
 }
 
@@ -27,7 +30,7 @@ export type Query = (text: string, values?: readonly unknown[]) => Promise<Resul
 
 /** A connection of the pool. */
 interface Client {
-  query(query: { text: string; values: readonly unknown[]; rowMode: 'array' }): Promise<Result>;
+  readonly query: Query;
   /** With `true`, the pool closes the connection. */
   release(isBroken: boolean): void;
   on(event: 'error', listener: () => void): unknown;
@@ -113,21 +116,20 @@ export class Connections {
   async #borrow<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     const connecting = this.#pool.connect() as Promise<Client>;
-    const patience = startPatience(signal);
+    const patience = new Patience(signal);
     let client: Client;
     try {
-      client = await Promise.race([connecting, patience.ended]);
+      client = await patience.waitFor(connecting);
     } catch (error) {
       patience.stop();
       connecting.then(releaseUnused, ignore);
       throw error;
     }
     let isBroken = false;
-    const query: Query = async (text, values = []) => {
+    const query: Query = async (text, values) => {
       signal.throwIfAborted();
       try {
-        const answer = client.query({ text, values, rowMode: 'array' });
-        return await Promise.race([answer, patience.ended]);
+        return await patience.waitFor(client.query(text, values));
       } catch (error) {
         if (!isRolledBack(error)) {
           isBroken = true;
@@ -152,19 +154,29 @@ function releaseUnused(client: Client): void {
   client.release(false);
 }
 
-/** Returns a Promise that rejects a while after the signal has aborted, unless it is stopped. */
-function startPatience(signal: AbortSignal): { ended: Promise<never>; stop(): void } {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  let stopListening: () => void;
-  const ended = new Promise<never>((_, reject) => {
-    stopListening = onAbort(signal, () => {
-      timer = setTimeout(reject, UNRESPONSIVE_MS, reasonOf(signal));
-      unref(timer);
+/** Ends the waits of a call a while after its signal has aborted. */
+class Patience {
+  readonly #stopListening: () => void;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #reject: ((reason: Error) => void) | undefined;
+
+  constructor(signal: AbortSignal) {
+    this.#stopListening = onAbort(signal, () => {
+      this.#timer = setTimeout(() => this.#reject?.(reasonOf(signal)), UNRESPONSIVE_MS);
+      unref(this.#timer);
     });
-  });
-  const stop = (): void => {
-    stopListening();
-    clearTimeout(timer);
-  };
-  return { ended, stop };
+  }
+
+  /** Settles as `work` does, unless the patience ends first. A call has one wait at a time. */
+  waitFor<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#reject = reject;
+      work.then(resolve, reject);
+    });
+  }
+
+  stop(): void {
+    this.#stopListening();
+    clearTimeout(this.#timer);
+  }
 }

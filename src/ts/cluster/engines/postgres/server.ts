@@ -24,6 +24,9 @@ export const LOCK_MS = 1000;
 /** How long a reading of the server's clock is used. Clocks drift, and may be set. */
 const CLOCK_MS = 10_000;
 
+/** The `relpersistence` of an ordinary table. */
+const LOGGED = 'p';
+
 const NO_TABLE = '42P01';
 export const NO_PERMISSION = '42501';
 export const LOCK_TIMEOUT = '55P03';
@@ -95,8 +98,8 @@ export class Server {
   async toServerTime(query: Query, time: number): Promise<number> {
     let clock = this.#clock;
     if (clock === undefined || performance.now() - clock.arrivedAt > CLOCK_MS) {
-      const { rows } = await query(`SELECT ${NOW}::text`);
-      clock = { serverMs: Number(rows[0]![0]), arrivedAt: performance.now() };
+      const { rows } = await query(`SELECT ${NOW}::text AS answer`);
+      clock = { serverMs: Number(rows[0]!.answer), arrivedAt: performance.now() };
       this.#clock = clock;
     }
     return clock.serverMs + (performance.now() - clock.arrivedAt) + (time - Date.now());
@@ -110,21 +113,21 @@ export class Server {
   /** Resolves with whether the table exists. Rejects if it is not ours. */
   async hasTable(query: Query): Promise<boolean> {
     const { rows } = await query(
-      `SELECT coalesce(obj_description(oid, 'pg_class'), ''), relpersistence::text
+      `SELECT concat(relpersistence, ' ', obj_description(oid, 'pg_class')) AS answer
        FROM pg_catalog.pg_class WHERE oid = to_regclass($1)`,
       [this.#table.quoted],
     );
     if (rows[0] === undefined) {
       return false;
     }
-    const [comment, persistence] = rows[0];
+    const found = rows[0].answer!;
     try {
-      checkComment(this.#table, comment!);
+      checkComment(this.#table, found);
     } catch (error) {
       this.#phase = 'unchecked';
       throw error;
     }
-    if (persistence === 'p') {
+    if (found.startsWith(LOGGED)) {
       const { quoted } = this.#table;
       warnOnce(
         `the table ${quoted} is logged, so a failover may bring deleted entries back; ` +

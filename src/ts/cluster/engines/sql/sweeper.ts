@@ -22,7 +22,7 @@ export interface SweptTable {
 
 const BATCH_ROWS = 200;
 /** A sweep follows this many writes, or the first write after this time. */
-const SWEEP_WRITES = 100;
+const SWEEP_WRITES = 200;
 const SWEEP_INTERVAL_MS = 1000;
 /** A sweep starts no further batch after this time. The next write continues it. */
 const SWEEP_MS_MAX = 200;

@@ -8,9 +8,6 @@ import { Sweeper, type SweptTable } from '../sql/sweeper.js';
 import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
 import type { Session, SqliteFile } from './file.js';
 
-/** How long a statement of a sweep waits for a lock. It keeps the process alive meanwhile. */
-const SWEEP_LOCK_MS = 250;
-
 /** Some clients bind an empty array as NULL. */
 const KEY = "coalesce(?, x'')";
 
@@ -125,8 +122,7 @@ export class SqliteDriver implements Driver {
 
   #swept(): SweptTable {
     const sql = this.#sql;
-    const write = <T>(work: (session: Session) => T): Promise<T> =>
-      this.#file.write(AbortSignal.timeout(SWEEP_LOCK_MS), work);
+    const write = <T>(work: (session: Session) => T): Promise<T> => this.#file.sweep(work);
     return {
       removeExpired: (most) => write((session) => session.run(sql.removeExpired, Date.now(), most)),
       markUsed: (keys) =>

@@ -51,6 +51,8 @@ const IN_MEMORY = ':memory:';
 const SLICE_MS = 2;
 /** The longest pause between two tries for a lock. */
 const LOCK_PAUSE_MS_MAX = 10;
+/** How long a statement of a sweep waits for a lock. It keeps the process alive meanwhile. */
+const SWEEP_LOCK_MS = 250;
 
 /** The clients name SQLite's error codes differently, but pass on its messages. */
 const LOCKED = /database (?:table |schema )?is locked|locking protocol/;
@@ -175,15 +177,24 @@ export class SqliteFile {
 
   /** The same after the earlier writes. */
   write<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
-    const writing = this.#lastWrite.then(() => this.read(signal, work));
-    this.#lastWrite = writing.catch(() => undefined);
-    return writing;
+    return this.#enqueue(() => this.read(signal, work));
+  }
+
+  /** The same for a statement of a sweep. Its time begins when the earlier writes have ended. */
+  sweep<T>(work: (session: Session) => T): Promise<T> {
+    return this.#enqueue(() => this.read(AbortSignal.timeout(SWEEP_LOCK_MS), work));
   }
 
   close(): void {
     this.#phase = 'closed';
     this.#session?.close();
     this.#session = undefined;
+  }
+
+  #enqueue<T>(write: () => Promise<T>): Promise<T> {
+    const writing = this.#lastWrite.then(write);
+    this.#lastWrite = writing.catch(() => undefined);
+    return writing;
   }
 
   /** It uses a message, because fake timers in an application's tests would hold up any timer. */
