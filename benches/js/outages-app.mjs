@@ -29,7 +29,7 @@ const products = pgTable(table, {
   version: integer(),
 });
 
-/** With these as `library`, the cache is in the PostgreSQL at `redisPort`, or in the file `file`. */
+/** With these as `library`, the cache is in the PostgreSQL at `redisPort`, or in `file`. */
 const SQL_ENGINES = {
   async postgres() {
     const { default: pg } = await import('pg');

@@ -9,7 +9,7 @@ import { MemoryDriver, MISTAKES } from './lib/memory-driver.mjs';
 const warn = mock.method(console, 'warn', () => {});
 const disconnect = (driver) => (driver.isCut = true);
 
-test('checkDriver warns before its first call, leaves no row, and closes both drivers', async () => {
+test('checkDriver warns first, leaves no row, and closes both drivers', async () => {
   const rows = new Map();
   const drivers = [];
   const open = async () => {

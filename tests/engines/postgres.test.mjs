@@ -109,8 +109,7 @@ test('a hit is one statement, even with tags, and a miss is three', async (t) =>
   await tagged();
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
   // Sweeps and readings of the clock depend on the time, and name no key of a call.
-  const count = () =>
-    mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0]));
+  const count = () => mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0]));
   const counts = [];
   for (const call of [tagged, plain, plain]) {
     mock.resetCalls();
@@ -268,7 +267,7 @@ test('unresponsive connections are replaced', async (t) => {
   assert.equal(await until('a new connection answers', read), 7);
 });
 
-test('a restart keeps the entries and a crash empties the table; neither ends the process', async (t) => {
+test('a restart keeps the entries, a crash loses them, and the process lives on', async (t) => {
   const cache = cacheOn(t, newPlace(t).engine());
   await cache.set('k', 'kept');
   for (const [signal, left] of [

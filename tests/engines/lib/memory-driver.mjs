@@ -1,4 +1,6 @@
-/** A driver over a `Map`, optionally with one mistake that authors of drivers are likely to make. */
+/**
+ * A driver over a `Map`, optionally with one mistake that authors of drivers are likely to make.
+ */
 import { setImmediate as turn } from 'node:timers/promises';
 
 /** The mistakes, and words of the rule that `checkDriver` has to name. */

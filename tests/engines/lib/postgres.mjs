@@ -68,7 +68,9 @@ export function poolAt(port, options) {
   return new (requireApp('pg').Pool)({ ...login, max: 40, idleTimeoutMillis: 0, ...options });
 }
 
-/** A server with an empty database that trusts everybody on loopback, except {@link GUARDED_ROLE}. */
+/**
+ * A server with an empty database that trusts everybody on loopback, except {@link GUARDED_ROLE}.
+ */
 export class Postgres {
   static async start() {
     if (!existsSync(path.join(project, 'node_modules'))) {

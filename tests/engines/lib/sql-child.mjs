@@ -1,4 +1,6 @@
-/** A process that uses a SQL engine. Its argument is JSON: `task`, and `path` or `port` and `table`. */
+/**
+ * A process that uses a SQL engine. Its argument is JSON: `task`, and `path` or `port` and `table`.
+ */
 import { once } from 'node:events';
 import process from 'node:process';
 

@@ -2,7 +2,8 @@
  * The rules that hold for both SQL engines.
  *
  * `newPlace(t)` resolves with an empty table: its `table`, `engine(options)`, `sql(text)`, which
- * resolves with rows, `setVersion(number)`, `fill(rows)`, and the parameters `child` of sql-child.mjs.
+ * resolves with rows, `setVersion(number)`, `fill(rows)`, and the parameters `child` of
+ * sql-child.mjs.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -40,7 +41,9 @@ export function startChild(parameters, command = [process.execPath]) {
   return { child, result, isReady: () => printed.stdout !== '' || child.exitCode !== null };
 }
 
-/** Resolves with the function that makes the driver of an engine, which the package does not export. */
+/**
+ * Resolves with the function that makes the driver of an engine, which the package does not export.
+ */
 export async function driverOf(name) {
   const entryPoints = [fileOf(`../../../src/ts/cluster/engines/${name}/engine.ts`)];
   const { outputFiles } = await build({ entryPoints, bundle: true, format: 'esm', write: false });

@@ -35,7 +35,8 @@ function newPlace(t) {
   };
   const fill = (rows) =>
     sql(`WITH RECURSIVE n(at) AS (SELECT 1 UNION ALL SELECT at + 1 FROM n WHERE at < ${rows})
-      INSERT INTO ${table} SELECT CAST(printf('%09d', at) AS BLOB), 'filled', 1e15, at, x'00' FROM n`);
+      INSERT INTO ${table}
+      SELECT CAST(printf('%09d', at) AS BLOB), 'filled', 1e15, at, x'00' FROM n`);
   const engine = (options) => sqliteEngine({ path: file, ...options });
   return { file, table, engine, sql, setVersion, fill, child: { path: file } };
 }
@@ -95,7 +96,7 @@ test('the folder is created by the first call, and close leaves one file', async
   assert.deepEqual([existsSync(file), existsSync(`${file}-wal`)], [true, false]);
 });
 
-test("open gets the absolute path, and its connection never waits in SQLite's own way", async (t) => {
+test("open gets the absolute path, and its connection has no busy timeout", async (t) => {
   const file = newFile();
   let opened;
   const open = (given) => {

@@ -30,8 +30,8 @@ export interface CheckDriverResult {
 const STEP_MS = 10_000;
 
 /**
- * **Clears the storage**, so never run it on one that is in use. Then checks that a driver keeps the
- * five rules of {@link Driver}. It works in any test runner, and makes about 1,500 calls.
+ * **Clears the storage**, so never run it on one that is in use. Then checks that a driver keeps
+ * the five rules of {@link Driver}. It works in any test runner, and makes about 1,500 calls.
  *
  * It calls `open` twice. The two drivers must use the same storage, and should share no connection.
  * They are closed at the end. No check can make a write wait inside the storage, so also test that
@@ -42,8 +42,8 @@ const STEP_MS = 10_000;
  *   await checkDriver(() => myDriver(TEST_URL), { disconnect: (driver) => driver.close() });
  * });
  * ```
- * @throws {CacheError} `ERR_CACHE_DRIVER`: the message names the rule that the driver breaks. A call
- * that fails, or takes more than 10 seconds, counts too.
+ * @throws {CacheError} `ERR_CACHE_DRIVER`: the message names the rule that the driver breaks. A
+ * call that fails, or takes more than 10 seconds, counts too.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `open` is not a function that returns a driver.
  */
 export async function checkDriver<D extends Driver>(

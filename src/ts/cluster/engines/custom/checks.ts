@@ -1,6 +1,6 @@
 /**
- * The checks of `checkDriver`. Each gets two drivers for the same empty storage, and throws an error
- * that says what it has seen. None depends on how fast the storage or the machine is.
+ * The checks of `checkDriver`. Each gets two drivers for the same empty storage, and throws an
+ * error that says what it has seen. None depends on how fast the storage or the machine is.
  */
 
 import { pause, within } from '../../../base/waiting.js';

@@ -11,9 +11,9 @@ const VALUE_BYTES_MIN = 1024;
 const VALUE_BYTES_MAX = 1024 * 1024;
 
 /**
- * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads and
- * writes rows. The engine adds the rest: tags, stale values, timeouts, the order of a key's calls,
- * and one load for all processes. It does not support the option `near`.
+ * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads
+ * and writes rows. The engine adds the rest: tags, stale values, timeouts, the order of a key's
+ * calls, and one load for all processes. It does not support the option `near`.
  *
  * A call of the cache rejects with `ERR_CACHE_CONNECTION` if the driver throws or does not answer
  * in time, and with `ERR_CACHE_DRIVER` if its answer has the wrong shape.

@@ -1,8 +1,9 @@
 /**
- * The driver for PostgreSQL. A read or a write is one statement, and only the server's clock counts.
+ * The driver for PostgreSQL. A read or a write is one statement, and only the server's clock
+ * counts.
  *
- * A write checks its deadline in `RETURNING`, which runs after every wait for a lock. If it is late,
- * a cast fails there, and the server undoes the write.
+ * A write checks its deadline in `RETURNING`, which runs after every wait for a lock. If it is
+ * late, a cast fails there, and the server undoes the write.
  */
 
 import { buffers } from '../../../base/platform.js';
@@ -29,8 +30,10 @@ const SWEEP_MS = 5000;
 const LIMITED = `(SELECT set_config('lock_timeout', '${LOCK_MS}', true)) IS NOT NULL`;
 
 function statementsOf({ quoted: table }: Table) {
-  const inTime = `
-    RETURNING (CASE WHEN ${NOW} < $5::float8 THEN '0' ELSE 'tidecache: the write is late' END)::int`;
+  const check = `(CASE WHEN ${NOW} < $5::float8 THEN '0' ELSE 'tidecache: the write is late' END)`;
+  // The result has a row if one was written, and no column for `pg` to describe.
+  const inTime = (write: string): string =>
+    `WITH written AS (${write} RETURNING ${check}::int) SELECT FROM written`;
   const upsert = `
     INSERT INTO ${table} AS held (key, version, value, expires, used)
     SELECT $1::bytea, $2::text, $3::bytea, ${NOW} + $4::float8, ${NOW} WHERE ${LIMITED}
@@ -47,11 +50,11 @@ function statementsOf({ quoted: table }: Table) {
       SELECT concat_ws(' ',
         array_position($1::bytea[], key), expires - ${NOW}, encode(value, 'hex'), version) AS answer
       FROM ${table} WHERE key = ANY($1::bytea[])`,
-    upsert: `${upsert} ${inTime}`,
-    insert: `${upsert} WHERE held.expires <= ${NOW} ${inTime}`,
-    update: `
+    upsert: inTime(upsert),
+    insert: inTime(`${upsert} WHERE held.expires <= ${NOW}`),
+    update: inTime(`
       UPDATE ${table} SET version = $2, value = $3, expires = ${NOW} + $4::float8, used = ${NOW}
-      WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMITED} ${inTime}`,
+      WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMITED}`),
     delete: `
       DELETE FROM ${table} WHERE key = $1 AND ${LIMITED}
       RETURNING (expires > ${NOW})::text AS answer`,

@@ -12,9 +12,9 @@ import type { PostgresPool } from './pool.js';
 /** Options of `postgresEngine`. */
 export interface PostgresOptions extends TableOptions {
   /**
-   * A `Pool` of the package `pg`, connected to the primary server. The engine uses up to four of its
-   * connections at a time, and never ends it. Give the cache its own pool: in a shared one, slow
-   * queries can take all connections, so that even hits time out.
+   * A `Pool` of the package `pg`, connected to the primary server. The engine uses up to four of
+   * its connections at a time, and never ends it. Give the cache its own pool: in a shared one,
+   * slow queries can take all connections, so that even hits time out.
    */
   readonly pool: PostgresPool;
 }
@@ -22,9 +22,9 @@ export interface PostgresOptions extends TableOptions {
 const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
 
 /**
- * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that use
- * the table share its entries, tags and loads. A hit is one query. The engine works behind PgBouncer
- * in transaction mode, and does not support the option `near`.
+ * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that
+ * use the table share its entries, tags and loads. A hit is one query. The engine works behind
+ * PgBouncer in transaction mode, and does not support the option `near`.
  *
  * The first call creates the table. It is unlogged, so a crash or a failover of the server empties
  * it, and never brings a deleted entry back.

@@ -41,7 +41,7 @@ const CONNECTIONS_MAX = 4;
 /** A connection is dropped if it has not answered this long after its call was given up. */
 const UNRESPONSIVE_MS = 1500;
 
-/** The classes of SQLSTATE after which the connection, or the outcome of a statement, is in doubt. */
+/** The classes of SQLSTATE after which the connection or a statement's outcome is in doubt. */
 const NOT_ROLLED_BACK = /^(?:08|57P|58|XX|40003)/;
 
 const guardedPools = /* @__PURE__ */ new WeakSet<PostgresPool>();

@@ -3,7 +3,8 @@
  * conflict, and says what an error means.
  *
  * Nothing is kept in a session, so PgBouncer may give each statement another one. Statements are
- * not prepared by name either: a plan from when the table was small would scan it once it has grown.
+ * not prepared by name either: a plan from when the table was small would scan it once it has
+ * grown.
  *
  * The server does not notice that a client has left while its statement waits for a lock. So
  * statements limit their wait for a row. They cannot limit that for the table; therefore, after a

@@ -5,8 +5,8 @@
  * process end and its database sleep.
  *
  * Rows are evicted in the order of their column `used`. A hit writes nothing: the sweeper remembers
- * its key, and updates the column before it evicts. That keeps the markers of tags in use, which are
- * written once and read with each of their entries.
+ * its key, and updates the column before it evicts. That keeps the markers of tags in use, which
+ * are written once and read with each of their entries.
  */
 
 import { outsideRequest } from '../../../base/platform.js';

@@ -14,9 +14,9 @@ export interface TableOptions {
    */
   readonly table?: string | undefined;
   /**
-   * An approximate limit on the rows of the table. Each entry, tag and namespace has one. Beyond it,
-   * the rows that were used least recently are removed. Each process checks the limit after it has
-   * written a twentieth of it.
+   * An approximate limit on the rows of the table. Each entry, tag and namespace has one. Beyond
+   * it, the rows that were used least recently are removed. Each process checks the limit after it
+   * has written a twentieth of it.
    * @defaultValue no limit
    */
   readonly maxSize?: number | undefined;

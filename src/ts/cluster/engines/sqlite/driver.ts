@@ -13,7 +13,7 @@ const KEY = "coalesce(?, x'')";
 
 const encoder = /* @__PURE__ */ new TextEncoder();
 
-/** Returns the statements for a table. `used` is a counter, since many writes share a millisecond. */
+/** Returns the statements for a table. `used` is a counter, since writes share milliseconds. */
 function statementsOf({ quoted: table }: Table) {
   const next = `(SELECT coalesce(max(used), 0) + 1 FROM ${table})`;
   const upsert = `

@@ -12,9 +12,9 @@ import { SqliteDriver } from './driver.js';
 /** Options of `sqliteEngine`. */
 export interface SqliteOptions extends TableOptions {
   /**
-   * The database file, which must be on a local disk. The file and its folder are created if they do
-   * not exist. Use a separate file for the cache: the engine switches it to WAL mode, and each write
-   * briefly locks all of it.
+   * The database file, which must be on a local disk. The file and its folder are created if they
+   * do not exist. Use a separate file for the cache: the engine switches it to WAL mode, and each
+   * write briefly locks all of it.
    */
   readonly path: string;
   /**
@@ -87,8 +87,8 @@ function builtinOpen(): (path: string) => SqliteDatabase {
   if (sqlite === undefined) {
     throw new CacheError(
       'ERR_CACHE_UNSUPPORTED',
-      'this runtime has no node:sqlite; use Node 22.13 or later, or pass the option open, such as ' +
-        'open: (path) => new Database(path) with better-sqlite3 or bun:sqlite',
+      'this runtime has no node:sqlite; use Node 22.13 or later, or pass the option open, ' +
+        'such as open: (path) => new Database(path) with better-sqlite3 or bun:sqlite',
     );
   }
   return (path) => new sqlite.DatabaseSync(path);
