@@ -119,6 +119,8 @@ async function slowHandler(site) {
     assert.ok(next.isCached, 'the response of a slow handler was not stored');
     await site.write(route);
   }
+  // Without a hit, another process learns only from its messages that the load has ended.
+  await elapse(MESSAGES_MS);
   await hitsFollow(site, route);
 }
 
