@@ -12,7 +12,8 @@ const STEPS = longer(25, 150);
 const { current, released } = await bundlePages();
 
 for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
-  describe('tabs see no removed value, and lose no flushed one', { concurrency: 4 }, () => {
+  const concurrency = name === 'Chromium' ? 4 : 1;
+  describe('tabs see no removed value, and lose no flushed one', { concurrency }, () => {
     /** Started by the first test that runs, so that a pattern of names can select a browser. */
     let started;
     const browser = () => (started ??= BROWSERS[name]());
