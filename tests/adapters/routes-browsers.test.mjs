@@ -59,22 +59,27 @@ function testVaryBy(start) {
   });
 
   test('varyBy: a target whose query parsers read differently bypasses the cache', async (t) => {
-    const varyBy = () => 'page=2';
     const cache = new TTLCache();
-    const get = await counting(start, t, [{ cache, ttl: '1m', varyBy }]);
-    const ambiguous = urls(
-      '/a?utm_a=#&page=2',
-      '/a#?page=2',
+    const appWith = (options) =>
+      start(t, [{ cache, ttl: '1m', ...options }], () => ({ body: 'a' }));
+    const varied = await appWith({ varyBy: () => 'page=2' });
+    const hitsOf = async (server, targets) => {
+      const hits = [];
+      for (const target of targets) if ((await ask(server, target)).isHit) hits.push(target);
+      return hits;
+    };
+    const withoutHash = [
       `/a?${'utm_a=1&'.repeat(1000)}page=2`,
       `/a?${'&'.repeat(1000)}page=2`,
       '/a?utm_a=?page=1&page=2',
       '/a;page=2?utm_a=1',
-    );
-    assert.deepEqual([await get(...ambiguous), await keysOf(cache)], ['1 2 3 4 5 6', []]);
-    const plain = urls('/a?page=2', '/a?utm_a=%23%3F;&page=2', `/a?${'&'.repeat(999)}page=2`);
-    assert.equal(await get(...plain, ...ambiguous), '7 7 7 8 9 10 11 12 13');
-    const whole = await counting(start, t, [{ cache, ttl: '1m' }]);
-    assert.equal(await whole(...ambiguous, ...ambiguous), '1 2 3 4 5 6 1 2 3 4 5 6');
+    ];
+    // srvx answers these two with 400.
+    const ambiguous = ['/a?utm_a=#&page=2', '/a#?page=2', ...withoutHash];
+    assert.deepEqual([await hitsOf(varied, ambiguous), await keysOf(cache)], [[], []]);
+    const plain = ['/a?utm_a=%23%3F;&page=2', `/a?${'&'.repeat(999)}page=2`];
+    assert.deepEqual(await hitsOf(varied, ['/a?page=2', ...plain, ...ambiguous]), plain);
+    assert.deepEqual(await hitsOf(await appWith(), [...withoutHash, ...withoutHash]), withoutHash);
   });
 
   test('varyBy: has keys that no other middleware reads, without the string', async (t) => {
