@@ -5,7 +5,7 @@
 //! unresponsive server, and retries writes whose answers are missing.
 //!
 //! A sentinel that has missed a failover names the old master, which is a replica by then. So every
-//! new connection to a master asks for its `ROLE`, and a lookup skips sentinels that name a replica.
+//! new connection to a master asks for its `ROLE`, and a lookup skips such a sentinel.
 
 use std::collections::HashMap;
 use std::sync::Arc;
