@@ -2,7 +2,7 @@
 
 import { MonotonicClock } from './clock.js';
 import { copyOf } from './clone.js';
-import { describe, wrongNumber, wrongType } from './errors.js';
+import { describe, kindOf, wrongNumber, wrongType } from './errors.js';
 import type { Attachable, Extension } from './extension.js';
 import { milliseconds, readWindow } from './inputs.js';
 import type { Storage } from './storage.js';
@@ -181,7 +181,8 @@ export function checkFunction(given: unknown, name: string): void {
 /** Throws a `TypeError` unless `given` is a function. */
 export function needFunction(given: unknown, name: string): void {
   if (typeof given !== 'function') {
-    throw wrongType(`${name} is ${describe(given)}; pass a function`);
+    // What is passed in place of a loader is often the value itself.
+    throw wrongType(`${name} is ${kindOf(given)}; pass a function`);
   }
 }
 

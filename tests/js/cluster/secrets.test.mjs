@@ -106,3 +106,31 @@ test('a value in the wrong place is described by its type', async () => {
   await logOf(() => new TTLCache({ storage: bytes() }).set('a', Symbol(SECRET)));
   await logOf(() => new LRUCache({ maxSize: 9, sizeCalculation: (it) => it }).set('a', SECRET));
 });
+
+test('increment, and a method that gets a value for a function, show only its type', async () => {
+  const cache = new TTLCache();
+  await cache.set('a', SECRET);
+  assert.match(await logOf(() => cache.increment('a')), /the value of "a" is a string/);
+  assert.match(await logOf(() => cache.getOrSet('b', SECRET)), /the loader is a string/);
+  assert.match(await logOf(() => cache.update('a', SECRET)), /the updater is a string/);
+});
+
+test("decode does not repeat what JSON.parse has quoted in an application's codec", () => {
+  const codec = { decode: (text) => JSON.parse(new TextDecoder().decode(text)) };
+  const encoded = { bytes: new TextEncoder().encode(SECRET), flags: 0 };
+  assert.throws(
+    () => decode('k', encoded, codec),
+    ({ stack, cause }) => !stack.includes(SECRET) && cause instanceof SyntaxError,
+  );
+});
+
+test('decode names a global that the runtime lacks, instead of blaming the value', async (t) => {
+  const { Temporal } = globalThis;
+  if (Temporal !== undefined) {
+    delete globalThis.Temporal;
+    t.after(() => (globalThis.Temporal = Temporal));
+  }
+  const text = `[["Temporal.PlainDate","${SECRET}"]]`;
+  const encoded = { bytes: new TextEncoder().encode(text), flags: 2 };
+  assert.match(await logOf(() => decode('k', encoded, undefined)), /Temporal is not defined/);
+});

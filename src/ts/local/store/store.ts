@@ -13,7 +13,13 @@
 
 import { checkAvailability } from '../../base/availability.js';
 import { READINGS, coarse, platformDateNow } from '../../base/clock.js';
-import { CacheSerializationError, describe, wrongKey, wrongType } from '../../base/errors.js';
+import {
+  CacheSerializationError,
+  describe,
+  kindOf,
+  wrongKey,
+  wrongType,
+} from '../../base/errors.js';
 import { checkPair } from '../../base/inputs.js';
 import { checkNames, readFlag, type Config } from '../../base/options.js';
 import type { PairStore } from '../../base/storage.js';
@@ -312,9 +318,7 @@ export class Store<V> implements SyncCache<V> {
     const slot = table.findFresh(key);
     const old = slot === undefined ? 0 : table.stored(slot);
     if (typeof old !== 'number') {
-      throw wrongType(
-        `the value of ${describe(key)} is ${describe(old)}; increment needs a number`,
-      );
+      throw wrongType(`the value of ${describe(key)} is ${kindOf(old)}; increment needs a number`);
     }
     const value = (old + by) as V;
     const prepared = this.prepare(key, value, lifetime);
