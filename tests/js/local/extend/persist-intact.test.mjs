@@ -140,6 +140,18 @@ virtualTest('loadTimeout restarts with each piece of a file', async (t) => {
   assert.deepEqual([cache.size, cache.errors], [4_000, []]);
 });
 
+virtualTest('loadTimeout restarts with the answers that come before the first piece', async (t) => {
+  const name = await fileOf(100);
+  for (const method of ['readlink', 'readdir', 'stat', 'readFile']) {
+    const real = promises[method];
+    t.mock.method(promises, method, (...args) => elapse(6_000).then(() => real(...args)));
+  }
+  const cache = open(file(name));
+  await cache.start();
+  t.mock.restoreAll();
+  assert.deepEqual([cache.size, cache.errors], [100, []]);
+});
+
 virtualTest('loadTimeout ends the wait for a file whose pieces stop', async (t) => {
   const name = await fileOf(4_000);
   const waits = [9_000, 9_000, 15_000];

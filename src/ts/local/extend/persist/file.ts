@@ -137,9 +137,11 @@ export class FileStore implements Target {
     onProgress: () => void,
   ): Promise<void> {
     await this.#locate();
+    onProgress();
     await this.#removeDrafts(Date.now() - DRAFT_AGE_MS).catch(() => undefined);
     onProgress();
     const { identity, journalBytes = 0 } = await this.#look();
+    onProgress();
     this.#seen = { identity, journalBytesMax: journalBytes };
     // Reads the journal first: if another process compacts meanwhile, the snapshot includes it.
     const journal = await this.#readFile(this.#journal, onProgress);
@@ -345,14 +347,14 @@ export class FileStore implements Target {
     );
   }
 
-  async #readFile(path: string, onPiece: () => void): Promise<Uint8Array | undefined> {
+  async #readFile(path: string, onProgress: () => void): Promise<Uint8Array | undefined> {
     try {
-      const stats = await this.#files.stat(path);
+      const stats = await this.#files.stat(path).finally(onProgress);
       if (stats.isFile() && stats.size <= PIECE_BYTES) {
-        return await this.#files.readFile(path).finally(onPiece);
+        return await this.#files.readFile(path).finally(onProgress);
       }
-      const handle = await this.#files.open(path, 'r');
-      return await readPieces(handle, stats.size, onPiece).finally(() => handle.close());
+      const handle = await this.#files.open(path, 'r').finally(onProgress);
+      return await readPieces(handle, stats.size, onProgress).finally(() => handle.close());
     } catch (error) {
       if (codeOf(error) === 'ENOENT') {
         return undefined;
