@@ -272,6 +272,15 @@ test("tRPC: a user's successful queries are cached, and nothing else", async (t)
   await assert.rejects(as(undefined).read('x'), { code: 'UNAUTHORIZED' });
 });
 
+test('tRPC: a query that streams fails, instead of being empty for its second caller', async (t) => {
+  const { trpc, cached } = await start(t);
+  const stream = trpc.procedure.use(cached).query(async function* () {
+    yield 'chunk';
+  });
+  const caller = trpc.router({ stream }).createCaller({ userId: 'ada' });
+  await assert.rejects(caller.stream(), /a stream cannot be cached/);
+});
+
 test('tRPC: without shouldCache a failure is served again', async (t) => {
   const as = flakyApi(await start(t, [', { shouldCache: (result) => result.ok }', '']));
   await assert.rejects(as('ada').read('x'), /down/);
