@@ -96,7 +96,7 @@ test('the folder is created by the first call, and close leaves one file', async
   assert.deepEqual([existsSync(file), existsSync(`${file}-wal`)], [true, false]);
 });
 
-test("open gets the absolute path, and its connection has no busy timeout", async (t) => {
+test('open gets the absolute path, and its connection has no busy timeout', async (t) => {
   const file = newFile();
   let opened;
   const open = (given) => {

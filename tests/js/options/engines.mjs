@@ -203,6 +203,11 @@ const ENGINE = {
   checkDriver: {
     disconnect: 'it adds a check: tests/engines/check-driver.test.mjs',
   },
+  'CheckDriverOptions.disconnect': {
+    name: 'it is what the program gives',
+    maxValueBytes: 'it is what the program gives',
+    close: 'it is what the program gives',
+  },
 };
 
 /** Resolves with the statements of a write. `engineOf` gets a function that takes them. */
