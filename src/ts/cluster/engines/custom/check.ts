@@ -31,7 +31,7 @@ const STEP_MS = 10_000;
 
 /**
  * **Clears the storage**, so never run it on one that is in use. Then checks that a driver keeps
- * the five rules of {@link Driver}. It works in any test runner, and makes about 1,500 calls.
+ * the five rules of {@link Driver}. It works in any test runner, and makes about 850 calls.
  *
  * It calls `open` twice. The two drivers must use the same storage, and should share no connection.
  * They are closed at the end. No check can make a write wait inside the storage, so also test that
