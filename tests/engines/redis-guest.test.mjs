@@ -1,7 +1,10 @@
 /** The cache on a client that the application wraps, spies on, connects and closes by itself. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { after, describe, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 
 import { Redis } from 'ioredis';
 import { createCluster, createSentinel } from 'redis';
@@ -9,7 +12,7 @@ import { createCluster, createSentinel } from 'redis';
 import { Line } from '../../benches/js/links-line.mjs';
 import { redisEngine } from '../../pkg/redis.js';
 import { ENDLESS_TIMEOUT_MS, letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { newCache } from './lib/caches.mjs';
+import { newCache, newRedisNode } from './lib/caches.mjs';
 import { LIBRARIES } from './lib/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
@@ -51,6 +54,14 @@ function open(t, client, options) {
     if (isOpen(client)) await (client.destroy ?? client.disconnect).call(client);
   });
   return { cache, logged };
+}
+
+/** Makes a test hang if it waits for pending deletes that cannot arrive. */
+function makeDeliveryEndless(t) {
+  const set = setTimeout;
+  t.mock.method(globalThis, 'setTimeout', (act, ms, ...rest) =>
+    set(act, ms === DELIVERY_MS ? ENDLESS_TIMEOUT_MS : ms, ...rest),
+  );
 }
 
 async function lineTo(t, port) {
@@ -238,6 +249,19 @@ const PROXIES = {
       {},
       { get: (_, name) => real[name], set: (_, name, value) => Reflect.set(real, name, value) },
     ),
+  'forwards reads, writes and the prototype': (real) =>
+    new Proxy(
+      {},
+      {
+        get: (_, name) => real[name],
+        set: (_, name, value) => Reflect.set(real, name, value),
+        getPrototypeOf: () => Object.getPrototypeOf(real),
+      },
+    ),
+  'returns a Promise from off': (real) =>
+    new Proxy(real, {
+      get: (_, name) => (name === 'off' ? async (...args) => real.off(...args) : real[name]),
+    }),
   'adds methods': (real) =>
     new Proxy(real, { get: (_, name) => real[name] ?? { close: () => real.quit() }[name] }),
 };
@@ -282,10 +306,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
   });
 
   test(`${name}: close and waitUntil do not wait for a closed client`, async (t) => {
-    const set = setTimeout;
-    t.mock.method(globalThis, 'setTimeout', (act, ms, ...rest) =>
-      set(act, ms === DELIVERY_MS ? ENDLESS_TIMEOUT_MS : ms, ...rest),
-    );
+    makeDeliveryEndless(t);
     const line = await lineTo(t, redis.port);
     const client = create(line.port, () => 20);
     const background = [];
@@ -300,6 +321,36 @@ for (const [name, create] of Object.entries(CLIENTS)) {
     await background.pop();
     await cache.close();
     assert.match(logged.at(-1), /2 pending deletes are lost/);
+  });
+
+  test(`${name}: close and waitUntil wait only while a quorum of nodes is open`, async (t) => {
+    makeDeliveryEndless(t);
+    const line = await lineTo(t, redis.port);
+    const clients = [0, 1, 2].map(() => create(line.port, () => 20));
+    t.after(() => clients[2].disconnect());
+    const background = [];
+    const logged = [];
+    const cache = newCache({
+      nodes: clients.map((client, at) =>
+        newRedisNode({ client, id: `n${at}`, prefix: `${name}:${at}:` }),
+      ),
+      whenUnavailable: 'load',
+      waitUntil: (work) => background.push(work),
+      logger: { error: (error) => logged.push(error.message) },
+    });
+    await cache.set('k', 1);
+    await clients[0].disconnect();
+    line.reset();
+    await cache.delete('k', { timeout: 50 });
+    line.mend();
+    await background.pop();
+    assert.equal(cache.getStats().debts, 0);
+
+    await clients[1].disconnect();
+    await cache.delete('k', { timeout: 50 });
+    await background.pop();
+    await cache.close();
+    assert.match(logged.at(-1), /pending delete.* lost/);
   });
 
   test(`${name}: close ends under fake timers that nobody advances`, async (t) => {
@@ -333,3 +384,13 @@ test('a spy on the class of ioredis shows on the client, also if it is set later
   client.disconnect();
   assert.equal(client.disconnect.mock.callCount(), 1);
 });
+
+for (const timers of ['sinon', 'node:test']) {
+  test(`close ends under fake timers of ${timers} from before the import`, async (t) => {
+    const line = await lineTo(t, redis.port);
+    line.reset();
+    const program = fileURLToPath(new URL('lib/early-fake-timers.mjs', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, [program, timers, line.port]);
+    assert.match(stdout, /pending delete.* lost.*\nclosed\n$/);
+  });
+}

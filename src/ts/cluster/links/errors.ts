@@ -221,17 +221,25 @@ export function connectionError(message: string, cause?: unknown): CacheConnecti
   return new CacheConnectionError('ERR_CACHE_CONNECTION', message + reason, { cause });
 }
 
-/** All entries of the package share it. */
-const FINAL = /* @__PURE__ */ Symbol.for('tidecache.final');
+/**
+ * True on an error that no retry can end, and on a transport whose client the application has
+ * closed. All entries of the package share it.
+ */
+export const FINAL = /* @__PURE__ */ Symbol.for('tidecache.final');
 
 /** Returns a connection error that no retry can end: the application has closed its client. */
 export function finalError(message: string): CacheConnectionError {
-  return Object.defineProperty(connectionError(message), FINAL, { value: true });
+  return markFinal(connectionError(message));
 }
 
-/** Whether an error is from {@link finalError}. */
-export function isFinal(error: unknown): boolean {
-  return FINAL in Object(error);
+/** Marks an error as one that no retry can end, and returns it. */
+export function markFinal<E extends Error>(error: E): E {
+  return Object.defineProperty(error, FINAL, { value: true });
+}
+
+/** Whether an error or a transport is {@link FINAL}. */
+export function isFinal(subject: unknown): boolean {
+  return Reflect.get(Object(subject) as object, FINAL) === true;
 }
 
 /** Returns the error for use after `close`. */

@@ -1,17 +1,52 @@
-/** Waits that also end in a test whose fake timers were installed after the import. */
+/** Waits that also end in a test with fake timers. */
 
 import { setTimer } from '../../base/clock.js';
+import { nodeBuiltin } from '../../base/platform.js';
 
-const realSetTimeout = globalThis.setTimeout;
+/** `undefined` if the fake timers were installed before the import. */
+const realSetTimeout = /* @__PURE__ */ unlessFake();
 
 /** How many pauses make a second. Each lets the event loop turn, however long it was blocked. */
 const STEPS = 10;
 const STEP_MS = 100;
 
+/** The fakes of Sinon, Jest and Vitest have a `clock`; that of `node:test` is a bound method. */
+function unlessFake(): typeof setTimeout | undefined {
+  const { clock, name } = Object(globalThis.setTimeout) as { clock?: object; name?: string };
+  const isFake = clock !== undefined || name === 'bound #createTimer';
+  return isFake ? undefined : globalThis.setTimeout;
+}
+
 /** Resolves after `ms` milliseconds of real time. */
 export function realPause(ms: number): Promise<void> {
+  const set = realSetTimeout ?? unlessFake() ?? setAtomicsTimeout;
   return new Promise((resolve) => {
-    realSetTimeout(resolve, ms);
+    set(resolve, ms);
+  });
+}
+
+/** The part of `Atomics` that is newer than ES2022. */
+interface AsyncAtomics {
+  waitAsync?(cells: Int32Array, index: number, value: number, ms: number): { value: unknown };
+}
+
+/** A timer that no test runner replaces, not even those that replace the module `node:timers`. */
+function setAtomicsTimeout(callback: () => void, ms: number): void {
+  const threads = nodeBuiltin('worker_threads') as
+    { MessageChannel: typeof MessageChannel } | undefined;
+  const atomics = Atomics as AsyncAtomics;
+  if (threads === undefined || atomics.waitAsync === undefined) {
+    setTimeout(callback, ms);
+    return;
+  }
+  // The wait does not keep the process alive, but a port with a listener does.
+  const { port1 } = new threads.MessageChannel();
+  port1.onmessage = () => undefined;
+  // With a timeout of 0 the event loop would not turn.
+  const wait = atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Math.max(ms, 1));
+  void Promise.resolve(wait.value).then(() => {
+    port1.close();
+    callback();
   });
 }
 

@@ -11,6 +11,7 @@ import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import type { Duration } from '../../../base/types.js';
 import { abortable } from '../../../base/waiting.js';
+import { FINAL } from '../../links/errors.js';
 import type { NodeOptions, Transport } from '../../links/types.js';
 import { joinBytes } from '../../links/wire.js';
 import { readNodeLimits } from '../../node/options.js';
@@ -134,6 +135,7 @@ class RedisTransport implements Transport {
 
   constructor(client: Emitter, link: RedisLink, prefix: string, settings: readonly string[]) {
     supportUsing(this);
+    Object.defineProperty(this, FINAL, { get: () => link.closedError() !== undefined });
     this.#link = link;
     this.#login = loginOf(client);
     this.#prefix = prefix;
