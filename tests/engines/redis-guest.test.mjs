@@ -188,6 +188,24 @@ describe('in an outage the cache connects a client once', { concurrency: true },
   }
 });
 
+test('a probe of ioredis leaves no connection to a silent sentinel', async (t) => {
+  const { line, client } = await KINDS['Sentinel of ioredis'](t);
+  const { cache } = open(t, client);
+  line.reset();
+  await cache.get('k');
+  line.mend();
+  line.silence('down');
+  const { mock } = t.mock.method(Redis.prototype, 'connect');
+  const connections = () => mock.calls.map((call) => call.this);
+  await until('a probe asks the sentinel', async () => {
+    await cache.get('k', undefined, { timeout: 50 });
+    return connections().some(({ options }) => options.port === line.port);
+  });
+  await cache.close();
+  const asking = connections().filter(({ options }) => options.port === line.port);
+  await until('its connection has ended', () => !asking.some(isOpen));
+});
+
 test("the application's first connect gets the cache's attempt; its second rejects", async (t) => {
   const clients = [nodeRedis(redis.port), ioredis(redis.port, null, { lazyConnect: true })];
   for (const client of clients) {
