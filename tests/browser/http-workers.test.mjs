@@ -68,16 +68,16 @@ const get = (tab, url, init) =>
   );
 
 /** Resolves with the duration of a sound after a seek to its last second, or with the error. */
-const play = (tab, src) =>
+const play = (tab, src, crossOrigin = 'anonymous') =>
   tab.evaluate(
-    (src) =>
+    ([src, crossOrigin]) =>
       new Promise((resolve) => {
-        const audio = Object.assign(new Audio(), { crossOrigin: 'anonymous', src });
+        const audio = Object.assign(new Audio(), { crossOrigin, src });
         audio.onloadedmetadata = () => (audio.currentTime = audio.duration - 1);
         audio.onseeked = () => resolve(audio.duration);
         audio.onerror = () => resolve(audio.error.message);
       }),
-    src,
+    [src, crossOrigin],
   );
 
 /** Returns ten seconds of silence as a WAV file: one channel, 8,000 samples of a byte a second. */
@@ -90,18 +90,18 @@ function silence() {
   return file;
 }
 
-/** Starts a CDN that allows CORS and exposes no header. It sends a range in parts of 50 kB. */
-function startCdn(t) {
+/** Starts a CDN that allows CORS and exposes no header. It sends a range in parts. */
+function startCdn(t, { partBytes = 50_000, control = 'max-age=600' } = {}) {
   const file = silence();
   return startOrigin(t, (request, response) => {
     const headers = {
       'access-control-allow-origin': '*',
-      'cache-control': 'max-age=600',
+      'cache-control': control,
       'content-type': 'audio/wav',
     };
     if (request.headers.range === undefined) return reply(response, headers, file);
     const start = Number(/\d+/.exec(request.headers.range)[0]);
-    const part = file.subarray(start, start + 50_000);
+    const part = file.subarray(start, start + partBytes);
     headers['content-range'] = `bytes ${start}-${start + part.length - 1}/${file.length}`;
     reply(response, { ...headers, 'content-length': part.length }, part, 206);
   });
@@ -251,6 +251,32 @@ for (const entry of ['generated', 'tidecache/http', 'tidecache/http/lite']) {
     );
   });
 }
+
+test('audio without CORS plays through a route with the option opaque', async (t) => {
+  // Without the browser's HTTP cache, only the worker can answer offline.
+  const inParts = await startCdn(t, { control: 'no-store' });
+  const atOnce = await startCdn(t, { control: 'no-store', partBytes: Infinity });
+  const opaque = { maxEntries: 2, bytes: '1MB' };
+  const routeOf = ({ url }) => ({ match: `${url}/*`, strategy: 'CacheFirst', opaque });
+  const site = await deploy(t, {}, { routes: [inParts, atOnce].map(routeOf) });
+  const tab = await firstVisit(t, browser, site.url);
+  const isStored = async (count) => {
+    const names = (await caches.keys()).filter((name) => !name.includes('precache'));
+    const keys = await Promise.all(names.map(async (name) => (await caches.open(name)).keys()));
+    return keys.flat().length >= count;
+  };
+  for (const [at, cdn] of [inParts, atOnce].entries()) {
+    assert.equal(await play(tab, `${cdn.url}/a`, null), 10);
+    await until('its first range is stored', () => tab.evaluate(isStored, at + 1));
+  }
+  await tab.reload();
+  assert.equal(await play(tab, `${inParts.url}/a`, null), 10, 'the first part is not the second');
+  await atOnce.stop();
+  const playsOffline = async () => (await play(tab, `${atOnce.url}/a`, null)) === 10;
+  await until('a file that came at once plays offline', playsOffline);
+  const init = { mode: 'no-cors' };
+  assert.equal(await get(tab, `${atOnce.url}/a`, init), 'failed', 'a range is not the whole file');
+});
 
 const migration = await readFile(inRoot('docs/from-workbox.md'), 'utf8');
 

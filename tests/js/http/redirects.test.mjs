@@ -120,3 +120,35 @@ test("NetworkFirst takes a redirect for a failure with 'error', not 'manual'", a
   assert.equal(await ask(new NetworkFirst(), 'error'), '200 /account');
   assert.equal(await ask(new NetworkFirst(), 'manual'), '302 moved');
 });
+
+for (const status of [301, 302, 303, 307, 308]) {
+  test(`a ${status} that was stored for 'manual' answers no other mode`, async (t) => {
+    const origin = await startOrigin(t, (_, response, { pathname }) => {
+      const isOld = pathname === '/old';
+      reply(response, { ...FOR_EVER, location: '/new' }, pathname, isOld ? status : 200);
+    });
+    const cache = createCache({ storage: 'memory' });
+    const ask = async (redirect) => {
+      const response = await cache.fetch(fetch)(`${origin.url}/old`, { redirect });
+      const body = await response.text();
+      await cache.settled();
+      return `${response.status} ${body}`;
+    };
+    assert.equal(await ask('manual'), `${status} /old`);
+    assert.equal(await ask('manual'), `${status} /old`);
+    assert.equal(origin.asked.length, 1);
+    await assert.rejects(ask('error'), TypeError);
+    assert.equal(await ask('follow'), '200 /new');
+  });
+}
+
+test('the redirect of a function that never follows one is a hit in each mode', async () => {
+  const headers = { ...FOR_EVER, location: '/new' };
+  const cache = createCache({ storage: 'memory' });
+  const get = cache.fetch(async () => new Response(null, { status: 301, headers }));
+  for (const redirect of ['follow', 'follow', 'manual', 'error']) {
+    assert.equal((await get('http://origin.test/old', { redirect })).status, 301);
+    await cache.settled();
+  }
+  assert.equal(cache.stats().hits, 3);
+});

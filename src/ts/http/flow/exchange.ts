@@ -9,7 +9,7 @@ import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
-import { keyOf, nextOrder, type StoredRecord } from '../storage/record.js';
+import { keyOf, nextOrder, UNFOLLOWED, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
@@ -23,6 +23,7 @@ import {
   followsRedirects,
   isConstructibleStatus,
   isRead,
+  isRedirect,
   reusable,
   withoutRedirectFlag,
 } from './responses.js';
@@ -131,6 +132,11 @@ export class Exchange {
   /** The key under which equal requests wait for each other. */
   get flight(): string {
     return flightOf(this);
+  }
+
+  /** The redirect mode with which the network is asked. */
+  get redirect(): RequestRedirect {
+    return this.config.fetchOptions?.redirect ?? this.request.redirect;
   }
 
   /** Runs a strategy. Resolves with its response; the rest continues in the background. */
@@ -245,18 +251,24 @@ export class Exchange {
 
   /** Whether the network could have given a stored response under the request's `redirect`. */
   #fitsRedirectMode(record: StoredRecord): boolean {
+    if (isRedirect(record.status)) {
+      // A network such as the handler of an app returns its redirects in each mode.
+      return this.redirect === 'manual' || record[UNFOLLOWED] === true;
+    }
     // An opaque response hides whether it was redirected.
     if (record.finalUrl === undefined && record.isOpaque !== true) {
       return true;
     }
-    const { mode, redirect } = this.request;
-    return followsRedirects({ mode, redirect: this.config.fetchOptions?.redirect ?? redirect });
+    return followsRedirects({ mode: this.request.mode, redirect: this.redirect });
   }
 
   /** Whether a stored part contains the range of the request. */
   #isCovered(record: StoredRecord): boolean {
     if (record.part!.asked === fieldOf(this.head.headers, 'range')) {
       return true;
+    }
+    if (record.isOpaque) {
+      return false;
     }
     const range = this.rules.range(this.head, record, record.bytes);
     return range.kind === 'part' && range.end <= record.bytes;

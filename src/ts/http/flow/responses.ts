@@ -20,6 +20,9 @@ export const isRead = ({ method }: { method: string }): boolean =>
 /** Whether a response with this status can be created. */
 export const isConstructibleStatus = (status: number): boolean => status >= 200 && status < 600;
 
+/** Whether `fetch` follows a response with this status. */
+export const isRedirect = (status: number): boolean => [301, 302, 303, 307, 308].includes(status);
+
 /** Whether the caller has to get the response itself, because a copy would differ. */
 export function mustNotCopy(response: Response): boolean {
   const { status, redirected } = response;

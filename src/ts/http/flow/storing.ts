@@ -11,7 +11,7 @@ import {
 } from '../rules/rules.js';
 import { OVERTAKEN } from '../storage/bucket.js';
 import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
-import { newId, ORDER, type StoredRecord } from '../storage/record.js';
+import { newId, ORDER, UNFOLLOWED, type StoredRecord } from '../storage/record.js';
 import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
@@ -20,6 +20,7 @@ import { ENDLESS, usualType, type Answer } from './network.js';
 import {
   mustNotCopy,
   isConstructibleStatus,
+  isRedirect,
   isWorker,
   NULL_BODY,
   responseOf,
@@ -226,7 +227,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
     return 'the cache is closed';
   }
   if (response.type === 'opaque') {
-    return config.opaque === undefined ? 'opaque: see the option opaque' : '';
+    return opaqueRefusal(exchange);
   }
   if (!isConstructibleStatus(status)) {
     return `status ${status}`;
@@ -276,6 +277,16 @@ function refusal(exchange: Exchange, answer: Answer): string {
   const isPrivate =
     /[ ,]private\b/.test(control) || fieldOf(head.headers, 'authorization') !== undefined;
   return HAS_STANDARD && state.config.shared && isPrivate ? 'private, and the cache is shared' : '';
+}
+
+/** Returns why an opaque response is not stored, or `''`. */
+function opaqueRefusal({ config, head }: Exchange): string {
+  if (config.opaque === undefined) {
+    return 'opaque: see the option opaque';
+  }
+  // A part answers only the same range. Media elements begin with this one; others rarely recur.
+  const range = fieldOf(head.headers, 'range');
+  return range === undefined || range === 'bytes=0-' ? '' : 'opaque, and only a part of the file';
 }
 
 /** Whether plugins may change the response before it is stored. */
@@ -328,6 +339,9 @@ async function write(
   const { type } = given.response;
   const contentRange = fieldOf(head.headers, 'content-range') ?? '';
   const range = fieldOf(exchange.head.headers, 'range') ?? '';
+  // An opaque response hides its status.
+  const isPart = isOpaque ? range !== '' : answer.status === 206;
+  const isUnfollowed = isRedirect(answer.status) && exchange.redirect !== 'manual';
   const record: StoredRecord = {
     ...head,
     id: newId(key, answer.askedAt),
@@ -337,7 +351,8 @@ async function write(
     statusText: answer.response.statusText,
     bytes: 0,
     tags: [...config.tags, ...members(fieldOf(answer.headers, 'cache-tag'))],
-    ...(answer.status === 206 && { part: { is: contentRange, asked: range } }),
+    ...(isPart && { part: { is: contentRange, asked: range } }),
+    ...(isUnfollowed && { [UNFOLLOWED]: true as const }),
     ...(type !== usualType(head.finalUrl ?? head.url) && { type }),
     ...(isOpaque && { isOpaque: true as const }),
   };

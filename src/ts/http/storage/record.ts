@@ -10,6 +10,9 @@ export const META = 'x-tidecache-meta';
 /** The key of a record's place in the order of requests. JSON and clones leave a symbol out. */
 export const ORDER: unique symbol = /* @__PURE__ */ Symbol();
 
+/** The key of a mark on a redirect. Like {@link ORDER}, it is not stored. */
+export const UNFOLLOWED: unique symbol = /* @__PURE__ */ Symbol();
+
 /** The metadata of a stored response: plain data that can be cloned and written as JSON. */
 export interface StoredRecord extends StoredHead {
   /** Set by newer formats, if the record is stored with its body. */
@@ -26,7 +29,7 @@ export interface StoredRecord extends StoredHead {
   readonly statusText: string;
   /** Tags by which it can be purged. */
   readonly tags: readonly string[];
-  /** Only for a 206: its `Content-Range`, and the `Range` of the request. */
+  /** For a 206, or an opaque response that may be one: its `Content-Range`, and the `Range`. */
   readonly part?: { readonly is: string; readonly asked: string };
   /** Its `type`, unless that is `basic` for the own origin or `cors` for another one. */
   readonly type?: ResponseType;
@@ -36,6 +39,8 @@ export interface StoredRecord extends StoredHead {
   readonly isOpaque?: true;
   /** The {@link nextOrder} of its request, if this context has sent it. */
   readonly [ORDER]?: number;
+  /** Whether it is a redirect that the network has returned although the mode was not `manual`. */
+  readonly [UNFOLLOWED]?: true;
 }
 
 const TEXTS = ['id', 'key', 'variant', 'url', 'method', 'headers', 'requestHeaders'] as const;
