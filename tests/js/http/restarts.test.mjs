@@ -143,3 +143,20 @@ workerTest('lfu keeps its use counts over visits that do not use a response', as
   for (const version of [1, 2, 3]) await visit(lite, options, chunksOf(version));
   assert.equal(await visit(lite, options, ['logo']), 1);
 });
+
+virtualTest('a limit that a server sets late is no restart: popular responses stay', async () => {
+  const cache = full.createCache({ storage: 'memory' });
+  const ask = async (options, names) => {
+    const get = cache.fetch(async () => new Response('x'), new full.CacheFirst(options));
+    await cache.settled();
+    const before = cache.stats().hits;
+    for (const name of names) {
+      await (await get(`http://origin.test/${name}`)).text();
+      await cache.settled();
+    }
+    return cache.stats().hits - before;
+  };
+  await ask({}, repeated(['logo'], 16));
+  assert.equal(await ask({ maxEntries: 3 }, [...chunksOf(1), 'logo']), 1);
+  await cache.close();
+});

@@ -378,7 +378,8 @@ export class Bucket {
     const oldestFirst = [...records].sort((a, b) => newestFirst(b, a));
     this.records = new Records(this.limits, varyOf);
     const surplus = oldestFirst.flatMap((record) => this.#adopt(record));
-    this.records.restore(hints);
+    // Only browsers store hints. A server has some here only because its limits have changed.
+    this.records.restore(hints, { isRestart: Boolean(this.#durable.hints) });
     return surplus;
   }
 

@@ -126,8 +126,11 @@ export class Records<R extends Variant> {
     return all.map(({ id, uses }) => `${this.#bySlot.get(id)!.id}=${uses}`).join();
   }
 
-  /** Applies hints to records that were just added. Those that the hints lack are newer. */
-  restore(this: Records<StoredRecord>, hints: string | undefined): void {
+  /**
+   * Applies hints to records that were just added. Those that the hints lack are newer. With
+   * `isRestart`, all of them count as unused by this visit.
+   */
+  restore(this: Records<StoredRecord>, hints: string | undefined, { isRestart = true } = {}): void {
     if (hints) {
       const slots = new Map(Array.from(this.#bySlot, ([slot, { id }]) => [id, slot]));
       for (const [, id, uses] of hints.matchAll(/([\w-]+)=([1-9]\d*)/g)) {
@@ -135,7 +138,9 @@ export class Records<R extends Variant> {
         slots.delete(id!);
       }
       slots.forEach((slot) => this.#index.touch(slot, 0));
-      this.#index.markRestored?.();
+      if (isRestart) {
+        this.#index.markRestored?.();
+      }
     }
   }
 
