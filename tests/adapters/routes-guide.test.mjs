@@ -38,6 +38,7 @@ async function answers(server, url, ...all) {
 const userOf = ({ cookie }) => /connect\.sid=(\w+)/.exec(cookie)?.[1];
 const as = (user) => ({ cookie: `_ga=1; connect.sid=${user}` });
 const STRANGER = { cookie: '_ga=2' };
+const KEYS = ['one', 'two'].map((key) => ({ 'x-api-key': key }));
 
 function requireApiKey(request, response, next) {
   if (request.get('x-api-key') === undefined) response.sendStatus(401);
@@ -52,6 +53,14 @@ for (const framework of Object.keys(LISTEN)) {
     assert.deepEqual(got, ['{"id":"7"}', '{"id":"7"} (hit)', '{"id":"7"}', '{"id":"7"} (hit)']);
     await cache.invalidateTags('product:7');
     assert.deepEqual(await answers(server, '/products/7', {}), ['{"id":"7"}']);
+  });
+
+  test(`the cache of the example for ${framework} also holds rows`, async () => {
+    const { cache } = await imported(`${appBlock(framework)}export { cache };\n`);
+    for (const [key, row] of Object.entries({ found: { id: 7 }, missing: null, count: 3 })) {
+      await cache.getOrSet(key, async () => row);
+      assert.deepEqual(await cache.get(key), row);
+    }
   });
 }
 
@@ -79,7 +88,7 @@ test('the recipe for API keys keeps the responses of partners and of users apart
   };
   const usageOf = (key) => key ?? user;
   addRoute({ app, cache, routeCache: expressCache, requireApiKey: signIn, usageOf });
-  const [one, two] = ['one', 'two'].map((key) => ({ 'x-api-key': key }));
+  const [one, two] = KEYS;
   const server = await started(t, 'express', app);
   assert.deepEqual(
     await answers(server, '/usage', as('ada'), one, as('bob'), two, STRANGER, one, two),
@@ -142,6 +151,62 @@ test('sendFile with maxAge shares the response to a signed-in user', async (t) =
   const server = await started(t, 'express', app);
   await ask(server, '/file', as('ada'));
   await until('a stranger has a hit', async () => (await ask(server, '/file', STRANGER)).isHit);
+});
+
+test('with max-age, Vary: Cookie keeps users apart without a warning', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const { app, cached } = await setUp('express');
+  app.get('/', cached('home'), ({ headers }, response) => {
+    response.set('Cache-Control', 'max-age=60').vary('Cookie');
+    response.send(userOf(headers) ?? 'nobody');
+  });
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/', as('ada'), STRANGER, as('bob'), STRANGER);
+  assert.deepEqual(got, ['ada', 'nobody', 'bob', 'nobody (hit)']);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test('a Vary that the handler replaces no longer keeps users apart', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.use((_, response, next) => {
+    response.vary('X-Api-Key');
+    next();
+  });
+  app.get('/adds', cached('adds'), (request, response) => {
+    response.vary('Accept-Language').send(request.get('X-Api-Key'));
+  });
+  app.get('/replaces', cached('replaces'), (request, response) => {
+    response.set('Vary', 'Accept-Language').send(request.get('X-Api-Key'));
+  });
+  const server = await started(t, 'express', app);
+  assert.deepEqual(await answers(server, '/adds', ...KEYS), ['one', 'two']);
+  assert.deepEqual(await answers(server, '/replaces', ...KEYS), ['one', 'one (hit)']);
+});
+
+test("Hono sends the Vary of context.header() only with the context's own responses", async (t) => {
+  const { app, cached } = await setUp('hono');
+  app.get('/:kind', cached('usage'), (context) => {
+    context.header('Vary', 'X-Api-Key');
+    const key = context.req.header('X-Api-Key');
+    return context.req.param('kind') === 'body' ? context.body(key) : new Response(key);
+  });
+  const server = await started(t, 'hono', app);
+  assert.deepEqual(await answers(server, '/body', ...KEYS), ['one', 'two']);
+  assert.deepEqual(await answers(server, '/own', ...KEYS), ['one', 'one (hit)']);
+});
+
+test("Hono's languageDetector without its cookie needs Vary", async (t) => {
+  const { app, cached } = await setUp('hono');
+  const options = { supportedLanguages: ['en', 'de'], fallbackLanguage: 'en', caches: false };
+  app.use(need(`${HONO}/language`).languageDetector(options));
+  app.get('/:kind', cached('home'), (context) => {
+    if (context.req.param('kind') === 'varies') context.header('Vary', 'Accept-Language');
+    return context.text(context.get('language'));
+  });
+  const server = await started(t, 'hono', app);
+  const [de, en] = ['de', 'en'].map((language) => ({ 'accept-language': language }));
+  assert.deepEqual(await answers(server, '/varies', de, en, de), ['de', 'en', 'de (hit)']);
+  assert.deepEqual(await answers(server, '/plain', de, en), ['de', 'de (hit)']);
 });
 
 test('isAnonymous: the recipe bypasses the cache for API keys, and for cookies', async (t) => {
