@@ -279,7 +279,7 @@ class Recording {
     Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
     const cached = await run.fallback(status);
     Reflect.deleteProperty(response, 'headersSent');
-    this.#held = cached && 'replaced';
+    this.#held = cached === undefined ? undefined : 'replaced';
     try {
       if (cached === undefined) {
         setHead(response, failed, fieldsOf(response));

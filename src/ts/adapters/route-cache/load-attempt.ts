@@ -17,8 +17,14 @@ import { HandlerError, LEFT, Run } from './run.js';
 export const WAIT_MS = 10_000;
 
 /**
- * What a request gets for a key. With `'again'` a load has brought nothing, with `'failed'` the
- * request must not wait for another, and with `'late'` the load is overdue.
+ * What one look at a key gives a request:
+ *
+ * - a `Run`: its handler has to run;
+ * - a `CachedResponse`, which may be for other requests than this one;
+ * - a `Variant`: the key has a stale response for other requests, and this says for which;
+ * - `'again'`: the load that it has waited for has brought nothing, and it may wait for another;
+ * - `'failed'`: likewise, but it must not wait again;
+ * - `'late'`: it has stopped waiting, because the load is overdue.
  */
 export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late';
 
@@ -27,7 +33,8 @@ const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
 
 /**
  * A request waits until the cache answers or calls its loader. In the latter case its handler runs,
- * either for the call or to refresh a stale response that the call has returned.
+ * either for the call (`running`) or to refresh a stale response that the call has returned
+ * (`refreshing`). After `given up` the call goes on, but its loader runs no handler.
  */
 type Phase =
   | {
@@ -97,16 +104,21 @@ export class LoadAttempt implements Waiter {
     this.#clearTimer = setTimer(runOut, Math.min(WAIT_MS, deadline - Date.now()));
   }
 
-  /** Lets the request's handler run, and returns a Promise of what that sends. */
+  /**
+   * The loader. It lets the request's handler run, and returns a Promise of what that sends. If
+   * this request should not load after all, it immediately returns a value that is not stored.
+   */
   #onLoaderCall(context: LoaderContext<unknown> & InRequestContext): unknown {
     const stale = readPage(context.stale?.value);
     const isWaiting = this.#phase.name === 'waiting';
     if (isWaiting && stale !== undefined && !fits(stale, this.#lookup)) {
+      // This request's response must not replace one that is for other requests.
       const { vary, variant, isForGuests, fields } = stale;
       return { vary, variant, isForGuests, fields } satisfies Variant;
     }
     if (context.followsEmptyLoad === true) {
-      // The client of another process may have disconnected.
+      // Another process has stored nothing, perhaps because its client has disconnected. As after
+      // a disconnect here, all who have waited run their own handlers.
       return LEFT;
     }
     if (!isWaiting) {
@@ -185,7 +197,8 @@ export class LoadAttempt implements Waiter {
       // It was stored only to replace failures.
       return 'failed';
     }
-    // A load does not check the tags that its loader adds for those who join it.
+    // This request may have joined the load after a tag of `Cache-Tag` was invalidated. The cache
+    // has then returned the response without storing it, so only a stored one counts.
     return cached.hasLateTags
       ? cache.get(this.key).then((held) => readPage(held) ?? 'again')
       : cached;

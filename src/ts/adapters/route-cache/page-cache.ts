@@ -108,7 +108,10 @@ export class PageCache<R extends object> {
     }
   }
 
-  /** Takes steps until the request has a response or a run. */
+  /**
+   * Takes steps until the request has a response or a run. Most take one. A further step follows a
+   * load that has brought nothing, or leads from the URL's key to that of the request's variant.
+   */
   async #find(passed: Passed, lookup: Lookup): Promise<CachedResponse | Run | undefined> {
     const entries = this.#entries;
     const { method, headers, key } = lookup;
@@ -141,11 +144,13 @@ export class PageCache<R extends object> {
           passed.run = new Run(entries, lookup, undefined);
           return passed.run;
         } else if (lookup.key !== key) {
+          // Even its variant's key has a response for others, so the route's `Vary` has changed.
           return undefined;
         } else if (fits(step, lookup)) {
           // It has joined a request for another variant, which did not renew this one.
           joinsLeft--;
         } else {
+          // The URL's key has another variant, whose `Vary` gives the key of this request's.
           lookup.key = variantKey(key, step, headers);
         }
       }
@@ -167,6 +172,7 @@ export class PageCache<R extends object> {
       entries.waits.recordHit(lookup.key);
       return cached;
     }
+    // `#find` needs a response that does not fit, to look for the request's own variant.
     const isAnswer = !fits(cached, lookup) || (isLate && isWithin(cached, 'ifError'));
     return isAnswer ? cached : new Run(entries, lookup, cached);
   }

@@ -23,7 +23,9 @@ export class PageEntries {
     const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
     this.cache = cache;
     this.ttlOf = (bytes) => Math.min(readPage(bytes)?.ttl ?? 0, host?.maxTtl ?? Infinity);
-    this.fixedTtl = Symbol.for('tidecache.forEver') in cache ? { sliding: false } : {};
+    // Only a `TTLCache` and its namespaces have this method, and the option `sliding`.
+    const isLocal = Symbol.for('tidecache.forEver') in cache;
+    this.fixedTtl = isLocal ? { sliding: false } : {};
   }
 
   /** Logs a failure that no request gets, at most once a minute. */

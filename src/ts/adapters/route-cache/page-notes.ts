@@ -30,7 +30,10 @@ interface Note {
 
 /** The notes of one middleware. Requests that the rules treat differently have separate ones. */
 export class UncacheableKeys {
-  readonly #notes = [0, 1, 2, 3].map(() => new Map<string, Note>());
+  readonly #notes = {
+    known: { withCredentials: new Map<string, Note>(), without: new Map<string, Note>() },
+    other: { withCredentials: new Map<string, Note>(), without: new Map<string, Note>() },
+  };
 
   /** Whether the last response for the key was not stored. */
   isUnstored(lookup: Lookup): boolean {
@@ -77,7 +80,8 @@ export class UncacheableKeys {
   }
 
   #notesOf({ headers, identity }: Lookup): Map<string, Note> {
-    return this.#notes[(identity === 'known' ? 2 : 0) + Number(hasCredentials(headers))]!;
+    const notes = identity === 'known' ? this.#notes.known : this.#notes.other;
+    return hasCredentials(headers) ? notes.withCredentials : notes.without;
   }
 }
 

@@ -2,6 +2,9 @@
  * The entries of `routeCache`, called *pages* in keys and in some names: which responses are
  * stored, their bytes, and what a hit sends. An entry has only what its handler has done to the
  * response, because middleware runs again for each hit.
+ *
+ * A *head* is a status with its fields (headers). `made` is the head as the handler has made it,
+ * and `sent` the one that the client gets, after all middleware.
  */
 
 import { isA } from '../../base/platform.js';
@@ -33,7 +36,11 @@ export interface PageRequest {
 /** What decides which cached responses a request may get and store. */
 export interface Visitor {
   readonly headers: RequestFields;
-  /** With `'cookie'`, only its `Cookie` keeps it from being anonymous. */
+  /**
+   * - `'anonymous'`: it may get and store responses for the option `ttl`.
+   * - `'cookie'`: only its `Cookie` keeps it from being anonymous.
+   * - `'known'`: it has `Authorization`, `isPrivate` is set, or an earlier cache has refused it.
+   */
   readonly identity: 'anonymous' | 'cookie' | 'known';
   /** Whether earlier middleware has marked its response `private` or `no-store`. */
   readonly isPrivate: boolean;
@@ -97,9 +104,18 @@ const DIRECTIVE = /([^\s,=]+)\s*(?:=\s*("(?:[^"\\]|\\.)*"?|[^,]*))?/g;
 const FIELD_NAME = /^[a-z\d!#$%&'*+.^_`|~-]+$/;
 const FIELD_VALUE = /^[\t -~\x80-\xff]*$/;
 
-/** The cookies of Google, Meta, Matomo, Hotjar and Microsoft. They decide only on a warning. */
-const ANALYTICS_COOKIE =
-  /(?:^|;)\s*_(?:(?:ga|gid|gat|gcl|fbp|fbc|pk|clck|clsk)[=_]|hj[A-Z]|uet[sv]id=|_utm)/;
+/** How some common analytics cookies begin. They decide only on a warning. */
+const ANALYTICS_COOKIES = [
+  '_ga=', // Google Analytics
+  '_ga_',
+  '_gid=',
+  '_gcl_', // Google Ads
+  '_fbp=', // Meta
+  '_clck=', // Microsoft Clarity
+  '_uetvid=', // Microsoft Advertising
+  '_pk_', // Matomo
+  '_hjSession', // Hotjar
+];
 
 /** How many parameters of a query Express reads. Empty ones count. */
 const PARAMETERS_MAX = 1_000;
@@ -255,8 +271,9 @@ export function termsOf(
 }
 
 /**
- * Warns if nothing but cookies keeps a response from being stored for the option `ttl`. That is as
- * it should be for a visitor with the app's own cookies, so only analytics cookies count.
+ * Warns if nothing but cookies keeps a response from being stored for the option `ttl`. A request
+ * with the app's own cookies is no mistake, and the cache does not know their names. So it warns
+ * only of analytics cookies, which show that the guide's first middleware is missing.
  */
 export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | undefined): void {
   const { identity } = visitor;
@@ -267,7 +284,7 @@ export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | u
   ) {
     return;
   }
-  if (identity === 'cookie' && !ANALYTICS_COOKIE.test(String(visitor.headers['cookie']))) {
+  if (identity === 'cookie' && !hasAnalyticsCookie(visitor.headers)) {
     return;
   }
   const head = { ...sent, headers: Object.assign(FieldMap.of(sent.headers), { cookies: [] }) };
@@ -284,10 +301,16 @@ export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | u
   }
 }
 
+function hasAnalyticsCookie(headers: RequestFields): boolean {
+  const cookies = String(headers['cookie']).split(/;\s*/);
+  return cookies.some((cookie) => ANALYTICS_COOKIES.some((start) => cookie.startsWith(start)));
+}
+
 /** Whether a response is a stream of server-sent events. */
 export const isEventStream = (headers: FieldMap): boolean =>
   /^text\/event-stream/i.test(headers.get('content-type') ?? '');
 
+/** Whether a response with its own `Cache-Control` or `Expires` may not be shared. May warn. */
 function breaksAppRules(request: RequestFields, response: FieldMap): boolean {
   const options = { targets: [], hasHeuristic: false, hasDefaultTtl: false, isPartitioned: false };
   const cookie = request['cookie'] === undefined ? '' : 'cookie:\n';
@@ -295,7 +318,8 @@ function breaksAppRules(request: RequestFields, response: FieldMap): boolean {
   if (reason === FOR_COOKIE) {
     warnOnce(
       'routeCache has not stored a response, because its request has a Cookie. ' +
-        'Add s-maxage to Cache-Control if everybody may see the page, or else private',
+        'Add s-maxage to Cache-Control if everybody may see the page, or else private, ' +
+        'or send Vary: Cookie',
     );
   }
   return reason !== '';

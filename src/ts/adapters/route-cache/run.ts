@@ -56,7 +56,7 @@ import {
 } from './pages.js';
 import { isStillAccepted, type Lookup } from './route-options.js';
 
-/** The value of a load whose client has disconnected. */
+/** The value of a load whose client has left. Those who have waited for it do not wait again. */
 export const LEFT = null;
 
 /** The failure of a handler, for which the cache may serve a stale response. */
@@ -67,6 +67,7 @@ interface Load {
   readonly context: LoaderContext<unknown>;
   readonly resolve: (bytes: Uint8Array | typeof LEFT | undefined) => void;
   readonly reject: (error: HandlerError) => void;
+  /** Resolves when the call of the cache has ended. */
   readonly done: Promise<unknown> | undefined;
 }
 
@@ -187,6 +188,7 @@ export class Run {
       return;
     }
     const { status } = sent;
+    // A 304 has no body to store, but shows whether the 200 for this URL could be stored.
     const whole = status === 304 ? { ...sent, status: 200 } : sent;
     const terms = termsOf(lookup, whole, lookup.rules.ttl);
     if (status >= 500) {
@@ -201,6 +203,7 @@ export class Run {
     } else if (phase.name !== 'loading') {
       this.#finish({ name: 'cacheable' });
     } else if (made?.status !== status || hasNonce(made, sent)) {
+      // A replay of the handler's response would not give what this client has got.
       this.#finish({ name: 'unrecordable' });
     } else {
       this.#record(phase, sent, made, terms);
