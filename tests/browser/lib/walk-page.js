@@ -154,12 +154,17 @@ globalThis.walk = {
     closesChannels = isClosing;
   },
 
-  /** Resolves with the entries in memory, once the other tabs' messages and answers are there. */
-  async look(step, others) {
+  /** Resolves once the other tabs' messages and answers are there. All tabs have to call it. */
+  async awaitMessages(marker, others) {
     await Promise.all(caches.map((cache) => cache.start()));
     for (const round of ['messages', 'answers']) {
-      await Promise.all(channels.map((channel) => channel.exchange(`${step} ${round}`, others)));
+      await Promise.all(channels.map((channel) => channel.exchange(`${marker} ${round}`, others)));
     }
+  },
+
+  /** Resolves with the entries in memory, after {@link awaitMessages}. */
+  async look(step, others) {
+    await walk.awaitMessages(step, others);
     const entries = await Promise.all(caches.map(contentsOf));
     return { entries: entries.flat(), errors: errors.splice(0) };
   },

@@ -219,6 +219,8 @@ class Walk {
       await this.#call(busy, writes, true);
     }
     if (this.#random.happens(0.25)) return this.#navigate(busy);
+    // The model counts on the flush after the delivery, so no message may still be on its way.
+    await this.#awaitMessages();
     await busy.ask('deliverMessages');
     this.#note(`${busy.name} gets its messages`);
     for (const removal of removals) this.#model.noteLateMessage(removal, this.#step);
@@ -240,7 +242,16 @@ class Walk {
     for (const call of removals) call.delayMs = this.#random.below(100);
     const isLeaving = this.#random.happens(0.4);
     await Promise.all([this.#navigate(tab), this.#call(remover, removals, true)]);
-    if (isLeaving) await this.#navigate(remover, 'away');
+    if (!isLeaving) return;
+    // A page that has read the store before the removal learns of it from the remover's answer.
+    await this.#awaitMessages();
+    await this.#navigate(remover, 'away');
+  }
+
+  async #awaitMessages() {
+    const tabs = this.#withCache();
+    const marker = `within ${this.#step}`;
+    await Promise.all(tabs.map((tab) => tab.ask('awaitMessages', marker, tabs.length - 1)));
   }
 
   /** Starts loads in a step of their own. Returns a removal for each, which mostly covers it. */
