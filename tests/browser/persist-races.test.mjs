@@ -152,6 +152,27 @@ test('a set wins over a load in another tab that began before it', async () => {
   assert.deepEqual(found, ['Grace', 'Grace']);
 });
 
+test('a load wins over earlier changes of its own tab, although the clock goes back', async () => {
+  const found = await page.evaluate(async () => {
+    const changes = {
+      set: (space) => space.sync.set('user', 'Grace'),
+      delete: (space) => space.sync.delete('user'),
+    };
+    const found = [];
+    for (const [name, change] of Object.entries(changes)) {
+      const { late } = await twoTabs(`back ${name}`);
+      change(late.namespace('n'));
+      time -= 500;
+      const endLoad = startLoad(late, { fresh: true });
+      await late.flush();
+      await endLoad();
+      found.push((await nextVisit(`back ${name}`))?.value);
+    }
+    return found;
+  });
+  assert.deepEqual(found, ['Ada', 'Ada']);
+});
+
 test('a loaded entry keeps its version while those of expired entries are pruned', async () => {
   const found = await page.evaluate(async () => {
     const { late } = await twoTabs('pruned');

@@ -67,6 +67,8 @@ export class Persistence implements Extension, Persisted {
   /** The changes of the writes in progress. */
   #running: readonly Changes[] = [];
   #lastWriteAt = -Infinity;
+  /** The time of the latest change. Later loads follow it, even if the clock goes back. */
+  #changedAt = -Infinity;
   /** Resolves when the writes that have begun are over. */
   #written: Promise<Failure> | undefined;
   /** The next write, and the same Promise with a timeout, which removals await. */
@@ -110,7 +112,7 @@ export class Persistence implements Extension, Persisted {
     const removeTap = host.tap((kind, path, _isLoaded, loadVersion) => {
       this.#noteChange(kind, path, loadVersion);
     });
-    host.versionLoads(() => this.#target.loadVersion?.(host.now()));
+    host.versionLoads(() => this.#target.loadVersion?.(Math.max(host.now(), this.#changedAt)));
     host.follow((path, createdAt, change) => {
       this.#follow(path, createdAt, change);
     });
@@ -296,6 +298,9 @@ export class Persistence implements Extension, Persisted {
     const isOfKey = kind === 'delete' || kind === 'expire';
     const isHeld = isOfKey && this.#isHeld(path);
     changes.isDue = true;
+    if (this.#target.writes === 'parts') {
+      this.#changedAt = Math.max(this.#changedAt, this.#host.now());
+    }
     if (kind === 'clear') {
       changes.isCleared = true;
       this.#cost = 0;
