@@ -356,6 +356,29 @@ async function expiredSession({ api, open, hold }) {
   assert.deepEqual(await storedKeys(tab), []);
 }
 
+async function fullStorageAndGuests({ api, open }) {
+  const tab = await open('/other');
+  await tab.evaluate(() => {
+    Storage.prototype.setItem = () => {
+      throw new DOMException('there is no room', 'QuotaExceededError');
+    };
+    add('/api/me', (key) => fetchJson(key).catch(() => ({ name: 'Guest' })));
+  });
+  await shows(tab, 'Ada');
+  api.name = undefined;
+  await tab.evaluate(() => cache.expire('/api/me'));
+  await shows(tab, 'Guest');
+  // The guest's value is in the cache, and is no sign of a session.
+  await tab.evaluate(() => fetchJson('/api/me').catch(() => undefined));
+  assert.equal(await clearsOf(tab), 1);
+
+  await tab.evaluate(() => signIn({ name: 'Grace' }));
+  await shows(tab, 'Grace');
+  assert.equal(await tab.evaluate(() => signOut()), true);
+  assert.equal(api.name, undefined);
+  await shows(tab, 'Guest');
+}
+
 async function nextUser({ api, open, hold }) {
   const tab = await open();
   await shows(tab, 'Ada');
@@ -480,6 +503,7 @@ export function recipeTests(project, framework, browserName, start) {
       'failing, unstored and evicted values are loaded once': noLoops,
       'a load from before a sign-out or a change is never shown': overtakenLoads,
       'a 401 clears the cache once, in all tabs': expiredSession,
+      'neither a full localStorage nor a value for guests repeats the clear': fullStorageAndGuests,
       'a sign-in clears the cache, and late answers of the last session change nothing': nextUser,
       'a sign-out clears offline, and nothing loads until it is confirmed': unconfirmedSignOut,
       'a hidden tab loads nothing until it is visible': hiddenTab,
