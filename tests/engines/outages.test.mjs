@@ -39,19 +39,15 @@ for (const [who, library] of [
 /** How each outage of the cache's own PostgreSQL begins and ends. */
 const POSTGRES_OUTAGES = {
   'shut down': { begin: (server) => server.halt('SIGINT'), end: (server) => server.resume() },
-  ...longer(
-    {},
-    {
-      crashed: { begin: (server) => server.halt('SIGQUIT'), end: (server) => server.resume() },
-      unresponsive: {
-        begin: (_server, line) => line.silence('up', 'down'),
-        end: (_server, line) => line.mend(),
-      },
-    },
-  ),
+  crashed: { begin: (server) => server.halt('SIGQUIT'), end: (server) => server.resume() },
+  unresponsive: {
+    begin: (_server, line) => line.silence('up', 'down'),
+    end: (_server, line) => line.mend(),
+  },
 };
 
-for (const seed of seeds(1)) {
+// Only in `soak seeds`. CI has the outages of PostgreSQL in unavailable.test.mjs.
+for (const seed of longer([], seeds(1))) {
   test(`postgresEngine, SEED=${seed}: outages fail no request and lose no write`, async (t) => {
     const server = await Postgres.start();
     const line = await Line.before(server.port);

@@ -19,7 +19,7 @@ test('without node:sqlite the error names the option open', (t) => {
   });
 });
 
-for (const file of ['sqlite/files.mjs', 'sqlite/outages.mjs']) {
+for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) {
   test(file, (t) => runSuite(t, node, file, 'node:sqlite'));
 }
 

@@ -1,4 +1,6 @@
-/** The shop of ../outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs starts it. */
+/**
+ * The shop of ../outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs starts it in `soak seeds`.
+ */
 import path from 'node:path';
 import { after, test } from 'node:test';
 
