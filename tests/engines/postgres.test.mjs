@@ -74,7 +74,8 @@ test('pool must be a Pool, and no error shows an address', (t) => {
     [{ pool: address }, /pool is a string/],
     [{}, /pool is undefined/],
     [poolOf(t), /pass \{ pool \}/],
-    [address, /pass an object/],
+    [address, /pass an object, as in \{ pool \}/],
+    [undefined, /pass an object, as in \{ pool \}/],
   ];
   for (const [options, message] of wrong) {
     assert.throws(
@@ -168,6 +169,20 @@ test('a role without CREATE works after the statements that the error names', as
     assert.deepEqual([await cache.getOrSet('k', () => 1), await cache.get('k')], [1, 1]);
     await cache.clear();
     assert.deepEqual([await cache.get('k'), cache.getStats().debts], [undefined, 0]);
+  }
+});
+
+test("a missing or forbidden schema has a remedy, and 'load' does not hide it", async (t) => {
+  await server.query('CREATE ROLE guest LOGIN');
+  const table = 'closed.entries';
+  const owner = cacheOn(t, postgresEngine({ pool: poolOf(t), table }), LOAD);
+  const guest = cacheOn(t, postgresEngine({ pool: poolOf(t, { user: 'guest' }), table }), LOAD);
+  for (const cache of [owner, guest]) {
+    const error = await cache.set('k', 1).catch((reason) => reason);
+    assert.equal(error.code, 'ERR_CACHE_CONNECTION');
+    const [, remedy] = /; run (.*)$/.exec(error.message);
+    await server.query(remedy.replaceAll('the_role', 'guest'));
+    assert.equal(await cache.set('k', 1), true);
   }
 });
 

@@ -222,6 +222,25 @@ function testSweeps(newPlace) {
     assert.deepEqual([...found.values()], [undefined, 100, 119]);
   });
 
+  test('maxSize keeps the marker of a namespace that only short scripts use', async (t) => {
+    const place = await newPlace(t);
+    // No script checks the limit before its fifth write.
+    t.mock.method(Math, 'random', () => 0.99);
+    const script = async (work) => {
+      const cache = cacheOn(t, place.engine({ maxSize: 100 }));
+      const result = await work(cache);
+      await cache.close();
+      return result;
+    };
+    const others = (name, count) => range(count).map((at) => [`${name}${at}`, at]);
+    await script((cache) => cache.namespace('n').set('old', 1));
+    await script((cache) => cache.setMany(others('a', 90)));
+    await script((cache) => cache.namespace('n').set('new', 2));
+    await script((cache) => cache.setMany(others('b', 30)));
+    const found = await script((cache) => cache.namespace('n').getMany(['old', 'new']));
+    assert.deepEqual([...found.values()], [undefined, 2]);
+  });
+
   test('maxSize holds after a burst, and for caches that each write one row', async (t) => {
     const place = await newPlace(t);
     const burst = cacheOn(t, place.engine({ maxSize: 10 }));

@@ -115,6 +115,7 @@ test('a wrong path or open gives an error with the remedy', async (t) => {
   const url = pathToFileURL(newFile());
   const wrong = [
     ...[url, url.href, '', undefined].map((given) => [{ path: given }, /fileURLToPath/]),
+    ...['a.db', undefined].map((given) => [given, /pass an object, as in \{ path \}/]),
     [{ path: '~/cache.db' }, /homedir/],
     [{ path: 'postgres://ada:secret@db/app' }, /^path starts with "postgres:"; pass/],
     [{ path: 'a.db', open: {} }, /open/],

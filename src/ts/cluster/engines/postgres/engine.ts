@@ -5,7 +5,7 @@ import { checkNames } from '../../../base/options.js';
 import type { Engine } from '../../client/backend.js';
 import { hasMethods } from '../../links/addresses.js';
 import { customEngine } from '../custom/engine.js';
-import { readTable, type TableOptions } from '../sql/table.js';
+import { checkIsObject, readTable, type TableOptions } from '../sql/table.js';
 import { PostgresDriver } from './driver.js';
 import type { PostgresPool } from './pool.js';
 
@@ -46,6 +46,7 @@ export function postgresEngine(options: PostgresOptions): Engine {
 
 /** Returns the driver of {@link postgresEngine}. */
 export function postgresDriver(options: PostgresOptions): PostgresDriver {
+  checkIsObject(options, 'pool');
   // The names of a pool's own fields would make a confusing message.
   if (hasMethods(options, 'connect')) {
     throw wrongType('the options are a pool or a client; pass { pool }');

@@ -28,6 +28,8 @@ const CLOCK_MS = 10_000;
 /** The `relpersistence` of an ordinary table. */
 const LOGGED = 'p';
 
+// The codes of PostgreSQL's errors (SQLSTATE).
+const NO_SCHEMA = '3F000';
 const NO_TABLE = '42P01';
 export const NO_PERMISSION = '42501';
 export const LOCK_TIMEOUT = '55P03';
@@ -160,6 +162,11 @@ export class Server {
           `${schemaOf(this.#table)}; ${this.#grant()}`;
         throw driverError(message, 'ERR_CACHE_AUTH', true);
       }
+      const { schema } = this.#table;
+      if (codeOf(error) === NO_SCHEMA && schema !== undefined) {
+        const message = `the schema "${schema}" does not exist; run CREATE SCHEMA "${schema}"`;
+        throw driverError(message, 'ERR_CACHE_AUTH', true);
+      }
       const isCreated = CREATED.includes(codeOf(error)) && (await this.hasTable(query));
       if (!isCreated) {
         throw error;
@@ -167,8 +174,13 @@ export class Server {
     }
   }
 
+  /** Returns the statements that give a role the permissions that the engine needs. */
   #grant(): string {
-    return `GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ${this.#table.quoted} TO the_role`;
+    const { schema, quoted } = this.#table;
+    const onTable = `GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ${quoted} TO the_role`;
+    return schema === undefined
+      ? onTable
+      : `GRANT USAGE ON SCHEMA "${schema}" TO the_role; ${onTable}`;
   }
 
   #explained(error: unknown, isUnwritten: boolean): DriverError {

@@ -6,7 +6,8 @@
  *
  * Rows are evicted in the order of their column `used`. A hit writes nothing: the sweeper remembers
  * its key, and updates the column before it evicts. That keeps the markers of tags in use, which
- * are written once and read with each of their entries.
+ * are written once and read with each of their entries. The first sweep of a process updates the
+ * column too, since a short script seldom lives until it evicts.
  */
 
 import { outsideRequest } from '../../../base/platform.js';
@@ -26,7 +27,10 @@ const SWEEP_WRITES = 200;
 const SWEEP_INTERVAL_MS = 1000;
 /** A sweep starts no further batch after this time. The next write continues it. */
 const SWEEP_MS_MAX = 200;
-/** Finding the cutoff reads `maxSize` entries of an index, so it is done only after many writes. */
+/**
+ * A *check* of `maxSize` finds the *cutoff*: the value of `used` below which rows are evicted. That
+ * reads `maxSize` entries of an index, so only a sweep after many writes does it.
+ */
 const CHECKS_PER_MAX_SIZE = 20;
 const CHECK_WRITES_MAX = 2000;
 /** How many keys of hits are remembered between two checks. */
@@ -36,12 +40,15 @@ const HITS_MAX = 1000;
 export class Sweeper {
   readonly #table: SweptTable;
   readonly #maxSize: number;
+  /** The number of writes between two checks. */
   readonly #checkWrites: number;
   readonly #hitsMax: number;
+  /** The keys that were read and are not marked as used yet, the latest last. */
   readonly #hits = new Set<string>();
   #writesToSweep = 0;
   #writesToCheck: number;
-  #sweptAt = 0;
+  /** When the last sweep began. */
+  #sweptAt = -Infinity;
   /** The cutoff of an eviction that is not finished. */
   #cutoff: number | undefined;
   #running: Promise<void> | undefined;
@@ -97,6 +104,7 @@ export class Sweeper {
   }
 
   async #sweep(): Promise<void> {
+    const isFirst = this.#sweptAt === -Infinity;
     const isCheckDue = this.#writesToCheck <= 0;
     if (isCheckDue) {
       this.#writesToCheck = this.#checkWrites;
@@ -104,18 +112,24 @@ export class Sweeper {
     this.#writesToSweep = SWEEP_WRITES;
     this.#sweptAt = performance.now();
     await this.#inBatches(() => this.#table.removeExpired(BATCH_ROWS));
+    if (isFirst || isCheckDue) {
+      await this.#markHits();
+    }
     if (isCheckDue) {
-      const hits = [...this.#hits];
-      this.#hits.clear();
-      if (hits.length > 0) {
-        await this.#table.markUsed(hits);
-      }
       this.#cutoff = await this.#table.findCutoff(this.#maxSize);
     }
     const cutoff = this.#cutoff;
     if (cutoff !== undefined) {
       const isDone = await this.#inBatches(() => this.#table.removeUsedBefore(cutoff, BATCH_ROWS));
       this.#cutoff = isDone ? undefined : cutoff;
+    }
+  }
+
+  async #markHits(): Promise<void> {
+    const hits = [...this.#hits];
+    this.#hits.clear();
+    if (hits.length > 0) {
+      await this.#table.markUsed(hits);
     }
   }
 

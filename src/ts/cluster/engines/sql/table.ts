@@ -1,6 +1,6 @@
 /** What the tables of SQLite and PostgreSQL have in common: options, format and errors. */
 
-import { describe, wrongType } from '../../../base/errors.js';
+import { describe, kindOf, wrongType } from '../../../base/errors.js';
 import { FORMAT, newer } from '../../../base/format.js';
 import { checkCount } from '../../../base/options.js';
 import type { DriverError } from '../custom/driver.js';
@@ -36,9 +36,17 @@ const SCHEMA = /^[a-z_]\w{0,62}$/i;
 export interface Table {
   /** The name without a schema. */
   readonly name: string;
+  readonly schema: string | undefined;
   /** The whole name, as a statement needs it. */
   readonly quoted: string;
   readonly maxSize: number;
+}
+
+/** Throws unless the options are an object. It hides a string, which may hold a password. */
+export function checkIsObject(options: unknown, needed: string): void {
+  if (typeof options !== 'object' || options === null) {
+    throw wrongType(`the options are ${kindOf(options)}; pass an object, as in { ${needed} }`);
+  }
 }
 
 /** Checks the options of a table. */
@@ -53,7 +61,8 @@ export function readTable(options: TableOptions, allowsSchema: boolean): Table {
       `table is ${describe(table)}; pass up to 50 letters, digits and _, not starting with a digit`,
     );
   }
-  return { name, quoted: parts.map((part) => `"${part}"`).join('.'), maxSize };
+  const schema = hasSchema ? parts[0] : undefined;
+  return { name, schema, quoted: parts.map((part) => `"${part}"`).join('.'), maxSize };
 }
 
 /** Throws unless a text from the definition of a table has the comment of this version. */

@@ -5,7 +5,7 @@ import { checkFunction, checkNames } from '../../../base/options.js';
 import { nodeBuiltin } from '../../../base/platform.js';
 import type { Engine } from '../../client/backend.js';
 import { customEngine } from '../custom/engine.js';
-import { readTable, type TableOptions } from '../sql/table.js';
+import { checkIsObject, readTable, type TableOptions } from '../sql/table.js';
 import { SqliteFile, type SqliteDatabase } from './file.js';
 import { SqliteDriver } from './driver.js';
 
@@ -57,6 +57,7 @@ export function sqliteEngine(options: SqliteOptions): Engine {
 
 /** Returns the driver of {@link sqliteEngine}. */
 export function sqliteDriver(options: SqliteOptions): SqliteDriver {
+  checkIsObject(options, 'path');
   checkNames(options, NAMES);
   const { path, open } = options;
   if (typeof path !== 'string' || path === '' || path.includes('\0')) {
