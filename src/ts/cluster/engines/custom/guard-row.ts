@@ -25,9 +25,12 @@ const HOLDER_AT = 20;
 const LEASE_END_AT = 36;
 const ROW_BYTES = 40;
 
-/** A guard that has ended. It expires immediately, which spares drivers a conditional delete. */
-export function endedGuard(unusedId: Uint8Array): Draft {
-  return guardRow(unusedId, unusedId, 1, 0);
+/**
+ * Returns the row that ends a guard: it has a new id and no lease, and expires immediately. Writing
+ * it removes the guard, so drivers need no conditional delete.
+ */
+export function endedGuard(newId: Uint8Array): Draft {
+  return guardRow(newId, newId, 1, 0);
 }
 
 /** Returns a row that lives `ttl` milliseconds, and is leased for the first `leaseMs`. */
@@ -74,6 +77,7 @@ export function isSameLease(row: Row, first: DriverRow): boolean {
   return hasSameBytes(row, first, LEASE_END_AT);
 }
 
+/** Whether a row is a guard that begins with the same `length` bytes as another. */
 function hasSameBytes(row: Row, { value }: DriverRow, length: number): boolean {
   return isGuard(row) && row!.value.every((byte, at) => at >= length || byte === value[at]);
 }

@@ -16,7 +16,7 @@ const GRACE_MS = 1000;
 /** Waiters poll, because in edge workers no request may wait for a Promise of another. */
 const POLL_MS = 10;
 
-/** A write whose outcome is unknown. */
+/** A write is *open* while its outcome is unknown and it may still take effect. */
 export interface OpenWrite {
   readonly key: string;
   /** Until when it may take effect, by `performance.now()`. */

@@ -10,6 +10,7 @@ interface Queue {
   lastWrite: Promise<unknown> | undefined;
   /** The reads that came after that write. */
   reads: Set<Promise<unknown>>;
+  /** How many calls there are, including those before `lastWrite`. */
   length: number;
 }
 
@@ -75,7 +76,7 @@ export class CallOrder {
 
   /** Resolves when the calls that were made so far have ended. */
   async idle(): Promise<void> {
-    await after(this.#pending(), () => Promise.resolve());
+    await Promise.allSettled(this.#pending().filter((call) => call !== undefined));
   }
 
   #pending(): (Promise<unknown> | undefined)[] {

@@ -26,45 +26,58 @@ const TRUNCATE_LOCK_MS = 100;
 /** The time for a statement of a sweep. */
 const SWEEP_MS = 5000;
 
-/** A condition that is always true, and limits the statement's waits for rows. */
-const LIMITED = `(SELECT set_config('lock_timeout', '${LOCK_MS}', true)) IS NOT NULL`;
+/**
+ * A condition that is always true. Its side effect limits the statement's waits for locked rows,
+ * like `SET LOCAL`, which cannot be sent together with a statement that has parameters.
+ */
+const LIMIT_WAITS = `(SELECT set_config('lock_timeout', '${LOCK_MS}', true)) IS NOT NULL`;
 
+/**
+ * Returns the statements for a table. The parameters of a write are the key, its new version, the
+ * value, the TTL, the deadline by the server's clock, and for `update` the expected version.
+ */
 function statementsOf({ quoted: table }: Table) {
-  const check = `(CASE WHEN ${NOW} < $5::float8 THEN '0' ELSE 'tidecache: the write is late' END)`;
+  const zeroUnlessLate = `
+    (CASE WHEN ${NOW} < $5::float8 THEN '0' ELSE 'tidecache: the write is late' END)`;
   // The result has a row if one was written, and no column for `pg` to describe.
   const inTime = (write: string): string =>
-    `WITH written AS (${write} RETURNING ${check}::int) SELECT FROM written`;
+    `WITH written AS (${write} RETURNING ${zeroUnlessLate}::int) SELECT FROM written`;
   const upsert = `
-    INSERT INTO ${table} AS held (key, version, value, expires, used)
-    SELECT $1::bytea, $2::text, $3::bytea, ${NOW} + $4::float8, ${NOW} WHERE ${LIMITED}
+    INSERT INTO ${table} AS existing (key, version, value, expires, used)
+    SELECT $1::bytea, $2::text, $3::bytea, ${NOW} + $4::float8, ${NOW} WHERE ${LIMIT_WAITS}
     ON CONFLICT (key) DO UPDATE SET
       version = excluded.version, value = excluded.value, expires = ${NOW} + $4::float8,
       used = excluded.used`;
   // A sweep waits for no row, so it cannot deadlock.
-  const some = (condition: string, limit: string): string =>
+  const unlocked = (condition: string, limit: string): string =>
     `key = ANY(ARRAY(SELECT key FROM ${table} WHERE ${condition} ${limit} FOR UPDATE SKIP LOCKED))`;
   // An index can be searched only for a time that stands still.
   const expired = "expires <= date_part('epoch', now()) * 1000";
   return {
+    // One text for each row, see `Result`: the key's position from 1, TTL, value and version.
     select: `
       SELECT concat_ws(' ',
         array_position($1::bytea[], key), expires - ${NOW}, encode(value, 'hex'), version) AS answer
       FROM ${table} WHERE key = ANY($1::bytea[])`,
     upsert: inTime(upsert),
-    insert: inTime(`${upsert} WHERE held.expires <= ${NOW}`),
+    // For `ifAbsent`: an expired row counts as none.
+    insert: inTime(`${upsert} WHERE existing.expires <= ${NOW}`),
     update: inTime(`
       UPDATE ${table} SET version = $2, value = $3, expires = ${NOW} + $4::float8, used = ${NOW}
-      WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMITED}`),
+      WHERE key = $1 AND version = $6 AND expires > ${NOW} AND ${LIMIT_WAITS}`),
     delete: `
-      DELETE FROM ${table} WHERE key = $1 AND ${LIMITED}
+      DELETE FROM ${table} WHERE key = $1 AND ${LIMIT_WAITS}
       RETURNING (expires > ${NOW})::text AS answer`,
     truncate: `SET LOCAL lock_timeout = ${TRUNCATE_LOCK_MS}; TRUNCATE ${table}`,
     deleteAll: `SET LOCAL lock_timeout = ${LOCK_MS}; DELETE FROM ${table}`,
-    removeExpired: `DELETE FROM ${table} WHERE ${some(expired, 'ORDER BY expires LIMIT $1')}`,
-    markUsed: `UPDATE ${table} SET used = ${NOW} WHERE ${some('key = ANY($1::bytea[])', '')}`,
+    removeExpired: `
+      DELETE FROM ${table} WHERE ${unlocked(expired, 'ORDER BY expires LIMIT $1')}`,
+    markUsed: `
+      UPDATE ${table} SET used = ${NOW} WHERE ${unlocked('key = ANY($1::bytea[])', '')}`,
     findCutoff: `
       SELECT (SELECT used FROM ${table} ORDER BY used DESC LIMIT 1 OFFSET $1)::text AS answer`,
-    removeUsedBefore: `DELETE FROM ${table} WHERE ${some('used < $1', 'ORDER BY used LIMIT $2')}`,
+    removeUsedBefore: `
+      DELETE FROM ${table} WHERE ${unlocked('used < $1', 'ORDER BY used LIMIT $2')}`,
   };
 }
 
@@ -79,7 +92,7 @@ export class PostgresDriver implements Driver {
   constructor(pool: PostgresPool, table: Table) {
     this.#server = new Server(pool, table);
     this.#sql = statementsOf(table);
-    this.#sweeper = new Sweeper(this.#swept(), table.maxSize);
+    this.#sweeper = new Sweeper(this.#sweptTable(), table.maxSize);
   }
 
   async get(keys: readonly string[], { signal }: DriverCall): Promise<(DriverRow | undefined)[]> {
@@ -171,7 +184,7 @@ export class PostgresDriver implements Driver {
     return keys.map((key) => this.#bytesOf(key));
   }
 
-  #swept(): SweptTable {
+  #sweptTable(): SweptTable {
     const sql = this.#sql;
     const send = (text: string, ...values: unknown[]): Promise<Result> =>
       this.#send(AbortSignal.timeout(SWEEP_MS), text, values);

@@ -44,6 +44,7 @@ const UNRESPONSIVE_MS = 1500;
 /** The classes of SQLSTATE after which the connection or a statement's outcome is in doubt. */
 const NOT_ROLLED_BACK = /^(?:08|57P|58|XX|40003)/;
 
+/** The pools that have our listener for errors. */
 const guardedPools = /* @__PURE__ */ new WeakSet<PostgresPool>();
 
 const ignore = (): void => undefined;
@@ -60,6 +61,7 @@ export class Connections {
   readonly #onLoss: () => void;
   /** The functions that let waiting calls go on. */
   readonly #waiting = new Set<() => void>();
+  /** How many calls have a connection, or are getting one. */
   #used = 0;
 
   /** `onLoss` is called when a connection breaks or is dropped during a statement. */
@@ -116,12 +118,12 @@ export class Connections {
   async #borrow<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     const connecting = this.#pool.connect() as Promise<Client>;
-    const patience = new Patience(signal);
+    const grace = new GracePeriod(signal);
     let client: Client;
     try {
-      client = await patience.waitFor(connecting);
+      client = await grace.waitFor(connecting);
     } catch (error) {
-      patience.stop();
+      grace.stop();
       connecting.then(releaseUnused, ignore);
       throw error;
     }
@@ -129,7 +131,7 @@ export class Connections {
     const query: Query = async (text, values) => {
       signal.throwIfAborted();
       try {
-        return await patience.waitFor(client.query(text, values));
+        return await grace.waitFor(client.query(text, values));
       } catch (error) {
         if (!isRolledBack(error)) {
           isBroken = true;
@@ -143,7 +145,7 @@ export class Connections {
     try {
       return await work(query);
     } finally {
-      patience.stop();
+      grace.stop();
       client.release(isBroken);
       client.off('error', ignore);
     }
@@ -154,8 +156,11 @@ function releaseUnused(client: Client): void {
   client.release(false);
 }
 
-/** Ends the waits of a call a while after its signal has aborted. */
-class Patience {
+/**
+ * Ends the waits of a call {@link UNRESPONSIVE_MS} after its signal has aborted. Until then a slow
+ * statement may still end, so that its outcome is known and its connection can be used again.
+ */
+class GracePeriod {
   readonly #stopListening: () => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #reject: ((reason: Error) => void) | undefined;
@@ -167,7 +172,7 @@ class Patience {
     });
   }
 
-  /** Settles as `work` does, unless the patience ends first. A call has one wait at a time. */
+  /** Settles as `work` does, unless the period ends first. A call has one wait at a time. */
   waitFor<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#reject = reject;

@@ -34,7 +34,7 @@ const NO_TABLE = '42P01';
 export const NO_PERMISSION = '42501';
 export const LOCK_TIMEOUT = '55P03';
 /** Another process has created the table first. */
-const CREATED = ['23505', '42P07', '42710'];
+const ALREADY_CREATED = ['23505', '42P07', '42710'];
 /** A statement was undone because of another one, as at the isolation level `serializable`. */
 const CONFLICTS = ['40001', '40P01', LOCK_TIMEOUT];
 /** An unknown role, a wrong password, an unknown database. */
@@ -51,6 +51,7 @@ export function codeOf(error: unknown): string {
 export class Server {
   readonly #connections: Connections;
   readonly #table: Table;
+  /** `unchecked`: the table may be missing. `suspect`: a connection was lost, so a probe is due. */
   #phase: 'unchecked' | 'suspect' | 'ready' = 'unchecked';
   /** A reading of the server's clock, and when it arrived by `performance.now()`. */
   #clock: { readonly serverMs: number; readonly arrivedAt: number } | undefined;
@@ -140,6 +141,7 @@ export class Server {
     return true;
   }
 
+  /** Creates the table if it is missing, and sends the probe if one is due. */
   async #setUp(query: Query): Promise<void> {
     if (!(await this.hasTable(query))) {
       await this.#create(query);
@@ -154,12 +156,12 @@ export class Server {
   async #create(query: Query): Promise<void> {
     try {
       // Statements that are sent together are one transaction.
-      await query(`SET LOCAL lock_timeout = ${LOCK_MS}; ${schemaOf(this.#table)}`);
+      await query(`SET LOCAL lock_timeout = ${LOCK_MS}; ${definitionOf(this.#table)}`);
     } catch (error) {
       if (codeOf(error) === NO_PERMISSION) {
         const message =
           `the role may not create the table ${this.#table.quoted}; let an administrator run ` +
-          `${schemaOf(this.#table)}; ${this.#grant()}`;
+          `${definitionOf(this.#table)}; ${this.#grant()}`;
         throw driverError(message, 'ERR_CACHE_AUTH', true);
       }
       const { schema } = this.#table;
@@ -167,7 +169,7 @@ export class Server {
         const message = `the schema "${schema}" does not exist; run CREATE SCHEMA "${schema}"`;
         throw driverError(message, 'ERR_CACHE_AUTH', true);
       }
-      const isCreated = CREATED.includes(codeOf(error)) && (await this.hasTable(query));
+      const isCreated = ALREADY_CREATED.includes(codeOf(error)) && (await this.hasTable(query));
       if (!isCreated) {
         throw error;
       }
@@ -183,6 +185,7 @@ export class Server {
       : `GRANT USAGE ON SCHEMA "${schema}" TO the_role; ${onTable}`;
   }
 
+  /** Returns the driver's error for one of `pg`. It keeps only the message and the code. */
   #explained(error: unknown, isUnwritten: boolean): DriverError {
     const { code } = Object(error) as DriverError;
     // If a host has several addresses, Node's error has only a code.
@@ -195,7 +198,7 @@ export class Server {
   }
 }
 
-function schemaOf({ quoted }: Table): string {
+function definitionOf({ quoted }: Table): string {
   return [
     `CREATE UNLOGGED TABLE ${quoted} (key bytea PRIMARY KEY, version text NOT NULL, ` +
       'expires float8 NOT NULL, used float8 NOT NULL, value bytea NOT NULL)',

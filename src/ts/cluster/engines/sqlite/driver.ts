@@ -8,16 +8,16 @@ import { Sweeper, type SweptTable } from '../sql/sweeper.js';
 import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
 import type { Session, SqliteFile } from './file.js';
 
-/** Some clients bind an empty array as NULL. */
+/** The parameter for a key. Keys may be empty, and some clients bind an empty array as NULL. */
 const KEY = "coalesce(?, x'')";
 
 const encoder = /* @__PURE__ */ new TextEncoder();
 
 /** Returns the statements for a table. `used` is a counter, since writes share milliseconds. */
 function statementsOf({ quoted: table }: Table) {
-  const next = `(SELECT coalesce(max(used), 0) + 1 FROM ${table})`;
+  const nextUsed = `(SELECT coalesce(max(used), 0) + 1 FROM ${table})`;
   const upsert = `
-    INSERT INTO ${table} (version, expires, value, key, used) VALUES (?, ?, ?, ${KEY}, ${next})
+    INSERT INTO ${table} (version, expires, value, key, used) VALUES (?, ?, ?, ${KEY}, ${nextUsed})
     ON CONFLICT (key) DO UPDATE SET
       version = excluded.version, expires = excluded.expires, value = excluded.value,
       used = excluded.used`;
@@ -26,15 +26,16 @@ function statementsOf({ quoted: table }: Table) {
   return {
     select: `SELECT version, expires, value FROM ${table} WHERE key = ${KEY} AND expires > ?`,
     upsert,
+    // For `ifAbsent`: an expired row counts as none.
     insert: `${upsert} WHERE expires <= ?`,
     update: `
-      UPDATE ${table} SET version = ?, expires = ?, value = ?, used = ${next}
+      UPDATE ${table} SET version = ?, expires = ?, value = ?, used = ${nextUsed}
       WHERE key = ${KEY} AND expires > ? AND version = ?`,
     expiry: `SELECT expires FROM ${table} WHERE key = ${KEY}`,
     delete: `DELETE FROM ${table} WHERE key = ${KEY}`,
     clear: `DELETE FROM ${table}`,
     removeExpired: removeSome('expires <= ?'),
-    markUsed: `UPDATE ${table} SET used = ${next} WHERE key = ${KEY}`,
+    markUsed: `UPDATE ${table} SET used = ${nextUsed} WHERE key = ${KEY}`,
     findCutoff: `SELECT used FROM ${table} ORDER BY used DESC LIMIT 1 OFFSET ?`,
     removeUsedBefore: removeSome('used < ?'),
   };
@@ -52,7 +53,7 @@ export class SqliteDriver implements Driver {
     this.#file = file;
     this.#table = table;
     this.#sql = statementsOf(table);
-    this.#sweeper = new Sweeper(this.#swept(), table.maxSize);
+    this.#sweeper = new Sweeper(this.#sweptTable(), table.maxSize);
   }
 
   get(keys: readonly string[], { signal }: DriverCall): Promise<(DriverRow | undefined)[]> {
@@ -120,7 +121,7 @@ export class SqliteDriver implements Driver {
     return { value: row['value'] as Uint8Array, version: row['version'] as string, ttl };
   }
 
-  #swept(): SweptTable {
+  #sweptTable(): SweptTable {
     const sql = this.#sql;
     const write = <T>(work: (session: Session) => T): Promise<T> => this.#file.sweep(work);
     return {

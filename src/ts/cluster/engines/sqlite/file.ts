@@ -142,6 +142,7 @@ export class SqliteFile {
   readonly #paths = nodeBuiltin('path') as PathModule | undefined;
   /** Jest's jsdom has no global one. */
   readonly #Channel = ((nodeBuiltin('worker_threads') ?? globalThis) as Threads).MessageChannel;
+  /** `opened` has a connection; `ready` has also configured it, and checked the table. */
   #phase: 'unopened' | 'opened' | 'ready' | 'closed' = 'unopened';
   #session: Session | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
@@ -156,8 +157,29 @@ export class SqliteFile {
     this.#table = table;
   }
 
-  /** Calls `work`, again and again while it meets a lock. */
-  async read<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
+  /** Calls `work` without waiting for the queue of writes. */
+  read<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
+    return this.#runWhenUnlocked(signal, work);
+  }
+
+  /** Calls `work` when the earlier writes have ended. */
+  write<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
+    return this.#enqueue(() => this.#runWhenUnlocked(signal, work));
+  }
+
+  /** Like `write`, for a sweep. Its time limit begins when the earlier writes have ended. */
+  sweep<T>(work: (session: Session) => T): Promise<T> {
+    return this.#enqueue(() => this.#runWhenUnlocked(AbortSignal.timeout(SWEEP_LOCK_MS), work));
+  }
+
+  close(): void {
+    this.#phase = 'closed';
+    this.#session?.close();
+    this.#session = undefined;
+  }
+
+  /** Calls `work`, and again after a pause whenever it meets a lock, until the signal aborts. */
+  async #runWhenUnlocked<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
     for (let tries = 1; ; tries++) {
       if (this.#busyMs > SLICE_MS) {
         await this.#letLoopTurn();
@@ -175,29 +197,16 @@ export class SqliteFile {
     }
   }
 
-  /** The same after the earlier writes. */
-  write<T>(signal: AbortSignal, work: (session: Session) => T): Promise<T> {
-    return this.#enqueue(() => this.read(signal, work));
-  }
-
-  /** The same for a statement of a sweep. Its time begins when the earlier writes have ended. */
-  sweep<T>(work: (session: Session) => T): Promise<T> {
-    return this.#enqueue(() => this.read(AbortSignal.timeout(SWEEP_LOCK_MS), work));
-  }
-
-  close(): void {
-    this.#phase = 'closed';
-    this.#session?.close();
-    this.#session = undefined;
-  }
-
   #enqueue<T>(write: () => Promise<T>): Promise<T> {
     const writing = this.#lastWrite.then(write);
     this.#lastWrite = writing.catch(() => undefined);
     return writing;
   }
 
-  /** It uses a message, because fake timers in an application's tests would hold up any timer. */
+  /**
+   * Resolves in a later turn of the event loop. It uses a message, because fake timers in an
+   * application's tests would hold up any timer.
+   */
   #letLoopTurn(): Promise<void> {
     this.#nextTurn ??= new Promise((resolve) => {
       const { port1, port2 } = new this.#Channel();
@@ -240,7 +249,7 @@ export class SqliteFile {
     return new Session(database);
   }
 
-  /** Returns if the statement that has failed can be tried again. */
+  /** Throws an error that names the problem, unless the failed statement can be tried again. */
   #recoverOrThrow(error: unknown): void {
     const message = isError(error) ? error.message : String(error);
     if (LOCKED.test(message)) {
