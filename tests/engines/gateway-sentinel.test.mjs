@@ -1,5 +1,7 @@
 /** A gateway whose sentinels are outdated, and its connections to them. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
 import { describe, test } from 'node:test';
 
 import { Line } from '../../benches/js/links-line.mjs';
@@ -59,6 +61,59 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     assert.equal(await one(client, 'GET', 'k'), 'new');
     assert.equal(await one(client, 'SET', 'other', 'v'), 'OK');
     assert.equal(await master.ask('EXISTS', 'tidecache:other'), '1');
+  });
+
+  test('stays with the sentinel that names the master', async (t) => {
+    const [old, master] = await Promise.all([redis(t), redis(t)]);
+    await demote(old);
+    let askedInARow = 0;
+    const noting = async (server, note) => {
+      const up = (text) => {
+        if (text.includes('GET-MASTER-ADDR-BY-NAME')) note();
+        return text;
+      };
+      return RewritingProxy.before((await sentinelOf(t, server)).port, { up });
+    };
+    const outdated = await noting(old, () => (askedInARow = 0));
+    const current = await noting(master, () => askedInARow++);
+    await behind(t, outdated, current);
+    await until('it no longer asks the outdated sentinel', () => askedInARow >= 4);
+  });
+
+  test('keeps asking a sentinel while it connects to a master that is silent', async (t) => {
+    let askedDuringAttempt = 0;
+    const silent = net.createServer((socket) => {
+      socket.resume().unref();
+      socket.on('error', () => undefined);
+      socket.on('close', () => (askedDuringAttempt = 0));
+    });
+    await once(silent.listen(0, '127.0.0.1').unref(), 'listening');
+    const up = (text) => {
+      askedDuringAttempt += Number(text.includes('GET-MASTER-ADDR-BY-NAME'));
+      return text;
+    };
+    const sentinel = await sentinelOf(t, silent.address());
+    const { native } = await behind(t, await RewritingProxy.before(sentinel.port, { up }));
+    await until('it has asked three times during one attempt', async () => {
+      // A scan begins with a lookup of the master.
+      (await open(t, native)).send('SCAN', '0');
+      await sentinel.ask('PING');
+      return askedDuringAttempt >= 3;
+    });
+  });
+
+  test('does not use a server until it has told its role', async (t) => {
+    const master = await holding(t, 'v');
+    let refusal;
+    const down = (text) => (refusal && text.includes('\r\nmaster\r\n') ? `-${refusal}\r\n` : text);
+    const sentinel = await sentinelOf(t, await RewritingProxy.before(master.port, { down }));
+    for (const code of ['LOADING', 'BUSY', 'MASTERDOWN']) {
+      refusal = `${code} not now`;
+      const { client } = await behind(t, sentinel);
+      assert.match((await one(client, 'GET', 'k')).text, /^ENGINE .*not now/);
+      refusal = undefined;
+      await until(`it reads after ${code}`, async () => (await one(client, 'GET', 'k')) === 'v');
+    }
   });
 
   test('asks for the role again when it reconnects to the same address', async (t) => {

@@ -191,7 +191,9 @@ impl RedisClient {
         self.look_up(LOOKUP_INTERVAL).now_or_never();
         let links: Vec<_> = self.links.lock().values().cloned().collect();
         let results = join_all(links.iter().map(|link| link.check(probe))).await;
-        if results.iter().any(Result::is_err) {
+        // Another server's failure is no reason to distrust the server that has named the masters.
+        let mut failed = links.iter().zip(&results).filter(|(_, result)| result.is_err());
+        if failed.any(|(link, _)| self.known_masters().contains(&link.server)) {
             self.look_again().await;
         }
         let (masters, mut outcome) = (self.known_masters(), Ok(()));
@@ -247,8 +249,11 @@ impl RedisClient {
                     let is_login = failure.text.to_lowercase().contains("authentication");
                     if is_login { RedisFailure::of(SENTINEL_LOGIN) } else { failure }
                 })?;
-                // Connecting asks for the role. Other failures are left to the commands.
-                let _ = self.link(&master).connection().await;
+                // Connecting asks for the role; other failures are left to the commands. They also
+                // connect to the known master: waiting for it here would delay its failover.
+                if !self.known_masters().contains(&master) {
+                    let _ = self.link(&master).connection().await;
+                }
                 self.connector.reject_false_master(&master)?;
                 master
             }
