@@ -277,3 +277,18 @@ fn a_loading_call_holds_at_most_two_copies_of_its_loader() {
         assert!(large - small <= 2 * 8192, "{call} grows from {small} to {large} bytes");
     }
 }
+
+#[test]
+fn a_loading_call_that_borrows_its_key_can_move_to_another_thread() {
+    // No call is polled, so the client never connects.
+    let cache = Client::new(["ws://127.0.0.1:1"]).unwrap();
+    let calls = async move {
+        let (key, name) = (String::from("k"), String::from("Ada"));
+        let failing = || async { Err::<String, &str>("down") };
+        drop(cache.get_with(&key, async { name.clone() }).await);
+        drop(cache.try_get_with(&key, failing()).await);
+        drop(cache.get_or_load(&key, async { String::new() }).await);
+        drop(cache.try_get_or_load(&key, failing()).await);
+    };
+    std::thread::spawn(move || drop(calls)).join().unwrap();
+}

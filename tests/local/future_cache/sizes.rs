@@ -101,3 +101,17 @@ fn a_cancelled_entry_load_is_dropped_before_a_waiter_takes_over() {
     assert_eq!(*events.0.lock().unwrap(), ["the load is dropped", "the waiter is woken"]);
     assert_eq!(block_on(waiter).into_value(), 7);
 }
+
+#[test]
+fn entry_calls_with_references_as_keys_and_values_can_move_to_another_thread() {
+    let cache = Cache::<&str, &str>::new(10);
+    let calls = async move {
+        let names = ["Ada", "Grace"];
+        cache.entry("a").or_insert_with(async { names[0] }).await;
+        cache.entry("b").or_try_insert_with(async { Ok::<_, &str>(names[1]) }).await.unwrap();
+        cache.entry("c").or_optionally_insert_with(async { names.last().copied() }).await;
+        cache.entry("d").and_compute_with(|_| async { Op::Put(names[0]) }).await;
+        cache.entry_count()
+    };
+    assert_eq!(thread::spawn(move || block_on(calls)).join().unwrap(), 4);
+}
