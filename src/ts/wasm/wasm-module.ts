@@ -48,15 +48,6 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
     }
     self.linearMemory = instantiate({ module }).memory;
   };
-  const failure = (cause: unknown): CacheError =>
-    cause instanceof CacheError
-      ? cause
-      : new CacheError(
-          'ERR_CACHE_WASM',
-          `the WebAssembly module does not compile (${String(cause)}); under a ` +
-            `Content-Security-Policy it needs 'wasm-unsafe-eval' in script-src${advice}`,
-          { cause },
-        );
   const compile = async (load?: () => Promise<ModuleSource>): Promise<void> => {
     let given = await load?.();
     try {
@@ -70,7 +61,7 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
         make(module);
       }
     } catch (cause) {
-      throw failure(cause);
+      throw compileError(cause, advice);
     }
   };
   const self: WasmModule = {
@@ -85,7 +76,7 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
         try {
           make(self.moduleSource());
         } catch (cause) {
-          throw failure(cause);
+          throw compileError(cause, advice);
         }
       }
     },
@@ -110,4 +101,16 @@ export function wasmModule(instantiate: Instantiate, stamp = '', advice = ''): W
     },
   };
   return self;
+}
+
+function compileError(cause: unknown, advice: string): CacheError {
+  if (cause instanceof CacheError) {
+    return cause;
+  }
+  return new CacheError(
+    'ERR_CACHE_WASM',
+    `the WebAssembly module does not compile (${String(cause)}); under a ` +
+      `Content-Security-Policy it needs 'wasm-unsafe-eval' in script-src${advice}`,
+    { cause },
+  );
 }
