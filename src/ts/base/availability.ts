@@ -6,9 +6,9 @@
 import { describe, wrongType } from './errors.js';
 import type { AvailabilityOptions } from './types.js';
 
-/** The options of a read that both classes take. */
+/** The read options that both classes accept. */
 export type Reading = AvailabilityOptions;
-/** Those of a write or a removal. */
+/** The options of a write or a removal that both classes accept. */
 export type Changing = Pick<AvailabilityOptions, 'whenUnavailable'>;
 /** Options in the place of a default value, which `{}` is. */
 export type SomeAvailability = Reading &

@@ -43,7 +43,7 @@ type CommonContext<V> = {
 
 /**
  * The members and options that work on a `TTLCache` and on every `DistributedCache`, for code that
- * takes either.
+ * accepts either.
  *
  * ```ts
  * const user = (cache: CommonCache<User>, id: string) =>

@@ -130,18 +130,18 @@ export interface NodeCause {
   readonly node: string;
   /**
    * `timeout`: no answer in time; `pending`: no answer yet when the operation failed; `refused`: it
-   * refused the command; `busy`: it is overloaded; `auth`: it does not accept the token; `clock`:
+   * rejected the command; `busy`: it is overloaded; `auth`: it does not accept the token; `clock`:
    * its clock is too far off; `epoch`: it is in another epoch; `open`: there is no connection to
    * it.
    */
   readonly state: 'timeout' | 'pending' | 'refused' | 'busy' | 'auth' | 'clock' | 'epoch' | 'open';
   /** Milliseconds from the request until this was known. */
   readonly ms: number;
-  /** The node's own explanation, if it has refused this client; or why TLS has failed. */
+  /** The node's own explanation, if it has rejected this client; or why TLS has failed. */
   readonly reason?: string;
 }
 
-/** In `tidecache/cluster`: a node or an engine cannot be reached or refuses an operation. */
+/** In `tidecache/cluster`: a node or an engine cannot be reached or rejects an operation. */
 export class CacheConnectionError extends CacheError {
   /** The id of the node, if it is about one. */
   declare readonly node?: string;

@@ -19,7 +19,7 @@ export type IfUnknown<V> = [V] extends [
 /**
  * Where a value of `getOrSetEntry` comes from: a fresh entry (`hit`), a stale entry (`stale`), a
  * load because there was no entry (`miss`), a load that replaced a stale one (`refreshed`), or a
- * load by `fresh: true` (`bypass`).
+ * load forced with `fresh: true` (`bypass`).
  */
 export type Status = 'hit' | 'stale' | 'miss' | 'refreshed' | 'bypass';
 
@@ -33,7 +33,7 @@ export interface LoaderContext<V> {
   readonly stale: Entry<V> | undefined;
   /** Whether the load began in the background, with no caller waiting. */
   readonly background: boolean;
-  /** Sets options for storing the value; they take precedence over those of the call. */
+  /** Sets options for storing the value; they take precedence over the call's options. */
   setOptions(options: SetOptions): void;
   /** Keeps the value from being stored. */
   skip(): void;
@@ -42,7 +42,7 @@ export interface LoaderContext<V> {
 /** Loads a value. `undefined` is returned to the callers and not stored. */
 export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
 
-/** A loader with a result type of its own; `undefined` if there is no value. */
+/** A loader with its own result type; `undefined` if there is no value. */
 export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
 
 /** Loads the values of several keys, for `getOrSetMany`. */
@@ -89,8 +89,9 @@ export interface WrapOptions<A extends unknown[], R = unknown> extends LoadingOp
   /** Returns the key for these arguments. @defaultValue a text of all arguments */
   key?(...args: A): Key;
   /**
-   * Prefix of all keys. Writing or deleting the key that `key` returns, as by `cache.delete(key)`,
-   * also removes the result. @defaultValue unique to each wrapped function; none with `key`
+   * Prefix of all keys. Writing or deleting the key that `key` returns, for example with
+   * `cache.delete(key)`, also removes the result.
+   * @defaultValue unique to each wrapped function; none with `key`
    */
   keyPrefix?: string;
 }

@@ -36,9 +36,9 @@ export interface CacheOptions<V> {
   /** TTL of entries that are set without one; more than 0. @defaultValue `'5m'` */
   defaultTtl?: Duration;
   /**
-   * Whether the cache stores anything. With `false` every read is a miss, so that a program needs
-   * no second code path. Concurrent loads are still shared, and data that `persist` has stored
-   * stays. @defaultValue `true`
+   * Whether the cache stores anything. With `false` every read is a miss, so that an application
+   * needs no second code path. Concurrent loads are still shared, and data that `persist` has
+   * stored stays. @defaultValue `true`
    */
   enabled?: boolean;
   /**
@@ -64,7 +64,7 @@ export interface CacheOptions<V> {
   cleanupInterval?: Duration | false;
   /**
    * Which entry is evicted when the cache is full; docs/policies.md compares the policies.
-   * `'w-tinylfu'` and `'adaptive'` may refuse a heavy entry that is rarely read.
+   * `'w-tinylfu'` and `'adaptive'` may not store a heavy entry that is rarely read.
    * @defaultValue `'lru'`
    */
   evictionPolicy?: EvictionPolicy;
@@ -113,9 +113,9 @@ export interface CacheOptions<V> {
    * in WebAssembly memory, where they cost the garbage collector nothing. @defaultValue `'values'`
    */
   storage?: 'values' | Storage;
-  /** Stores the entries beyond the end of the process or page; made by `tidecache/persist`. */
+  /** Stores the entries beyond the end of the process or page; created with `tidecache/persist`. */
   persist?: Attachable;
-  /** Keeps caches in other tabs and threads in step; made by `tidecache/channel`. */
+  /** Keeps caches in other tabs and threads in sync; created with `tidecache/channel`. */
   channel?: Attachable;
 }
 
@@ -142,7 +142,7 @@ export type EvictionPolicy = (typeof EvictionPolicy)[keyof typeof EvictionPolicy
 
 /**
  * Options of a `DistributedCache`. A `TTLCache` ignores them in its calls and namespaces, so that
- * one program runs on either class.
+ * the same code runs on either class.
  */
 export interface AvailabilityOptions {
   /** What a distributed cache does in an outage. A `TTLCache` ignores it. */
@@ -157,7 +157,7 @@ export interface SetOptions extends AvailabilityOptions {
   ttl?: Duration;
   /** Whether each use restarts its TTL. @defaultValue the cache's `sliding` */
   sliding?: boolean;
-  /** Tags by which `invalidateTags` removes it. @defaultValue none */
+  /** Tags for removing it with `invalidateTags`. @defaultValue none */
   tags?: readonly string[];
   /**
    * How long after its TTL it may be served while a new value is loaded. @defaultValue the cache's
@@ -201,7 +201,9 @@ export interface CacheStats {
   readonly hits: number;
   /** Reads that found none. */
   readonly misses: number;
-  /** Stale entries that `getOrSet` served, at once (these are hits too) or instead of an error. */
+  /**
+   * Stale entries that `getOrSet` served, immediately (these are hits too) or instead of an error.
+   */
   readonly staleHits: number;
   /** Calls of loaders, also of those for several keys. */
   readonly loads: number;
@@ -231,7 +233,7 @@ export interface CacheEvents<V = unknown> {
   miss: { readonly key: Key };
   /** A value was stored. */
   set: { readonly key: Key; readonly version: Version };
-  /** An entry was removed or refused. */
+  /** An entry was removed, or a value was too heavy to store. */
   remove: { readonly key: Key; readonly value: V; readonly reason: RemovalReason };
   /**
    * A key was deleted, passed to `expire` or changed in another tab, even if it had no entry; or

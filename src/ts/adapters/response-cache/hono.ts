@@ -109,11 +109,11 @@ const taken = new WeakSet<HonoContext>();
  * ```
  *
  * `app` is the outermost app, even if a mounted one uses the middleware. Its `fetch` is wrapped, so
- * give that to a server after this call. `Cache-Control` of a response determines whether it is
+ * pass it to a server after this call. `Cache-Control` of a response determines whether it is
  * stored. Set `shared: true` if the cache serves more than one user. Middleware that was added
- * before this one runs for each request, and its headers, such as cookies and CORS, are not
- * stored. Middleware that was added later does not run for stored responses. The cache gets
- * `executionCtx`, if the platform has one, for its work after the response.
+ * before this one runs for each request, and its headers, such as cookies and CORS, are not stored.
+ * Middleware that was added later does not run for stored responses. The cache gets `executionCtx`,
+ * if the platform has one, for its work after the response.
  */
 export function responseCache(app: HonoApp, cache: ResponseCacheLike): HonoMiddleware {
   const callOf = watched.get(app) ?? watch(app);

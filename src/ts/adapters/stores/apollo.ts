@@ -23,8 +23,8 @@ export interface ApolloCache {
  * const server = new ApolloServer({ typeDefs, resolvers, cache });
  * ```
  *
- * Without a TTL, or with 0, an entry has no deadline if the cache has a limit and was given no
- * `defaultTtl`; else it gets the default. `null` always means no deadline, if the cache allows it.
+ * Without a TTL, or with 0, an entry has no deadline if the cache has a limit and no `defaultTtl`
+ * was set; else it gets the default. `null` always means no deadline, if the cache allows it.
  */
 export function apolloCache(cache: CacheLike<string>): ApolloCache {
   return {

@@ -47,9 +47,9 @@ export interface KeyvStore {
  * const keyv = new Keyv({ store: keyvStore(new TTLCache({ maxSize: 10_000 })) });
  * ```
  *
- * Without a TTL an entry has no deadline if the cache has a limit and was given no `defaultTtl`;
- * else it gets the default. `disconnect` does not close the cache. Give each Keyv 5 a store of its
- * own, even over the same cache: `clear` removes the entries of all that share a store.
+ * Without a TTL an entry has no deadline if the cache has a limit and no `defaultTtl` was set; else
+ * it gets the default. `disconnect` does not close the cache. Create a separate store for each Keyv
+ * 5 instance, even over the same cache: `clear` removes the entries of all that share a store.
  *
  * A `DistributedCache` cannot list keys. Pass a namespace of it, which `clear` removes as a whole.
  */

@@ -54,7 +54,7 @@ export interface NextCacheHandler {
   get(key: string, context?: NextContext): Promise<NextEntry | null>;
   set(key: string, value: unknown, context?: NextContext): Promise<void>;
   /**
-   * Invalidates the older entries that have one of the tags. That takes effect at once, unless
+   * Invalidates the older entries that have one of the tags. That takes effect immediately, unless
    * `profiles` is set and `durations` allows stale entries.
    */
   revalidateTag(tags: string | readonly string[], durations?: { expire?: number }): Promise<void>;
@@ -73,8 +73,9 @@ export interface NextCacheHandler {
  * export { CacheHandler as default };
  * ```
  *
- * With a `DistributedCache` all instances share data and revalidations, and those of one build
- * share pages. Each tag in use takes a small entry, too. A read that fails is logged, and a miss.
+ * With a `DistributedCache` all instances share data and revalidations, and instances of the same
+ * build share pages. Each tag in use takes a small entry, too. A read that fails is logged, and a
+ * miss.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is unknown or has the wrong type.
  */
 export function nextCacheHandler(

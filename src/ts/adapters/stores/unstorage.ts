@@ -31,9 +31,9 @@ export interface UnstorageDriver<C> {
  * await storage.setItem('user:ada', { name: 'Ada' }, { ttl: 60 }); // seconds
  * ```
  *
- * Without `ttl` an item has no deadline if the cache has a limit and was given no `defaultTtl`;
- * else it gets the default. Listing needs a cache with `keys`, and so does clearing a part.
- * unstorage's `dispose` does not close the cache.
+ * Without `ttl` an item has no deadline if the cache has a limit and no `defaultTtl` was set; else
+ * it gets the default. Listing needs a cache with `keys`, and so does clearing a part. unstorage's
+ * `dispose` does not close the cache.
  */
 export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): UnstorageDriver<C> {
   const set = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {

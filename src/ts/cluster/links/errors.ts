@@ -10,7 +10,7 @@ import {
 } from '../../base/errors.js';
 import { isError } from '../../base/platform.js';
 
-/** A node or an engine cannot be reached or refuses an operation; the `code` says why. */
+/** A node or an engine cannot be reached or rejects an operation; the `code` says why. */
 export class CacheConnectionError extends CacheError {
   /** The id of the node, if the error is about one. */
   declare readonly node?: string;

@@ -25,7 +25,7 @@ export interface PortLike {
   postMessage(message: unknown, transfer?: readonly unknown[]): void;
 }
 
-/** A connection to a node that the program provides. */
+/** A connection to a node that the application provides. */
 export interface Transport {
   /** Resolves with the replies to the commands in `frame`, in their order. */
   request(frame: Uint8Array, options: { signal: AbortSignal }): Promise<Uint8Array>;
@@ -66,13 +66,13 @@ export interface NodeOptions {
 
 /** The node or gateway for which `tokenFor` is called. */
 export interface TokenTarget {
-  /** Its id, as in `cache.nodes`. That of a gateway is the `host` of its URL. */
+  /** Its id, as in `cache.nodes`. A gateway's id is the `host` of its URL. */
   readonly id: string;
-  /** Its URL as it was given; `ws://HOST:PORT` for a host and port. */
+  /** Its URL as it was passed; `ws://HOST:PORT` for a host and port. */
   readonly address: string;
 }
 
-/** The cache that `near` takes, such as a `TTLCache`. */
+/** The cache to pass as `near`, such as a `TTLCache`. */
 export interface NearStore<V> {
   /** Resolves with the value, or `undefined`. */
   get(key: Key): Promise<V | undefined>;
@@ -119,13 +119,13 @@ export interface SharedOptions extends Pick<
    */
   enabled?: boolean;
   /**
-   * Receives the errors of listeners, of loads behind stale values and those that calls hide, if
-   * the event `error` has no listener. @defaultValue `console`
+   * Receives the errors of listeners, of loads behind stale values and the errors that calls hide,
+   * if the event `error` has no listener. @defaultValue `console`
    */
   logger?: { error(error: unknown): void };
   /**
    * Prefix of the keys that tags, namespaces and refreshes need, for a token that allows only keys
-   * with that prefix. All clients must give the same. @defaultValue `''`
+   * with that prefix. All clients must set the same prefix. @defaultValue `''`
    */
   reservedPrefix?: string;
   /**
@@ -153,7 +153,7 @@ export interface SharedOptions extends Pick<
 export interface DistributedOptions<V> extends SharedOptions {
   /** The nodes of this epoch, 1 to 32. */
   nodes: readonly (NodeAddress | NodeOptions)[];
-  /** Number of this set of nodes. Nodes in another epoch refuse the client. @defaultValue `1` */
+  /** Number of this set of nodes. Nodes in another epoch reject the client. @defaultValue `1` */
   epoch?: number;
   /** TTL of entries that are set without one; at most `maxTtl`. @defaultValue `'5m'` */
   defaultTtl?: Duration;
@@ -190,8 +190,8 @@ export interface DistributedOptions<V> extends SharedOptions {
   near?: NearStore<V>;
   /**
    * Constructor for connections.
-   * @defaultValue the platform's own, else that of the package `ws` if it is installed, else HTTP,
-   * as in Cloudflare's workers, where a socket ends with the request that opened it
+   * @defaultValue the platform's own, else the one from the package `ws` if it is installed, else
+   * HTTP, as in Cloudflare's workers, where a socket ends with the request that opened it
    */
   WebSocket?: WebSocketConstructor;
   /** How values are sent. @defaultValue structured values: see {@link DistributedCache} */
@@ -208,14 +208,14 @@ export interface CallOptions {
   signal?: AbortSignal;
   /**
    * Whether the call rejects in an outage. With `'load'` a read is a miss, and a write or removal
-   * resolves and queues a delete for retry. @defaultValue that of the namespace or the cache
+   * resolves and queues a delete for retry. @defaultValue the namespace's or the cache's setting
    */
   whenUnavailable?: 'fail' | 'load';
 }
 
 /** Options of one read. */
 export interface ReadOptions extends CallOptions {
-  /** How many replicas are asked. @defaultValue that of the namespace or the cache */
+  /** How many replicas are asked. @defaultValue the namespace's or the cache's setting */
   consistency?: Consistency;
 }
 
@@ -248,7 +248,7 @@ export interface LoaderContext<V> {
   readonly stale: Entry<V> | undefined;
   /** Whether the load began in the background, with no caller waiting. */
   readonly background: boolean;
-  /** Sets options for storing the value; they take precedence over those of the call. */
+  /** Sets options for storing the value; they take precedence over the call's options. */
   setOptions(options: EntryOptions): void;
   /** Keeps the value from being stored. */
   skip(): void;
@@ -257,7 +257,7 @@ export interface LoaderContext<V> {
 /** Loads a value. */
 export type Loader<V> = (context: LoaderContext<V>) => V | PromiseLike<V>;
 
-/** A loader with a result type of its own; `undefined` if there is no value. */
+/** A loader with its own result type; `undefined` if there is no value. */
 export type LoaderOf<V, R> = (context: LoaderContext<V>) => R | PromiseLike<R>;
 
 /** Loads the values of several keys, for `getOrSetMany`. */
@@ -277,18 +277,18 @@ export interface LoadOptions<V> extends EntryOptions {
   softTimeout?: Duration;
   /**
    * How many replicas are asked; with `'one'` a near copy may answer.
-   * @defaultValue that of the namespace or the cache
+   * @defaultValue the namespace's or the cache's setting
    */
   consistency?: Consistency;
   /** Whether the value is stored; it is returned in either case. @defaultValue always */
   shouldCache?(value: V): boolean;
   /**
    * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
-   * all the same, once per key and client at a time, and its value is not stored. After three
-   * timeouts it runs at once, until the cache answers a probe. With `near` and the consistency
-   * `'one'`, the value is kept locally during the outage, for at most a minute. `'load'`
-   * also returns a value that cannot be encoded, and passes over an entry that cannot be decoded.
-   * @defaultValue that of the namespace or the cache
+   * anyway, once per key and client at a time, and its value is not stored. After three timeouts it
+   * runs immediately, until the cache answers a probe. With `near` and the consistency `'one'`, the
+   * value is kept locally during the outage, for at most a minute. `'load'` also returns a value
+   * that cannot be encoded, and skips an entry that cannot be decoded.
+   * @defaultValue the namespace's or the cache's setting
    */
   whenUnavailable?: 'fail' | 'load';
   /** Ends the waiting of this call; the load continues for other callers. */
@@ -314,7 +314,7 @@ export interface NodeHealth {
   readonly rttMs: number;
 }
 
-/** The events of a distributed cache: those of its nodes, and of this client's own calls. */
+/** The events of a distributed cache, about its nodes and this client's own calls. */
 export interface DistributedEvents extends Pick<CacheEvents, 'hit' | 'miss' | 'refresh' | 'error'> {
   /** This client has stored a value. */
   set: { readonly key: Key };
@@ -330,7 +330,9 @@ export interface DistributedStats {
   readonly misses: number;
   /** `hits / (hits + misses)`, 0 before the first read. */
   readonly hitRate: number;
-  /** Stale entries that `getOrSet` served, at once (these are hits too) or instead of an error. */
+  /**
+   * Stale entries that `getOrSet` served, immediately (these are hits too) or instead of an error.
+   */
   readonly staleHits: number;
   /** Reads that a near copy answered. */
   readonly nearHits: number;
@@ -343,11 +345,12 @@ export interface DistributedStats {
   /** Loaded values that were returned but not stored: there was a newer one, or no quorum. */
   readonly unstored: number;
   /**
-   * Calls that resolved although the backend or the codec failed them, by `whenUnavailable: 'load'`
-   * or with a loaded value that is too large. A call for several keys counts once for each.
+   * Calls that resolved although the backend or the codec failed, because of
+   * `whenUnavailable: 'load'` or because a loaded value was too large. A call for several keys
+   * counts once for each.
    */
   readonly failed: number;
-  /** Those of them that queued a delete for retry. */
+  /** Calls counted in `failed` that queued a delete for retry. */
   readonly owed: number;
   /** Deletes waiting for retry; 0 for a namespace. `resetStats` does not affect it. */
   readonly debts: number;

@@ -10,7 +10,7 @@ import { listen, type ListenOptions, type NodeAddressInfo, type RunningServer } 
 import { readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
 import { attachPort, bunHandlers } from './sockets.js';
 
-/** The type `Response`, if the program's type declarations have it. */
+/** The type `Response`, if the application's type declarations have it. */
 export type PlatformResponse = typeof globalThis extends { Response: { prototype: infer R } }
   ? R
   : object;
@@ -25,7 +25,7 @@ export interface CacheNodeStats {
   readonly connections: number;
   /** Connections that were rejected because there were too many. */
   readonly turnedAway: number;
-  /** Commands that were answered, refused ones too. */
+  /** Commands that were answered, including rejected ones. */
   readonly commands: number;
   /** Logins with a wrong token. */
   readonly wrongLogins: number;
@@ -106,7 +106,7 @@ export class CacheNode implements AsyncDisposable {
     return this.#host.epoch;
   }
 
-  /** For a `Bun.serve` of your own: its `websocket`. Hand its server to {@link fetch}. */
+  /** For your own `Bun.serve`: its `websocket`. Pass its server to {@link fetch}. */
   get websocket(): object {
     return bunHandlers;
   }
@@ -122,8 +122,8 @@ export class CacheNode implements AsyncDisposable {
   /**
    * Answers a `Request`: `POST …/v1/frames`, `GET …/healthz`, and upgrades to
    * WebSockets in Deno, Bun and Cloudflare Workers.
-   * @param server in a `Bun.serve` of your own: the second argument of its `fetch`; after an
-   * upgrade the Promise resolves with nothing, as Bun expects
+   * @param server in your own `Bun.serve`: the second argument of its `fetch`; after an upgrade the
+   * Promise resolves with nothing, as Bun expects
    * @throws {CacheError} `ERR_CACHE_CLOSED`, `ERR_CACHE_WASM`
    */
   async fetch(request: object, server?: object): Promise<PlatformResponse> {

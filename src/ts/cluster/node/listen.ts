@@ -23,8 +23,8 @@ export interface ListenOptions {
   /** The port, 0 for any that is free. @defaultValue `0` */
   port?: number;
   /**
-   * On Node: the package `ws`, where it cannot be found from the program's first file, as in a
-   * bundle. `import * as ws from 'ws'` gives it.
+   * On Node: the package `ws`, where it cannot be found from the application's entry file, as in a
+   * bundle. Get it with `import * as ws from 'ws'`.
    */
   ws?: object;
 }

@@ -13,16 +13,18 @@ import { readEpoch, readId } from '../links/addresses.js';
 export interface CacheNodeOptions {
   /** Name of the node in tools: 1 to 255 bytes. @defaultValue random */
   id?: string;
-  /** Number of its set of nodes; clients in another epoch are refused. @defaultValue `1` */
+  /** Number of its set of nodes; clients in another epoch are rejected. @defaultValue `1` */
   epoch?: number;
   /**
    * The ids of all nodes of the set, as clients have them: such as `'cache-0.cache:7070'`, or the
-   * `id` in the clients' options. Clients with other ids are refused.
+   * `id` in the clients' options. Clients with other ids are rejected.
    * @defaultValue the ids of the first client, as long as a client with the same ids is connected;
-   * others are refused if they assign keys to other nodes
+   * others are rejected if they assign keys to other nodes
    */
   nodes?: readonly string[];
-  /** Most entries that it holds; 4 bytes for each are allocated at once. @defaultValue `262_144` */
+  /**
+   * Most entries that it holds; 4 bytes for each are allocated up front. @defaultValue `262_144`
+   */
   maxEntries?: number;
   /**
    * Most bytes of keys and values that it holds, with 64 more for each entry; 64 KiB to 2 GiB. An
@@ -47,10 +49,10 @@ export interface CacheNodeOptions {
   /** Most connections, HTTP requests in progress included. @defaultValue `1024` */
   maxConnections?: number;
   /**
-   * Tokens that give access to the node, each of printable ASCII characters without spaces. A
+   * Tokens that grant access to the node, each of printable ASCII characters without spaces. A
    * client sends one of them as its `token`; with several, tokens can be changed without an
-   * interruption. Ports that the program has attached need none. @defaultValue none, so everybody
-   * who can reach the node may read and write
+   * interruption. Ports that the application has attached need none.
+   * @defaultValue none, so everybody who can reach the node may read and write
    */
   tokens?: readonly string[];
   /**

@@ -50,7 +50,8 @@ declare const clients: Clients;
 /** Options of {@link HttpCache.handler} and {@link HttpCache.listen}. */
 export interface HandlerOptions {
   /**
-   * The routes in order. The first one that matches answers. Those of `registerRoute` come last.
+   * The routes in order. The first one that matches answers. Routes added with `registerRoute` come
+   * last.
    */
   routes?: readonly AnyRoute[];
   /**

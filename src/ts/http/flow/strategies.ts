@@ -120,7 +120,7 @@ export class NetworkOnly extends Strategy {
 }
 
 /**
- * Serves the stored response at once, even if stale, and fetches a new one for the next time.
+ * Serves the stored response immediately, even if stale, and fetches a new one for the next time.
  */
 export class StaleWhileRevalidate extends Strategy {
   constructor(options: StrategyOptions = {}) {

@@ -25,7 +25,7 @@ export type UpdateCallback = (apply: () => void) => void;
 export interface RegisterOptions {
   /** Called when a new version is ready. Without it, a new version waits until all tabs close. */
   readonly onUpdate?: UpdateCallback | undefined;
-  /** Called if the browser refuses the worker. @defaultValue a warning on the console */
+  /** Called if the browser rejects the registration. @defaultValue a warning on the console */
   readonly onError?: ((error: unknown) => void) | undefined;
   /** The pages that the worker controls. @defaultValue the folder of its URL */
   readonly scope?: string;
@@ -33,7 +33,9 @@ export interface RegisterOptions {
   readonly type?: 'classic' | 'module';
 }
 
-/** The platform's `ServiceWorkerRegistration`; `unknown` in a program without the types of it. */
+/**
+ * The platform's `ServiceWorkerRegistration`; `unknown` in a project without its type declarations.
+ */
 export type Registration = typeof globalThis extends {
   ServiceWorkerRegistration: { prototype: infer Instance };
 }
@@ -51,7 +53,8 @@ let reloadedFor: ServiceWorker | null | undefined;
  * ```
  *
  * Resolves with the registration, whose `update()` looks for a new version. It never rejects: the
- * result is `undefined` if there are no service workers, or if the browser refuses this one.
+ * result is `undefined` if there are no service workers, or if the browser fails to register this
+ * one.
  */
 export async function register(
   url: string | URL,

@@ -16,7 +16,7 @@ import {
 } from './rules.js';
 
 /**
- * Headers by their names in lower case. A header that was given as an array, as Node does with
+ * Headers by their names in lower case. A header that was passed as an array, as Node does with
  * `set-cookie`, is an array in results too.
  */
 export type PolicyHeaders = Record<string, string | undefined>;
@@ -49,7 +49,9 @@ export interface PolicyOptions {
   readonly cacheHeuristic?: number | undefined;
   /** Lifetime of `immutable` responses without one, in milliseconds. @defaultValue one day */
   readonly immutableMinTimeToLive?: number | undefined;
-  /** Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions beside it. */
+  /**
+   * Whether the meaningless pair `pre-check=, post-check=` cancels the restrictions alongside it.
+   */
   readonly ignoreCargoCult?: boolean | undefined;
 }
 

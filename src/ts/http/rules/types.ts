@@ -65,7 +65,7 @@ export interface PluginCall {
 
 /** Hooks of a strategy, named as in Workbox. If one throws, the request fails. */
 export interface Plugin {
-  /** Returns the response to store: the given one, another, or `null` to store none. */
+  /** Returns the response to store: the one passed in, another, or `null` to store none. */
   cacheWillUpdate?(
     call: PluginCall & { readonly response: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
@@ -76,7 +76,7 @@ export interface Plugin {
   cacheKeyWillBeUsed?(
     call: PluginCall & { readonly mode: 'read' | 'write' },
   ): Request | string | Promise<Request | string>;
-  /** Returns the response to serve: the given one, another, or `null` for a miss. */
+  /** Returns the response to serve: the one passed in, another, or `null` for a miss. */
   cachedResponseWillBeUsed?(
     call: PluginCall & { readonly cachedResponse: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
@@ -104,9 +104,9 @@ export interface StrategyOptions {
   cacheName?: string;
   /** The hooks, in order. */
   plugins?: readonly Plugin[];
-  /** Most entries in this cache. @defaultValue that of `createCache` */
+  /** Most entries in this cache. @defaultValue the limit set in `createCache` */
   maxEntries?: number;
-  /** Most bytes in this cache, bodies and headers. @defaultValue that of `createCache` */
+  /** Most bytes in this cache, bodies and headers. @defaultValue the limit set in `createCache` */
   maxBytes?: ByteSize;
   /**
    * Older entries are never served; they are fetched again if the strategy uses the network.
@@ -124,7 +124,7 @@ export interface StrategyOptions {
   matchOptions?: { ignoreSearch?: boolean; ignoreVary?: boolean };
   /** Allows opaque responses: cross-origin ones without CORS. */
   opaque?: OpaqueOptions;
-  /** Tags of stored responses, in addition to those of their `Cache-Tag` header. */
+  /** Tags of stored responses, in addition to the tags in their `Cache-Tag` header. */
   tags?: readonly string[];
 }
 
@@ -226,13 +226,13 @@ export interface HttpCacheOptions {
   shared?: boolean;
   /**
    * Whether a shared cache stores everything that RFC 9111 allows. Then one user's cookies may
-   * reach the next, and so may their pages when the origin fails. @defaultValue `false`
+   * reach the next, and so may their cached responses when the origin fails. @defaultValue `false`
    */
   permissive?: boolean;
   /**
    * Returns the user to whom the response belongs; other users never get it. Without it, or where
    * it returns nothing, requests with the same `Authorization` and `Cookie` belong to one user,
-   * unless `shared`. @defaultValue by `Authorization` and `Cookie`
+   * unless `shared`. @defaultValue based on `Authorization` and `Cookie`
    */
   partition?: (request: Request) => string | undefined | Promise<string | undefined>;
   /**

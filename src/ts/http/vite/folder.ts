@@ -49,7 +49,7 @@ const ERROR_PAGE = /^(404|500)(\/index)?\.html$/;
 
 /**
  * Writes a service worker into the folder of a built site, and lets its pages register it. Resolves
- * with the number and size of the precached files. A second run gives the same files.
+ * with the number and size of the precached files. A second run produces the same files.
  *
  * ```ts
  * await writeServiceWorker('dist', { routes: [{ match: '/api/*', strategy: 'NetworkFirst' }] });

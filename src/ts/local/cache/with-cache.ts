@@ -56,14 +56,14 @@ const PARAMETERS_ASSUMED = 8;
  *
  * Default keys support strings, numbers, bigints, booleans, null, undefined, Dates, URLs, arrays,
  * plain objects, Maps and Sets, also nested. If the function is a method of a class and uses
- * `this`, each instance has its own results, unless `key` is given. A default key that is too long
+ * `this`, each instance has its own results, unless `key` is set. A default key that is too long
  * for a `DistributedCache` is replaced by its SHA-256.
  *
  * If an argument is an object, a `TTLCache` starts `fn` during the call. It starts later in a
  * cluster, with hooks, before the cache has loaded, and below 32 nested calls: there, do not change
  * an argument until the call has ended.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: thrown by the wrapped function for arguments
- * that default keys do not support (functions, symbols, class instances, cycles); give `key`.
+ * that default keys do not support (functions, symbols, class instances, cycles); pass `key`.
  */
 export function withCache<A extends unknown[], V, R extends V | undefined>(
   cache: TTLCache<V> | EitherCache<V>,
@@ -129,7 +129,7 @@ function equalCalls<A extends unknown[]>(args: A, longest: number): A[] {
 
 /**
  * A decorator that caches the results of a method. It works as a standard decorator and with
- * TypeScript's `experimentalDecorators`. Each instance has its own results, unless `key` is given.
+ * TypeScript's `experimentalDecorators`. Each instance has its own results, unless `key` is set.
  *
  * ```ts
  * class Users {

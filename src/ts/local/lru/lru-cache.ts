@@ -64,7 +64,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Creates a cache with these options, or with those of another cache. The first cache of a
+   * Creates a cache with these options, or with another cache's options. The first cache of a
    * process compiles the WebAssembly module.
    * @throws {TypeError} An option has the wrong type, or `max`, `maxSize` and `ttl` are all
    * missing.
@@ -241,7 +241,7 @@ export class LRUCache<K, V, FC = unknown> {
   }
 
   /**
-   * Replaces all entries by those of a {@link dump}.
+   * Replaces all entries with the entries of a {@link dump}.
    * @throws {CacheError} `ERR_CACHE_FORMAT`: the dump has a newer version; nothing has changed.
    */
   load(dumped: Iterable<[K, LRUEntry<V>]>): void {

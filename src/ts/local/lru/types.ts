@@ -151,7 +151,7 @@ export interface LRUOptions<K, V, FC = unknown> extends Omit<
   maxEntrySize?: number;
   /** How many milliseconds a reading of the clock is used. */
   ttlResolution?: number;
-  /** Whether each stale entry is removed by a timer of its own. */
+  /** Whether each stale entry is removed by its own timer. */
   ttlAutopurge?: boolean;
   /** Called for each removed value, after the operation that removed it. */
   dispose?: Disposer<K, V>;

@@ -48,7 +48,9 @@ export interface GatewayOptions {
   readonly tokenFor?: (target: TokenTarget) => string | Promise<string>;
   /** Prefix of the keys, behind the gateway's own prefix. @defaultValue none */
   readonly prefix?: string;
-  /** Constructor for connections. @defaultValue the platform's, else that of `ws`, else HTTP */
+  /**
+   * Constructor for connections. @defaultValue the platform's, else the one from `ws`, else HTTP
+   */
   readonly WebSocket?: WebSocketConstructor;
 }
 

@@ -7,7 +7,7 @@ import { timeOf, type NatsSubjects } from './format.js';
 import { refusal, unsuitable, type ApiReply, type NatsLink } from './link.js';
 import { NAME_IN_USE, NO_STREAM } from '../../../wasm/numbers/nats.js';
 
-/** The settings of a new bucket; an existing one must have those that are given. */
+/** The settings of a new bucket; an existing one must match the settings that you pass. */
 export interface BucketOptions {
   /** How many servers hold each entry: 1, 3 or 5. @defaultValue 1 for a new bucket */
   readonly replicas?: number;

@@ -17,7 +17,7 @@ import { NatsSession, NatsStore, type SessionSource } from './store.js';
 
 /** Options of the bucket, also for creating it if it does not exist. */
 export interface NatsBucketOptions extends BucketOptions {
-  /** Name of the bucket: letters, digits, `-` and `_`. Each cache needs a bucket of its own. */
+  /** Name of the bucket: letters, digits, `-` and `_`. Each cache needs its own bucket. */
   readonly bucket: string;
 }
 
@@ -27,7 +27,7 @@ export interface NatsServerOptions extends NatsBucketOptions {
   readonly servers: string | readonly string[];
   /**
    * Constructor for connections.
-   * @defaultValue the platform's own, else that of the package `ws` if it is installed
+   * @defaultValue the platform's own, else the one from the package `ws` if it is installed
    */
   readonly WebSocket?: WebSocketConstructor;
   /** Token for the servers. */
@@ -42,7 +42,9 @@ export interface NatsServerOptions extends NatsBucketOptions {
   readonly client?: object;
 }
 
-/** Options of an engine that uses the program's connection and never closes or reconnects it. */
+/**
+ * Options of an engine that uses the application's connection and never closes or reconnects it.
+ */
 export interface NatsConnectionOptions extends NatsBucketOptions {
   /** The result of `wsconnect`, or of `connect` of `@nats-io/transport-node`. */
   readonly connection: NatsConnection;

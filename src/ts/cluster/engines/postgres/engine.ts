@@ -13,8 +13,8 @@ import type { PostgresPool } from './pool.js';
 export interface PostgresOptions extends TableOptions {
   /**
    * A `Pool` of the package `pg`, connected to the primary server. The engine uses up to four of
-   * its connections at a time, and never ends it. Give the cache its own pool: in a shared one,
-   * slow queries can take all connections, so that even hits time out.
+   * its connections at a time, and never ends it. Use a separate pool for the cache: in a shared
+   * one, slow queries can take all connections, so that even hits time out.
    */
   readonly pool: PostgresPool;
 }
@@ -29,8 +29,8 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
  * The first call creates the table. It is unlogged, so a crash or a failover of the server empties
  * it, and never brings a deleted entry back.
  *
- * Calls reject with `ERR_CACHE_CONNECTION` if the server is unavailable or refuses the login, and
- * with `ERR_CACHE_FORMAT` if the table belongs to another program or a newer version.
+ * Calls reject with `ERR_CACHE_CONNECTION` if the server is unavailable or rejects the login, and
+ * with `ERR_CACHE_FORMAT` if the table belongs to another application or a newer version.
  *
  * ```ts no-run needs a PostgreSQL server
  * const pool = new pg.Pool({ connectionString, max: 4, connectionTimeoutMillis: 5000 });

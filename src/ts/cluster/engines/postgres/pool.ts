@@ -8,7 +8,7 @@ import { onAbort, reasonOf } from '../../../base/waiting.js';
 
 /** The part of a `Pool` of `pg` that the engine uses. */
 export interface PostgresPool {
-  /** The number of idle connections, by which a pool differs from a client. */
+  /** The number of idle connections; it distinguishes a pool from a client. */
   readonly idleCount: number;
   /** Resolves with a connection. */
   connect(): Promise<object>;

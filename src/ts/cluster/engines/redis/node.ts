@@ -33,8 +33,8 @@ import { RedisScript } from './scripts.js';
 /** Options of `redisNode`. Within an epoch, a server keeps the limits of its first client. */
 export interface RedisNodeOptions {
   /**
-   * The program's client of this server: of node-redis from 5 (`createClient`), ioredis or iovalkey
-   * (`new Redis`). The node connects it if it is not connected, and never closes it.
+   * The application's client for this server: node-redis 5 or newer (`createClient`), ioredis or
+   * iovalkey (`new Redis`). The node connects it if it is not connected, and never closes it.
    */
   readonly client: object;
   /** The node's name, the same in every client. @defaultValue host and port of the client */

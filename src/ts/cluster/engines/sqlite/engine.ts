@@ -41,7 +41,7 @@ const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
  *
  * Calls reject with `ERR_CACHE_CONNECTION` if the file is damaged, read-only, on a full disk or
  * locked for longer than the timeout. They reject with `ERR_CACHE_FORMAT` if the table belongs to
- * another program or a newer version.
+ * another application or a newer version.
  *
  * ```ts no-run needs node:sqlite, which Node 20 lacks
  * const cache = new DistributedCache({ engine: sqliteEngine({ path: '.cache/app.db' }) });

@@ -33,7 +33,7 @@ export function broadcast(name: string, options?: ChannelOptions): Attachable {
 }
 
 /**
- * Returns a `channel` option for a transport that the program provides.
+ * Returns a `channel` option for a transport that the application provides.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `post` or `onMessage` is missing, or an option
  * is unknown.
  */

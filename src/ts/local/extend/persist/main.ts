@@ -34,8 +34,8 @@ export interface PersistentStore {
 export interface PersistOptions {
   /**
    * The delay between a change and its write, which includes all changes made meanwhile. With
-   * `file` and `indexedDb` an awaited removal is written at once. Without this option,
-   * `indexedDb` also writes the first change after a quiet second at once. @defaultValue `'1s'`
+   * `file` and `indexedDb` an awaited removal is written immediately. Without this option,
+   * `indexedDb` also writes the first change after a quiet second immediately. @defaultValue `'1s'`
    */
   delay?: Duration;
   /**
@@ -65,7 +65,7 @@ export async function dump(cache: DumpedCache): Promise<Uint8Array> {
 }
 
 /**
- * Stores the entries of a {@link dump} that are still valid, as sets would: surplus entries are
+ * Stores the entries of a {@link dump} that are still valid, as sets would: extra entries are
  * evicted. Resolves with how many were stored.
  * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: it is damaged, of another format or of a
  * newer version; nothing was loaded.
@@ -76,7 +76,7 @@ export async function load(cache: DumpedCache, snapshot: Uint8Array): Promise<nu
 }
 
 /**
- * Returns a `persist` option for a store that the program provides.
+ * Returns a `persist` option for a store that the application provides.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `read` or `write` is missing, or an option is
  * unknown.
  */
