@@ -64,6 +64,7 @@ mod tests {
             ".dockerignore",
             "docs/screens/",
             "bentocache/.npmrc",
+            "sql/.npmrc",
         ];
         let is_paper = |file: &str| papers.iter().any(|paper| file.contains(paper));
         let idle = files.lines().filter(|file| !is_paper(file) && broken_by(file).is_empty());

@@ -365,7 +365,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, Wait::Setup(Need::PgBouncer)],
         from: &[PACKAGE, &["tests/engines"]],
-        commands: &["{node-test} tests/engines/pgbouncer.test.mjs"],
+        commands: &["{node-test} {tests:tests/engines/pgbouncer}"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",
