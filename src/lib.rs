@@ -42,7 +42,7 @@
 //! use std::time::Duration;
 //! use tidecache::future::{Cache, Loaded};
 //!
-//! # futures::executor::block_on(async {
+//! # let task = std::pin::pin!(async {
 //! let prices = Cache::<String, u32>::builder()
 //!     .default_ttl(Duration::from_secs(60))
 //!     .stale_if_error(Duration::from_secs(3600)) // the old value if a load fails
@@ -50,7 +50,9 @@
 //! let select = async { Ok::<_, std::io::Error>(Loaded::new(499).tags(["drinks"])) };
 //! assert_eq!(prices.try_get_or_load_entry("tea", select).await?, 499);
 //! assert_eq!(prices.invalidate_tag("drinks"), 1);
-//! # Ok::<(), Box<dyn std::error::Error>>(()) }).unwrap();
+//! # Ok::<(), Box<dyn std::error::Error>>(()) });
+//! # let polled = task.poll(&mut std::task::Context::from_waker(std::task::Waker::noop()));
+//! # assert!(matches!(polled, std::task::Poll::Ready(Ok(()))));
 //! ```
 //!
 //! ```
