@@ -32,6 +32,7 @@ const GIVEN = {
     user: async (_id: string | number, _options?: object): Promise<User> => ({ name: 'Ada' }),
     usersById: async (ids: string[]) => new Map(ids.map((id) => [id, { name: id }])),
   };`,
+  myDriver: 'declare function myDriver(): Driver & { close(): void };',
   nodes: `const nodes = ['a', 'b', 'c'].map((id) => {
     const { port1, port2 } = new MessageChannel();
     new CacheNode({ id }).attach(port2);
@@ -57,7 +58,7 @@ const GIVEN_IN = {
 };
 
 /** The imports of the package that add no names, or no JavaScript. */
-const VARIANT = /(slim|lite|\/js|\.\w+)$/;
+const VARIANT = /(\/(slim|lite|js)|\.\w+)$/;
 
 /** Returns the examples of all doc comments: those of `examplesOf`, each with its `file`. */
 export function docExamples() {

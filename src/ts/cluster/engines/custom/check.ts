@@ -38,9 +38,7 @@ const STEP_MS = 10_000;
  * such a write respects its deadline.
  *
  * ```ts no-run needs a driver
- * test('the driver keeps the rules', async () => {
- *   await checkDriver(() => myDriver(TEST_URL), { disconnect: (driver) => driver.close() });
- * });
+ * await checkDriver(() => myDriver(), { disconnect: (driver) => driver.close() });
  * ```
  * @throws {CacheError} `ERR_CACHE_DRIVER`: the message names the rule that the driver breaks. A
  * call that fails, or takes more than 10 seconds, counts too.

@@ -19,7 +19,7 @@ const VALUE_BYTES_MAX = 1024 * 1024;
  * in time, and with `ERR_CACHE_DRIVER` if its answer has the wrong shape.
  *
  * ```ts no-run needs a driver
- * const cache = new DistributedCache({ engine: customEngine(driver) });
+ * const cache = new DistributedCache({ engine: customEngine(myDriver()) });
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: the driver lacks a method.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: its `maxValueBytes` is out of range.

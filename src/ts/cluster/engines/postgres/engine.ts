@@ -32,7 +32,7 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
  * Calls reject with `ERR_CACHE_CONNECTION` if the server is unavailable or rejects the login, and
  * with `ERR_CACHE_FORMAT` if the table belongs to another application or a newer version.
  *
- * ```ts no-run needs a PostgreSQL server
+ * ```js no-run needs a PostgreSQL server
  * const pool = new pg.Pool({ connectionString, max: 4, connectionTimeoutMillis: 5000 });
  * pool.on('error', (error) => console.error(error.message));
  * const cache = new DistributedCache({ engine: postgresEngine({ pool }) });
