@@ -5,11 +5,12 @@
 import { numberIn, quotient } from './report.mjs';
 
 /** The parts whose reports the summary needs. */
-export const SUMMED_UP = ['stampede', 'loading', 'single', 'outages', 'routes', 'worker'];
+export const SUMMED_UP = ['stampede', 'loading', 'single', 'sql', 'outages', 'routes', 'worker'];
 
 /** Returns the summary, given the reports by part. */
-export function summaryOf({ stampede, loading, single, outages, routes, worker }) {
-  const [hand, bento] = ['GET and SET', 'BentoCache'];
+export function summaryOf({ stampede, loading, single, sql, outages, routes, worker }) {
+  const hand = 'GET and SET';
+  const bento = 'BentoCache';
   const down = (report, head) => (who) => cellOf(report, who, head);
   const across = (report, row) => (who) => cellOf(report, row, who);
   const [withLimits, workbox] = cellOf(worker, 'generated with limits, route', 'kB after gzip')
@@ -28,6 +29,14 @@ export function summaryOf({ stampede, loading, single, outages, routes, worker }
     rowOf(
       '[A miss on Redis](data/single.md), one call at a time: µs of CPU',
       versus(across(single, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
+    ),
+    rowOf(
+      '[A large value on Redis](data/single.md), with msgpackr as the codec: µs of CPU per hit',
+      versus(across(single, 'hit, 200 rows'), 'Tidecache, msgpackr', ['GET by hand', bento]),
+    ),
+    rowOf(
+      '[A miss on PostgreSQL](data/sql.md), one call at a time: µs of CPU',
+      versus(across(sql, 'PostgreSQL: miss'), 'Tidecache', [bento, 'Keyv']),
     ),
     rowOf(
       '[A shop](#an-application-through-outages) with two tiers: µs of CPU per request',
