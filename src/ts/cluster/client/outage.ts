@@ -103,7 +103,7 @@ export class Outage<V> {
   }
 
   /** To be called at the start of each call. Throws if the cache is closed. */
-  begin(): void {
+  beginCall(): void {
     if (this.isClosed) {
       throw closedError();
     }
@@ -115,7 +115,7 @@ export class Outage<V> {
   }
 
   /** Whether a call with these options would not be sent now. */
-  skips({ loadsWhenUnavailable }: Pick<CheckedCall, 'loadsWhenUnavailable'>): boolean {
+  skipsBackend({ loadsWhenUnavailable }: Pick<CheckedCall, 'loadsWhenUnavailable'>): boolean {
     return loadsWhenUnavailable && this.breaker.isOpen;
   }
 
@@ -154,7 +154,7 @@ export class Outage<V> {
     return watched().catch((error: unknown) => {
       // A call that rejects owes nothing: a write that was rejected unsent is never sent.
       checkAborted(call.signal);
-      this.begin();
+      this.beginCall();
       if (!isHidden(error)) {
         throw error;
       }
@@ -188,7 +188,7 @@ export class Outage<V> {
   /** Resolves when the backend has answered a request that was sent after this call began. */
   async connect(): Promise<void> {
     const wasUsed = this.#isUsed;
-    this.begin();
+    this.beginCall();
     await this.#backend.connect();
     // Otherwise the greeting was that request.
     if (wasUsed) {
