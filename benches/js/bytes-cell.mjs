@@ -2,7 +2,7 @@
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
-import { freshKey, seeded } from './keys.mjs';
+import { freshKey, seeded } from '../../tests/lib/keys.mjs';
 
 v8.setFlagsFromString('--expose-gc');
 const collect = vm.runInNewContext('gc');

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-import { startChromium } from '../../tests/browser/lib/browsers.mjs';
+import { startChromium } from '../../tests/lib/browsers/browsers.mjs';
 
 const PACKAGE = '/package/index.js';
 

@@ -1,7 +1,7 @@
 /** What a call costs the caller's process: the cache beside the clients of Redis and NATS. */
 import { fileURLToPath } from 'node:url';
 
-import { NatsServers } from '../../tests/engines/lib/nats-servers.mjs';
+import { NatsServers } from '../../tests/lib/servers/nats-servers.mjs';
 import { versionsOf } from './machine.mjs';
 import { buildServer, Server } from './node-servers.mjs';
 import { casesOf, figureOf, printHead, printTable } from './report.mjs';

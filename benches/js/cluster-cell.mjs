@@ -1,7 +1,7 @@
 /** One contestant, one load, one client process, nodes of its own; prints a line of JSON. */
+import { freshKey, seeded } from '../../tests/lib/keys.mjs';
 import { kill, late, restart } from './cluster-faults.mjs';
 import { DistributedCache, Nodes, up } from './cluster-host.mjs';
-import { freshKey, seeded } from './keys.mjs';
 
 const KEYS = 1_000;
 const VALUE = 'x'.repeat(100);

@@ -1,8 +1,8 @@
 /** Loads during which something goes wrong with the nodes: what the clients see of it. */
 import { setTimeout as pause } from 'node:timers/promises';
 
+import { freshKey, seeded } from '../../tests/lib/keys.mjs';
 import { DistributedCache, Nodes, settled, up } from './cluster-host.mjs';
-import { freshKey, seeded } from './keys.mjs';
 
 const KEYS = 100;
 const keys = Array.from({ length: KEYS }, (_, at) => freshKey(at));

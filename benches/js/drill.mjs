@@ -21,7 +21,7 @@ import { parseArgs } from 'node:util';
 import { WebSocket } from 'ws';
 
 import { DistributedCache } from '../../pkg/cluster.js';
-import { seeded } from './keys.mjs';
+import { seeded } from '../../tests/lib/keys.mjs';
 import { buildServer } from './node-servers.mjs';
 
 const IDS = ['a', 'b', 'c'];

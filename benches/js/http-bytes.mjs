@@ -18,8 +18,8 @@ import { parseArgs } from 'node:util';
 import { decompress } from 'fzstd';
 import { LRUCache } from 'lru-cache';
 
+import { seeded, zipf } from '../../tests/lib/keys.mjs';
 import { loadInsides } from './http-source.mjs';
-import { seeded, zipf } from './keys.mjs';
 
 const REQUESTS = 1_000_000;
 const RESPONSES = 200_000;

@@ -15,9 +15,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
 
-import { chromiumCommand } from '../../tests/browser/lib/browsers.mjs';
-import { serve } from '../../tests/browser/lib/server.mjs';
-import { inRoot, run, write } from '../../tests/package/lib/project.mjs';
+import { chromiumCommand } from '../../tests/lib/browsers/browsers.mjs';
+import { serve } from '../../tests/lib/browsers/static-server.mjs';
+import { inRoot, run, write } from '../../tests/lib/projects/project.mjs';
 import { figure, printHead, printTable } from './report.mjs';
 import { median } from './statistics.mjs';
 

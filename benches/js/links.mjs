@@ -25,9 +25,9 @@ const CROWDED = { clients: 500, delayMs: 1, bytesPerMs: 100, underWay: 30 };
 
 const programs = build();
 process.env.TIDECACHE_NODE = programs['tidecache-node'];
-const { Native } = await import('../../tests/node/lib/native.mjs');
-const { NatsServers } = await import('../../tests/engines/lib/nats-servers.mjs');
-const { PROGRAMS, RedisServers } = await import('../../tests/engines/lib/redis-servers.mjs');
+const { Native } = await import('../../tests/lib/servers/native.mjs');
+const { NatsServers } = await import('../../tests/lib/servers/nats-servers.mjs');
+const { PROGRAMS, RedisServers } = await import('../../tests/lib/servers/redis-servers.mjs');
 
 /** Starts a peer. `stops` gets what ends it; the result is the port that callers want. */
 const PEERS = {

@@ -3,7 +3,7 @@
  * cache goes through all workloads, so its hits run on code that has also seen misses. Keys are new
  * strings, made outside the timed parts.
  */
-import { seeded, zipf } from './keys.mjs';
+import { seeded, zipf } from '../../tests/lib/keys.mjs';
 
 const SIZE = 5_000;
 const TTL_MS = 3_600_000;

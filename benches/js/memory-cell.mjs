@@ -1,5 +1,5 @@
 /** One contestant with a million entries, in a process of its own, started with `--expose-gc`. */
-import { freshKey, seeded } from './keys.mjs';
+import { freshKey, seeded } from '../../tests/lib/keys.mjs';
 import { SYNC } from './sync-contestants.mjs';
 
 const VALUE = { answer: 42 };

@@ -9,9 +9,9 @@ import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { ManagedRedis } from '../../tests/engines/lib/managed-redis.mjs';
-import { Postgres } from '../../tests/engines/lib/postgres.mjs';
-import { Shop } from './outages-shop.mjs';
+import { ManagedRedis } from '../../tests/lib/servers/managed-redis.mjs';
+import { Postgres } from '../../tests/lib/servers/postgres.mjs';
+import { Shop } from '../../tests/lib/shop/shop.mjs';
 import { CONTESTANTS, measureShop, printShops, underLoad } from './outages.mjs';
 import { installPeers } from './shared.mjs';
 

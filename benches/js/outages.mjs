@@ -1,13 +1,13 @@
 /**
  * What an application gains from a shared cache, and what outages of Redis cost it: the shop of
- * outages-shop.mjs without a cache, with ours and with BentoCache. Linux only.
+ * tests/lib/shop without a cache, with ours and with BentoCache. Linux only.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 
-import { Postgres } from '../../tests/engines/lib/postgres.mjs';
+import { Postgres } from '../../tests/lib/servers/postgres.mjs';
+import { OUTAGES, Shop } from '../../tests/lib/shop/shop.mjs';
 import { redisVersion } from './node-servers.mjs';
-import { OUTAGES, Shop } from './outages-shop.mjs';
 import { casesOf, figure, printHead, printTable, quotient } from './report.mjs';
 import { installPeers } from './shared.mjs';
 import { median } from './statistics.mjs';
@@ -24,7 +24,7 @@ const CALM = 'no outage';
 const NONE = 'no cache';
 const CALM_FIELDS = ['queriesPer100', 'p99Ms', 'appUs', 'serversUs'];
 
-/** The caches of outages-app.mjs. */
+/** The caches of tests/lib/shop/app.mjs. */
 export const CONTESTANTS = [
   NONE,
   'Tidecache',

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 
 import { TTLCache } from '../../pkg/index.js';
 import { file } from '../../pkg/persist.js';
-import { startChromium } from '../../tests/browser/lib/browsers.mjs';
+import { startChromium } from '../../tests/lib/browsers/browsers.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const sizes = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [5_000, 500_000];

@@ -1,7 +1,11 @@
 /** How much work the playground makes: before it can be used, and with a million entries. */
-import { startChromium } from '../../tests/browser/lib/browsers.mjs';
-import { chooseMillion, fillMillion, listMillion } from '../../tests/www/million.mjs';
-import { startServer } from '../../tests/lib/playground-server.mjs';
+import { startChromium } from '../../tests/lib/browsers/browsers.mjs';
+import {
+  chooseMillion,
+  fillMillion,
+  listMillion,
+} from '../../tests/lib/browsers/playground-million.mjs';
+import { startServer } from '../../tests/lib/browsers/playground-server.mjs';
 import { trace } from './playground-trace.mjs';
 import { printHead, printTable } from './report.mjs';
 import { median, spread } from './statistics.mjs';

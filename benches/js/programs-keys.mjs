@@ -1,5 +1,5 @@
 /** Keys as programs get them: new strings out of parsed input. For Node and for pages. */
-import { seeded, zipf } from './keys.mjs';
+import { seeded, zipf } from '../../tests/lib/keys.mjs';
 
 const SKEW = 0.9;
 /** How many times as many keys are asked for as fit into the cache. */

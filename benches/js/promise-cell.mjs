@@ -1,8 +1,8 @@
 /**
  * One contestant, one awaited operation, one process; prints a line of JSON as sync-cell.mjs does.
  */
+import { heldKeys, seeded } from '../../tests/lib/keys.mjs';
 import { PROMISE } from './promise-contestants.mjs';
-import { heldKeys, seeded } from './keys.mjs';
 
 const BATCH = 1024;
 const WARM_UP_BATCHES = 100;

@@ -5,7 +5,7 @@ import { cp, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { root } from '../../tests/released/api/lib/packages.mjs';
+import { root } from '../../tests/lib/releases/packages.mjs';
 import { redisVersion, Server } from './node-servers.mjs';
 import { casesOf, figure, figureOf, printHead, printTable, quotient } from './report.mjs';
 import { chosen, runRounds } from './rounds.mjs';

@@ -7,8 +7,8 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
-import { requireApp } from '../../tests/engines/lib/postgres.mjs';
-import { seeded } from './keys.mjs';
+import { seeded } from '../../tests/lib/keys.mjs';
+import { requireApp } from '../../tests/lib/servers/postgres.mjs';
 
 const { who, seed, folder, peers, databaseUrl, redisPort, load } = JSON.parse(process.argv[2]);
 const importFrom = (place, file) => import(pathToFileURL(path.join(place, file)).href);

@@ -3,8 +3,8 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
-import { Postgres } from '../../tests/engines/lib/postgres.mjs';
-import { PROGRAMS, RedisServers } from '../../tests/engines/lib/redis-servers.mjs';
+import { Postgres } from '../../tests/lib/servers/postgres.mjs';
+import { PROGRAMS, RedisServers } from '../../tests/lib/servers/redis-servers.mjs';
 import { barChart } from './chart.mjs';
 import { redisVersion } from './node-servers.mjs';
 import { casesOf, figure, printHead, printTable } from './report.mjs';

@@ -3,8 +3,8 @@
  * timed parts, in batches; the event loop turns between batches, so every contestant's own coarse
  * clock works as in a server.
  */
+import { freshKey, heldKeys, seeded, zipf } from '../../tests/lib/keys.mjs';
 import { SYNC } from './sync-contestants.mjs';
-import { freshKey, heldKeys, seeded, zipf } from './keys.mjs';
 
 const BATCH = 4096;
 /** Batches that one reading of the clocks covers. */

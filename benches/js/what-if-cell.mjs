@@ -1,7 +1,7 @@
 /** The memory of `whatIf` and the CPU time of an awaited hit, for one size and policy. */
 import { seeded } from '../../examples/demo/random.mjs';
-import { fill } from '../../tests/js/lib/cache-uses.mjs';
-import { load } from '../../tests/js/lib/package.mjs';
+import { fill } from '../../tests/lib/caches/cache-uses.mjs';
+import { load } from '../../tests/lib/package.mjs';
 
 const { TTLCache } = await load();
 const { whatIf } = await load('tidecache/metrics');

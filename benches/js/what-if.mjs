@@ -13,7 +13,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
-import { compare, idsFor, usesFor } from '../../tests/js/lib/cache-uses.mjs';
+import { compare, idsFor, usesFor } from '../../tests/lib/caches/cache-uses.mjs';
 import { readRequests } from '../../www/source/requests/read.mjs';
 
 const REQUESTS_MAX = 600_000;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import test from 'node:test';
 
+import { write } from '../lib/projects/project.mjs';
 import { load, project } from './lib/apps.mjs';
-import { write } from '../package/lib/project.mjs';
 
 await write(project, {
   'plugin.mjs': "export { default as plugin } from '@apollo/server-plugin-response-cache';\n",

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { promises } from 'node:fs';
 import test from 'node:test';
 
-import { copyOf, newFile } from '../js/lib/persist-files.mjs';
+import { copyOf, newFile } from '../lib/caches/persist-files.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 

@@ -7,8 +7,8 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
-import { moduleOf, typeCheck } from '../package/lib/example-modules.mjs';
-import { lastJson, run, write } from '../package/lib/project.mjs';
+import { moduleOf, typeCheck } from '../lib/manual/example-modules.mjs';
+import { lastJson, run, write } from '../lib/projects/project.mjs';
 import { project } from './lib/apps.mjs';
 import { completed, docExamples, examplesIn, exportsOf } from './lib/doc-examples.mjs';
 
@@ -19,7 +19,7 @@ const exported = exportsOf(path.join(project, 'node_modules/tidecache'));
 const RUNNER = `
 import { readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { inVirtualTime } from '${new URL('../js/lib/virtual-time.mjs', import.meta.url)}';
+import { inVirtualTime } from '${new URL('../lib/time/virtual-time.mjs', import.meta.url)}';
 Socket.prototype.connect = () => {
   throw new Error('an example that needs a server says so after no-run');
 };

@@ -7,9 +7,9 @@ import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
-import { load, project } from './lib/apps.mjs';
+import { write } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { write } from '../package/lib/project.mjs';
+import { load, project } from './lib/apps.mjs';
 
 await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
 const { createCache } = await load('tidecache/http');

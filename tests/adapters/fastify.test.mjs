@@ -6,8 +6,8 @@ import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
+import { write } from '../lib/projects/project.mjs';
 import { load, project } from './lib/apps.mjs';
-import { write } from '../package/lib/project.mjs';
 
 await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
 const { createCache } = await load('tidecache/http');

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { longer } from '../js/lib/random.mjs';
-import { run } from '../package/lib/project.mjs';
-import { NODES } from '../package/lib/runtimes.mjs';
+import { run } from '../lib/projects/project.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
+import { longer } from '../lib/random.mjs';
 
 const { program, version } = NODES.at(-1);
 

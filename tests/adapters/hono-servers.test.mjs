@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { longer } from '../js/lib/random.mjs';
-import { run } from '../package/lib/project.mjs';
+import { run } from '../lib/projects/project.mjs';
+import { longer } from '../lib/random.mjs';
 import { load } from './lib/apps.mjs';
 import { serveHono } from './lib/hono-server.mjs';
 import { ask } from './lib/route-client.mjs';

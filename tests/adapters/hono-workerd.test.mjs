@@ -8,9 +8,9 @@ import { after, test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { write } from '../lib/projects/project.mjs';
+import { TODAY } from '../lib/projects/workerd.mjs';
 import { until } from '../lib/wait.mjs';
-import { write } from '../package/lib/project.mjs';
-import { TODAY } from '../package/lib/workerd.mjs';
 import { project } from './lib/apps.mjs';
 
 /**

@@ -4,8 +4,8 @@ import { readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
+import { run, write } from '../lib/projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { run, write } from '../package/lib/project.mjs';
 import { load, project } from './lib/apps.mjs';
 
 const { TTLCache } = await load('tidecache');

@@ -4,10 +4,10 @@ import path from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { project } from './lib/apps.mjs';
+import { exampleModules } from '../lib/manual/manual.mjs';
+import { write } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { exampleModules } from '../package/lib/manual.mjs';
-import { write } from '../package/lib/project.mjs';
+import { project } from './lib/apps.mjs';
 
 /** By what an example needs: a function that returns the `Cache-Status` of its app's page. */
 const ASK = {

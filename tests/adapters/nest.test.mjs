@@ -1,8 +1,8 @@
 /** NestJS's `CacheModule`, which passes no options to its store, over a distributed cache. */
 import assert from 'node:assert/strict';
 
-import { test, untilPaid } from '../js/lib/outages.mjs';
-import { timeOf } from '../js/lib/virtual-time.mjs';
+import { test, untilPaid } from '../lib/cluster/outages.mjs';
+import { timeOf } from '../lib/time/virtual-time.mjs';
 import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 

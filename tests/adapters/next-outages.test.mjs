@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
-import { cutOff, test, untilPaid } from '../js/lib/outages.mjs';
-import { timeOf } from '../js/lib/virtual-time.mjs';
+import { cutOff, test, untilPaid } from '../lib/cluster/outages.mjs';
+import { timeOf } from '../lib/time/virtual-time.mjs';
 import { load } from './lib/apps.mjs';
 
 const { nextCacheHandler, nextUseCacheHandler } = await load('tidecache/next');

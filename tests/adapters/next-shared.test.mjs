@@ -4,12 +4,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 
-import { load } from './lib/apps.mjs';
-import { LIBRARIES } from '../engines/lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
+import { FOURTH } from '../lib/releases/packages.mjs';
+import { loadReleased, scratch } from '../lib/releases/releases.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { FOURTH } from '../released/api/lib/packages.mjs';
-import { loadReleased, scratch } from '../released/data/lib/releases.mjs';
+import { load } from './lib/apps.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { DistributedCache } = await load('tidecache/cluster');

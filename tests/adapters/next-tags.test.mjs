@@ -4,10 +4,10 @@ import path from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { load } from './lib/apps.mjs';
-import { forSeeds } from '../js/lib/random.mjs';
+import { forSeeds } from '../lib/random.mjs';
+import { packageOf, releasedProject, THIRD } from '../lib/releases/packages.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { packageOf, releasedProject, THIRD } from '../released/api/lib/packages.mjs';
+import { load } from './lib/apps.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');

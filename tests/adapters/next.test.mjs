@@ -5,11 +5,11 @@ import { readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 
-import { load, project } from './lib/apps.mjs';
-import { freeze } from '../engines/lib/freeze.mjs';
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
+import { inRoot, run, write } from '../lib/projects/project.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { inRoot, run, write } from '../package/lib/project.mjs';
+import { load, project } from './lib/apps.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');

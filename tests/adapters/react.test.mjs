@@ -5,9 +5,9 @@ import path from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
+import { unrunExamples } from '../lib/manual/manual.mjs';
+import { write } from '../lib/projects/project.mjs';
 import { load, project } from './lib/apps.mjs';
-import { unrunExamples } from '../package/lib/manual.mjs';
-import { write } from '../package/lib/project.mjs';
 
 const require = createRequire(path.join(project, 'package.json'));
 const { TTLCache } = await load('tidecache');

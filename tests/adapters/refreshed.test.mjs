@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
-import { virtualTest } from '../js/lib/virtual-time.mjs';
+import { virtualTest } from '../lib/time/virtual-time.mjs';
 import { load } from './lib/apps.mjs';
 import { FRAMEWORKS } from './lib/frameworks.mjs';
 

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { forSeeds, longer, Random, seeds } from '../js/lib/random.mjs';
+import { forSeeds, longer, Random, seeds } from '../lib/random.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 import { SHOPS } from './lib/careless-apps.mjs';

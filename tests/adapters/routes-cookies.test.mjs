@@ -13,10 +13,10 @@ import { test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { lastJson, run } from '../lib/projects/project.mjs';
+import { BUN, DENO } from '../lib/projects/runtimes.mjs';
+import { TODAY } from '../lib/projects/workerd.mjs';
 import { until } from '../lib/wait.mjs';
-import { lastJson, run } from '../package/lib/project.mjs';
-import { BUN, DENO } from '../package/lib/runtimes.mjs';
-import { TODAY } from '../package/lib/workerd.mjs';
 import { serveHono } from './lib/hono-server.mjs';
 import { HONO, need } from './lib/route-apps.mjs';
 import { ask } from './lib/route-client.mjs';

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import http from 'node:http';
 import { test } from 'node:test';
 
-import { manualClock } from '../js/lib/tools.mjs';
+import { manualClock } from '../lib/tools.mjs';
 import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 import { need } from './lib/route-apps.mjs';

@@ -9,8 +9,8 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { inRoot } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { inRoot } from '../package/lib/project.mjs';
 import { load } from './lib/apps.mjs';
 import { HONO, need } from './lib/route-apps.mjs';
 import { ask, gate, open } from './lib/route-client.mjs';

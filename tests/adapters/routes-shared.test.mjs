@@ -4,12 +4,12 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { after, test } from 'node:test';
 
-import { PATIENCE } from '../engines/lib/gateway.mjs';
-import { LIBRARIES } from '../engines/lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
+import { run } from '../lib/projects/project.mjs';
+import { PATIENCE } from '../lib/servers/gateway.mjs';
+import { Native } from '../lib/servers/native.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { Native } from '../node/lib/native.mjs';
-import { run } from '../package/lib/project.mjs';
 import './lib/apps.mjs';
 import { need } from './lib/route-apps.mjs';
 import { CHAINS } from './lib/route-chains.mjs';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, describe, test } from 'node:test';
 
-import { manualClock } from '../js/lib/tools.mjs';
+import { manualClock } from '../lib/tools.mjs';
 import { until } from '../lib/wait.mjs';
 import './lib/apps.mjs';
 import { need, requestIds, ROUTE_APPS } from './lib/route-apps.mjs';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 
-import { amount, forSeeds } from '../js/lib/random.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 import { load } from './lib/apps.mjs';
 import { FRAMEWORKS } from './lib/frameworks.mjs';
 

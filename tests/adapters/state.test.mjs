@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
 
-import { lastJson, run, write } from '../package/lib/project.mjs';
+import { lastJson, run, write } from '../lib/projects/project.mjs';
 import { load, project } from './lib/apps.mjs';
 
 const { TTLCache } = await load('tidecache');

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
-import { run, write } from '../package/lib/project.mjs';
+import { run, write } from '../lib/projects/project.mjs';
 import { project } from './lib/apps.mjs';
 
 /** What is tested in each environment; stands alone, as its text goes into files there. */

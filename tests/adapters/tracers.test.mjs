@@ -5,8 +5,8 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { longer } from '../js/lib/random.mjs';
-import { run, write } from '../package/lib/project.mjs';
+import { run, write } from '../lib/projects/project.mjs';
+import { longer } from '../lib/random.mjs';
 import { load, project } from './lib/apps.mjs';
 
 const { nodeFileTrace } = await load('@vercel/nft');

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { lastJson, run, write } from '../package/lib/project.mjs';
-import { NODES } from '../package/lib/runtimes.mjs';
+import { lastJson, run, write } from '../lib/projects/project.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
 import { project } from './lib/apps.mjs';
 
 /** Resolves with the calls after which the trace is lost. Its text goes into a program. */

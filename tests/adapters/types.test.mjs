@@ -1,7 +1,7 @@
 /** The adapters fit the types that their frameworks publish. */
 import test from 'node:test';
 
-import { inRoot, run, write } from '../package/lib/project.mjs';
+import { inRoot, run, write } from '../lib/projects/project.mjs';
 import { project } from './lib/apps.mjs';
 
 const USES = `

@@ -5,14 +5,14 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { bundlePage, makeSite, OUTLIVE, PACKAGE, PLAIN } from '../lib/browsers/site.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
 import { reservePorts } from '../lib/ports.mjs';
-import { BUNDLERS, failingLogger } from '../package/lib/bundlers.mjs';
-import { EXPECTED } from '../package/lib/contract.mjs';
-import { matrix } from '../package/lib/matrix.mjs';
-import { OUTLIVED } from '../package/lib/outlive-contract.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
-import { bundlePage, makeSite, OUTLIVE, PACKAGE, PLAIN } from './lib/site.mjs';
+import { BUNDLERS, failingLogger } from '../lib/projects/bundlers.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { OUTLIVED } from '../lib/projects/outlive-contract.mjs';
 
 const project = await makeSite('chromium');
 const server = await serve(project);

@@ -8,13 +8,13 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
-import { longer } from '../js/lib/random.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startServer } from '../lib/browsers/playground-server.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { failingLogger } from '../lib/projects/bundlers.mjs';
+import { inRoot, makeProject } from '../lib/projects/project.mjs';
+import { longer } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
-import { failingLogger } from '../package/lib/bundlers.mjs';
-import { inRoot, makeProject } from '../package/lib/project.mjs';
-import { startServer } from '../lib/playground-server.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
 
 const EXAMPLE = 'examples/three-workers';
 

@@ -6,12 +6,12 @@ import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
+import { startFirefox } from '../lib/browsers/browsers.mjs';
+import { loseWorker, makeClusterSite } from '../lib/browsers/cluster-site.mjs';
+import { PACKAGE } from '../lib/browsers/site.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { matrix } from '../package/lib/matrix.mjs';
-import { startFirefox } from './lib/browsers.mjs';
-import { loseWorker, makeClusterSite } from './lib/cluster.mjs';
-import { serve } from './lib/server.mjs';
-import { PACKAGE } from './lib/site.mjs';
 
 const project = await makeClusterSite('cluster-firefox');
 const entry = path.join(project, 'node_modules/tidecache/cluster.js');

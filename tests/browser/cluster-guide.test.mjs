@@ -10,17 +10,17 @@ import * as esbuild from 'esbuild';
 import { Miniflare } from 'miniflare';
 import * as vite from 'vite';
 
-import { untilInPage } from '../lib/page-waits.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { newCache, PATIENT } from '../lib/cluster/patient-caches.mjs';
+import { unrunExamples } from '../lib/manual/manual.mjs';
 import { reservePorts } from '../lib/ports.mjs';
+import { makeProject, write } from '../lib/projects/project.mjs';
+import { BUN, DENO } from '../lib/projects/runtimes.mjs';
+import { TODAY } from '../lib/projects/workerd.mjs';
+import { Native } from '../lib/servers/native.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { newCache, PATIENT } from '../node/lib/caches.mjs';
-import { Native } from '../node/lib/native.mjs';
-import { unrunExamples } from '../package/lib/manual.mjs';
-import { makeProject, write } from '../package/lib/project.mjs';
-import { BUN, DENO } from '../package/lib/runtimes.mjs';
-import { TODAY } from '../package/lib/workerd.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
 
 const token = 'a-token-for-the-guide';
 process.env.CACHE_TOKEN = token;

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 
-import { EXPECTED } from '../package/lib/contract.mjs';
-import { matrix } from '../package/lib/matrix.mjs';
-import { OUTLIVED } from '../package/lib/outlive-contract.mjs';
-import { startFirefox } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
-import { bundlePage, makeSite, OUTLIVE, PLAIN } from './lib/site.mjs';
+import { startFirefox } from '../lib/browsers/browsers.mjs';
+import { bundlePage, makeSite, OUTLIVE, PLAIN } from '../lib/browsers/site.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { OUTLIVED } from '../lib/projects/outlive-contract.mjs';
 
 const project = await makeSite('firefox');
 const server = await serve(project);

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
 import { until } from '../lib/wait.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { startHttpSite } from './lib/http-site.mjs';
 
 const site = await startHttpSite('http-bursts');
 const browser = await startChromium();

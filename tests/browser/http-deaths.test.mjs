@@ -7,9 +7,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { makeProject } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
 
 /** Counts what changes something or reads it, from when it is armed; stops at one. */
 const BARRIER = `

@@ -17,9 +17,9 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 
-import { Random, told } from '../js/lib/random.mjs';
+import { startChromium, startFirefox } from '../lib/browsers/browsers.mjs';
+import { Random, told } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
-import { startChromium, startFirefox } from './lib/browsers.mjs';
 import { BASE, buildVersions, DOUBT, startHost, VERSIONS } from './lib/deployed-app.mjs';
 
 const IS_SOAK = process.env.SEQUENCES !== undefined;

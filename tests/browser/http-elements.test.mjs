@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 
-import { startChromium } from './lib/browsers.mjs';
-import { startHttpSite } from './lib/http-site.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
 
 const site = await startHttpSite('http-elements');
 const browser = await startChromium();

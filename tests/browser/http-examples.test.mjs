@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, test } from 'node:test';
 
-import { startServer } from '../lib/playground-server.mjs';
-import { startChromium } from './lib/browsers.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startServer } from '../lib/browsers/playground-server.mjs';
 
 const EXAMPLE = 'examples/almanac/';
 

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { matrix } from '../package/lib/matrix.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { startFirefox } from './lib/browsers.mjs';
-import { checkAnswers } from './lib/generated-worker.mjs';
-import { startHttpSite } from './lib/http-site.mjs';
+import { startFirefox } from '../lib/browsers/browsers.mjs';
+import { checkAnswers } from '../lib/browsers/generated-worker.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
 
 const site = await startHttpSite('http-firefox');
 const browser = await startFirefox();

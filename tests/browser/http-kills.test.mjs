@@ -6,10 +6,10 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, test } from 'node:test';
 
-import { Random, seeds, told } from '../js/lib/random.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
+import { Random, seeds, told } from '../lib/random.mjs';
 import { letTimePass } from '../lib/wait.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { startHttpSite } from './lib/http-site.mjs';
 
 const KILLS = Number(process.env.KILLS ?? 20);
 const URLS = 24;

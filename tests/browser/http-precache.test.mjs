@@ -5,11 +5,11 @@ import { after, test } from 'node:test';
 
 import { build } from 'esbuild';
 
-import { reply, startOrigin } from '../js/lib/origin.mjs';
-import { packageFile } from '../js/lib/package.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { packageFile } from '../lib/package.mjs';
+import { releasedFile, RELEASES, SINCE_SECOND } from '../lib/releases/releases.mjs';
+import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
-import { releasedFile, RELEASES, SINCE_SECOND } from '../released/data/lib/releases.mjs';
-import { startChromium } from './lib/browsers.mjs';
 
 const browser = await startChromium();
 after(() => browser.close());

@@ -7,11 +7,11 @@ import { after, test } from 'node:test';
 
 import { build } from 'vite';
 
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { findUpdate, firstVisit, startStaticHost } from '../lib/browsers/static-host.mjs';
+import { examplesOf } from '../lib/manual/examples.mjs';
+import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { examplesOf } from '../package/lib/examples.mjs';
-import { inRoot, makeProject, write } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { findUpdate, firstVisit, startStaticHost } from './lib/static-host.mjs';
 
 const project = await makeProject('worker-routes');
 const { serviceWorker, writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');

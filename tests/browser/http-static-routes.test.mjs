@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { untilInPage } from '../lib/page-waits.mjs';
-import { makeProject, write } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { checkAnswers, openSite, passedOn, statusesOf } from './lib/generated-worker.mjs';
-import { findUpdate } from './lib/static-host.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { checkAnswers, openSite, passedOn, statusesOf } from '../lib/browsers/generated-worker.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { findUpdate } from '../lib/browsers/static-host.mjs';
+import { makeProject, write } from '../lib/projects/project.mjs';
 
 const project = await makeProject('static-routes');
 const browser = await startChromium();

@@ -4,9 +4,9 @@ import { after, test } from 'node:test';
 
 import { build } from 'esbuild';
 
-import { reply, startOrigin } from '../js/lib/origin.mjs';
-import { packageFile, project } from '../js/lib/package.mjs';
-import { startChromium } from './lib/browsers.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { packageFile, project } from '../lib/package.mjs';
+import { reply, startOrigin } from '../lib/servers/origin.mjs';
 
 const browser = await startChromium();
 after(() => browser.close());

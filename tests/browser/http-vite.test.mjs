@@ -7,9 +7,9 @@ import { after, test } from 'node:test';
 
 import * as vite from 'vite';
 
-import { untilInPage } from '../lib/page-waits.mjs';
-import { inRoot, makeProject, write } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
 
 const EXAMPLE = inRoot('examples/service-worker');
 const TYPES = {

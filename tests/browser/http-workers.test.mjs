@@ -10,12 +10,12 @@ import { after, test } from 'node:test';
 
 import { build } from 'esbuild';
 
-import { reply, startOrigin } from '../js/lib/origin.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { firstVisit } from '../lib/browsers/static-host.mjs';
+import { unrunExamples } from '../lib/manual/manual.mjs';
+import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
+import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
-import { unrunExamples } from '../package/lib/manual.mjs';
-import { inRoot, makeProject, write } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { firstVisit } from './lib/static-host.mjs';
 
 const project = await makeProject('workers');
 const { writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { untilInPage } from '../lib/page-waits.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
 import { until } from '../lib/wait.mjs';
-import { matrix } from '../package/lib/matrix.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { startHttpSite } from './lib/http-site.mjs';
 
 const site = await startHttpSite('http');
 const browser = await startChromium();

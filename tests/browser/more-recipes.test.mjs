@@ -1,5 +1,5 @@
 /** The recipes of the guide for pages in the combinations that recipes.test.mjs leaves out. */
-import { startFirefox, startFullChromium } from './lib/browsers.mjs';
+import { startFirefox, startFullChromium } from '../lib/browsers/browsers.mjs';
 import { makeApp, recipeTests } from './lib/recipes.mjs';
 
 const project = await makeApp('more-recipes');

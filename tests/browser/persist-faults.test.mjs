@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { PACKAGE } from '../lib/browsers/site.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
-import { PACKAGE } from './lib/site.mjs';
 
 const PAGE = `<!doctype html><link rel="icon" href="data:," /><script type="module">
 import { TTLCache } from '${PACKAGE}/index.js';

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
 import { after, test } from 'node:test';
 
-import { inRoot, makeProject, run } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { inRoot, makeProject, run } from '../lib/projects/project.mjs';
 
 const FROM = '/node_modules/tidecache';
 

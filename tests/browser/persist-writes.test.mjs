@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { amount, forSeeds } from '../js/lib/random.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
+import { amount, forSeeds } from '../lib/random.mjs';
 
 const FROM = '/node_modules/tidecache';
 

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { amount, Random, seeds } from '../js/lib/random.mjs';
-import { untilInPage } from '../lib/page-waits.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
+import { amount, Random, seeds } from '../lib/random.mjs';
 import { letTimePass } from '../lib/wait.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
 
 const KILLS = Number(process.env.KILLS ?? amount(2, 5));
 const FROM = '/node_modules/tidecache';

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { EXPECTED } from '../package/lib/contract.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { moduleScript } from '../package/lib/scripts.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
+import { moduleScript } from '../lib/projects/scripts.mjs';
 
 const FROM = '/node_modules/tidecache';
 const BLANK = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />';

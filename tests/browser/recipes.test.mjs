@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { startFullChromium } from './lib/browsers.mjs';
+import { startFullChromium } from '../lib/browsers/browsers.mjs';
 import { checkTypes, makeApp, recipeTests } from './lib/recipes.mjs';
 
 const project = await makeApp('recipes');

@@ -4,9 +4,9 @@ import path from 'node:path';
 import { after, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { makeProject } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
-import { serve } from './lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
 
 const ENTRY = '/node_modules/tidecache/register.js';
 

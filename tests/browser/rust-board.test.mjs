@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 
-import { inRoot } from '../package/lib/project.mjs';
-import { startChromium } from './lib/browsers.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { inRoot } from '../lib/projects/project.mjs';
 
 const AUTHORS = {
   rust: 'the Rust page',

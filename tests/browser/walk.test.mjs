@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 
-import { longer, seeds } from '../js/lib/random.mjs';
-import { startFirefox, startFullChromium } from './lib/browsers.mjs';
+import { startFirefox, startFullChromium } from '../lib/browsers/browsers.mjs';
+import { longer, seeds } from '../lib/random.mjs';
 import { bundlePages, RELEASE, walk } from './lib/walk.mjs';
 
 const BROWSERS = { Chromium: startFullChromium, Firefox: startFirefox };

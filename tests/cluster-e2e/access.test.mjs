@@ -5,10 +5,10 @@ import http from 'node:http';
 
 import { WebSocket } from 'ws';
 
-import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
-import { commands } from '../js/lib/resp.mjs';
+import { FRAMES_TYPE } from '../lib/cluster/node-clients.mjs';
+import { commands } from '../lib/cluster/resp.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { e2e } from './lib/world.mjs';
 
 const SECRET = 'r1ght-s3cret';
 const OPTIONS = { tokens: [SECRET], origins: ['https://app.test'] };

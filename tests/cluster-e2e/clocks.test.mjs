@@ -1,8 +1,8 @@
 /** Clients whose clocks are an hour off, among others. */
 import assert from 'node:assert/strict';
 
-import { Load } from './lib/load.mjs';
-import { e2e } from './lib/world.mjs';
+import { Load } from '../lib/cluster/load.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
 
 const HOUR_MS = 3_600_000;
 

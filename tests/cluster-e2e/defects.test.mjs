@@ -1,9 +1,9 @@
 /** What was wrong with the first cluster of this kind, written in Python: each of it is a test. */
 import assert from 'node:assert/strict';
 
-import { version } from '../js/lib/resp.mjs';
+import { version } from '../lib/cluster/resp.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { e2e } from './lib/world.mjs';
 
 const HOUR_MS = 3_600_000;
 const HELLO = ['TC.HELLO', '1', '1'];

@@ -1,10 +1,10 @@
 /** One of three nodes is killed, stuck or cut off while 32 clients use them: nothing fails. */
 import assert from 'node:assert/strict';
 
-import { freeze } from '../engines/lib/freeze.mjs';
+import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../lib/cluster/load.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from './lib/load.mjs';
-import { e2e } from './lib/world.mjs';
 
 /** Uses the nodes before, during and after a fault of `b`; the histories are right. */
 async function survive(world, t, name, { plan, fault, heal, isSilent = true }) {

@@ -6,11 +6,11 @@ import net from 'node:net';
 
 import { WebSocketServer } from 'ws';
 
-import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../js/lib/node-clients.mjs';
-import { Random } from '../js/lib/random.mjs';
-import { commands } from '../js/lib/resp.mjs';
+import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../lib/cluster/node-clients.mjs';
+import { commands } from '../lib/cluster/resp.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
+import { Random } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
-import { e2e } from './lib/world.mjs';
 
 const noise = (random, length) => Uint8Array.from({ length }, () => random.below(256));
 

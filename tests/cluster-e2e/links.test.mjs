@@ -1,9 +1,9 @@
 /** Connections that are lost, and many answers under way at once. */
 import assert from 'node:assert/strict';
 
-import { Random } from '../js/lib/random.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
+import { Random } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
-import { e2e } from './lib/world.mjs';
 
 const IDS = ['a', 'b', 'c'];
 

@@ -1,9 +1,9 @@
 /** All nodes lose their memory under load: what follows are misses and failures, no old values. */
 import assert from 'node:assert/strict';
 
+import { Load } from '../lib/cluster/load.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
 import { until } from '../lib/wait.mjs';
-import { Load } from './lib/load.mjs';
-import { e2e } from './lib/world.mjs';
 
 const ALL = ['a', 'b', 'c'];
 

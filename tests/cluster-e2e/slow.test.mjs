@@ -1,8 +1,8 @@
 /** A node that becomes slow: reads by a quorum of three wait for the other two. */
 import assert from 'node:assert/strict';
 
-import { HEDGING_CALLS, Load, now } from './lib/load.mjs';
-import { e2e } from './lib/world.mjs';
+import { HEDGING_CALLS, Load, now } from '../lib/cluster/load.mjs';
+import { e2e } from '../lib/cluster/world.mjs';
 
 const DELAY_MS = 500;
 

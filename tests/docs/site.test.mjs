@@ -11,9 +11,9 @@ import { after, before, test } from 'node:test';
 import { build, site } from '../../xtask/docs/build.mjs';
 import { brokenLinks } from '../../xtask/docs/links.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
-import { startChromium } from '../browser/lib/browsers.mjs';
-import { longer } from '../js/lib/random.mjs';
-import { untilInPage } from '../lib/page-waits.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { longer } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
 import { serveFolder } from './serve.mjs';
 

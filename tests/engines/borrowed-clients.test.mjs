@@ -15,13 +15,13 @@ import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { Proxy } from '../cluster-e2e/lib/proxy.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache, newRedisNode, untilReadsFail } from './lib/caches.mjs';
-import { freeze } from './lib/freeze.mjs';
 import { Line } from './lib/nats-line.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 import { startTwemproxy } from './lib/proxies.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const host = '127.0.0.1';
 const BRIEF = { timeout: 100 };

@@ -8,11 +8,11 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { redisEngine } from '../../pkg/redis.js';
-import { loadSource } from '../js/lib/source.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { loadSource } from '../lib/source.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let redis;
 before(async () => (redis = await RedisServers.start(PROGRAMS.redis)));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, mock, test } from 'node:test';
 
 import { checkDriver } from '../../pkg/engine.js';
-import { virtualTest } from '../js/lib/virtual-time.mjs';
+import { virtualTest } from '../lib/time/virtual-time.mjs';
 import { MemoryDriver, MISTAKES } from './lib/memory-driver.mjs';
 
 const warn = mock.method(console, 'warn', () => {});

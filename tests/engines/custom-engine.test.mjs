@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { CacheConnectionError, DistributedCache } from '../../pkg/cluster.js';
 import { customEngine } from '../../pkg/engine.js';
 import { TTLCache } from '../../pkg/index.js';
-import { forSeeds, longer, Random } from '../js/lib/random.mjs';
-import { elapse, timeOf, virtualTest } from '../js/lib/virtual-time.mjs';
+import { forSeeds, longer, Random } from '../lib/random.mjs';
+import { elapse, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
 import { until } from '../lib/wait.mjs';
 import { MemoryDriver } from './lib/memory-driver.mjs';
 

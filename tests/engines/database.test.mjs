@@ -11,14 +11,14 @@ import { pathToFileURL } from 'node:url';
 import { transform } from 'esbuild';
 import { Redis } from 'ioredis';
 
-import { load, loadFresh } from '../js/lib/package.mjs';
+import { typeCheck } from '../lib/manual/example-modules.mjs';
+import { unrunExamples } from '../lib/manual/manual.mjs';
+import { load, loadFresh } from '../lib/package.mjs';
 import { reservePorts } from '../lib/ports.mjs';
+import { inRoot, unpack, write } from '../lib/projects/project.mjs';
+import { Postgres, project, requireApp } from '../lib/servers/postgres.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { typeCheck } from '../package/lib/example-modules.mjs';
-import { unrunExamples } from '../package/lib/manual.mjs';
-import { inRoot, unpack, write } from '../package/lib/project.mjs';
-import { Postgres, project, requireApp } from './lib/postgres.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 const { redisEngine } = await loadFresh('redis.js');

@@ -6,8 +6,8 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import { startWorkers } from '../../examples/durable-object/workers.mjs';
+import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { inRoot, makeProject, write } from '../package/lib/project.mjs';
 
 /** The example's worker, and routes that check its driver and use a cache in other ways. */
 const WORKER = `

@@ -10,11 +10,11 @@ import { createCluster, createSentinel } from 'redis';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const host = '127.0.0.1';
 const BRIEF = { timeout: 200 };

@@ -6,9 +6,9 @@ import { once } from 'node:events';
 import process from 'node:process';
 import { test } from 'node:test';
 
-import { startChromium } from '../browser/lib/browsers.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { inRoot } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { inRoot } from '../package/lib/project.mjs';
 
 test('the page on NATS shares its cache with the program, through a gateway', (t) =>
   share(start(t, 'nats'), t));

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { commands, replies } from '../js/lib/resp.mjs';
-import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
+import { FRAMES_TYPE } from '../lib/cluster/node-clients.mjs';
+import { commands, replies } from '../lib/cluster/resp.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway, one, open, pushed, reached, url, wrapped } from './lib/gateway-client.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const word = (answer) => answer?.word;
 

@@ -7,14 +7,14 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
-import { FRAMES_TYPE } from '../js/lib/node-clients.mjs';
-import { commands, replies } from '../js/lib/resp.mjs';
+import { FRAMES_TYPE } from '../lib/cluster/node-clients.mjs';
+import { commands, replies } from '../lib/cluster/resp.mjs';
+import { program, withNative } from '../lib/servers/native.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { program, withNative } from '../node/lib/native.mjs';
 import { newCache } from './lib/caches.mjs';
 import { all, gateway, mapOf, one, open, pushed, url, wrapped } from './lib/gateway-client.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let redis;
 before(async () => {

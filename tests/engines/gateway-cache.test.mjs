@@ -9,11 +9,11 @@ import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
+import { PATIENCE, of, startGateway } from '../lib/servers/gateway.mjs';
+import { withNative } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { withNative } from '../node/lib/native.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
-import { PATIENCE, of, startGateway } from './lib/gateway.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let servers;
 let gateway;

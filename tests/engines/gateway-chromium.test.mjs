@@ -8,14 +8,14 @@ import { createCluster } from 'redis';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { startChromium } from '../browser/lib/browsers.mjs';
-import { serve } from '../browser/lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { inRoot, makeProject } from '../lib/projects/project.mjs';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { inRoot, makeProject } from '../package/lib/project.mjs';
 import { newCache } from './lib/caches.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const PAGE = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />';
 /** What the page's bundle holds: the package as it is packed. */

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { all, gateway, one, open, reached } from './lib/gateway-client.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const names = Array.from({ length: 300 }, (_, at) => `${at % 3 === 0 ? 'user*' : 'page'}:${at}`);
 const users = names.filter((name) => name.startsWith('user')).sort();

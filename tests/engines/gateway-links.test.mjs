@@ -4,12 +4,12 @@ import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
 
 import { Line } from '../../benches/js/links-line.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { of } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
-import { freeze } from './lib/freeze.mjs';
-import { of } from './lib/gateway.mjs';
 import { all, gateway, one, open, reached, url } from './lib/gateway-client.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 /** Resolves with a gateway whose calls have no timeout, and a client of it. */
 async function connected(t, engine, env) {

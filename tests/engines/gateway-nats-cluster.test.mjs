@@ -7,10 +7,10 @@ import { after, before, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached } from './lib/gateway-client.mjs';
 import { killUnderLoad } from './lib/nats-load.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 const STORE = Symbol.for('tidecache.engine');
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { gateway, one, open } from './lib/gateway-client.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 test('the certificate of a server is looked at', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));

@@ -7,11 +7,11 @@ import { after, before, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { NatsServers, oldProgram } from '../lib/servers/nats-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
-import { freeze } from './lib/freeze.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached, wrapped } from './lib/gateway-client.mjs';
-import { NatsServers, oldProgram } from './lib/nats-servers.mjs';
 
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
 

@@ -7,12 +7,12 @@ import { WebSocket } from 'ws';
 
 import { redisEngine } from '../../pkg/redis.js';
 import { Proxy } from '../cluster-e2e/lib/proxy.mjs';
+import { of, PATIENCE, startGateway } from '../lib/servers/gateway.mjs';
+import { Native } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { Native } from '../node/lib/native.mjs';
 import { newCache, untilReadsFail } from './lib/caches.mjs';
-import { of, PATIENCE, startGateway } from './lib/gateway.mjs';
 import { startNginx, startTwemproxy } from './lib/proxies.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const guide = await readFile(new URL('../../docs/details/server.md', import.meta.url), 'utf8');
 const [, GUIDE] = /```nginx\n([^`]+)```/.exec(guide);

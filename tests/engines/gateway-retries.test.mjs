@@ -4,11 +4,11 @@ import { readFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 import { gateway, one, open, reached, url } from './lib/gateway-client.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 import { RewritingProxy } from './lib/rewriting-proxy.mjs';
 
 let redis;

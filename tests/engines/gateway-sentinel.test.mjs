@@ -5,10 +5,10 @@ import net from 'node:net';
 import { describe, test } from 'node:test';
 
 import { Line } from '../../benches/js/links-line.mjs';
+import { of } from '../lib/servers/gateway.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { of } from './lib/gateway.mjs';
 import { gateway, one, open, reached } from './lib/gateway-client.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 import { RewritingProxy } from './lib/rewriting-proxy.mjs';
 
 /** Resolves with a server that ends with the test. */

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached } from './lib/gateway-client.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const word = (answer) => answer?.word;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { all, gateway, one, open, wrapped } from './lib/gateway-client.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 /** The access list of docs/details/engines.md. */
 const RIGHTS =

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { Client } from '../js/lib/node-clients.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { freeze } from './lib/freeze.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let servers;
 let gateway;

@@ -15,10 +15,10 @@ import { TTLCache, withCache } from '../../pkg/index.js';
 import { keyvStore } from '../../pkg/keyv.js';
 import { metricsText } from '../../pkg/metrics.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { project } from '../js/lib/package.mjs';
+import { project } from '../lib/package.mjs';
 import { reservePorts } from '../lib/ports.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const required = createRequire(import.meta.url)('../../pkg/cluster-lite.cjs');
 const servers = await RedisServers.start(PROGRAMS.redis);

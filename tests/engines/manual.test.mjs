@@ -7,14 +7,14 @@ import { after, test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { exampleModules, unrunExamples } from '../lib/manual/manual.mjs';
 import { reservePorts } from '../lib/ports.mjs';
+import { makeProject, run, write } from '../lib/projects/project.mjs';
+import { TODAY } from '../lib/projects/workerd.mjs';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { exampleModules, unrunExamples } from '../package/lib/manual.mjs';
-import { makeProject, run, write } from '../package/lib/project.mjs';
-import { TODAY } from '../package/lib/workerd.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const TOKEN = 'r1ght-s3cret';
 

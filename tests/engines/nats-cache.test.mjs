@@ -6,11 +6,11 @@ import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { natsEngine } from '../../pkg/nats.js';
-import { forSeeds } from '../js/lib/random.mjs';
+import { forSeeds } from '../lib/random.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { assertUnreachable, newCache } from './lib/caches.mjs';
 import { Line } from './lib/nats-line.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 let servers;
 before(async () => {

@@ -5,12 +5,12 @@ import { after, before, test } from 'node:test';
 
 import { build } from 'esbuild';
 
-import { startChromium } from '../browser/lib/browsers.mjs';
-import { serve } from '../browser/lib/server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { load } from '../lib/package.mjs';
+import { inRoot, makeProject } from '../lib/projects/project.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { inRoot, makeProject } from '../package/lib/project.mjs';
-import { load } from '../js/lib/package.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
 

@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { load } from '../js/lib/package.mjs';
+import { load } from '../lib/package.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { killUnderLoad } from './lib/nats-load.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
 

@@ -5,10 +5,10 @@ import { after, before, test } from 'node:test';
 import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
-import { load } from '../js/lib/package.mjs';
+import { load } from '../lib/package.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { NatsServers, oldProgram } from '../lib/servers/nats-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { freeze } from './lib/freeze.mjs';
-import { NatsServers, oldProgram } from './lib/nats-servers.mjs';
 
 const { natsEngine } = await load('tidecache/nats');
 

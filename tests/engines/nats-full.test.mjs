@@ -7,12 +7,12 @@ import { WebSocket } from 'ws';
 import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { FOURTH } from '../lib/releases/packages.mjs';
+import { loadReleased } from '../lib/releases/releases.mjs';
+import { startGateway } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { FOURTH } from '../released/api/lib/packages.mjs';
-import { loadReleased } from '../released/data/lib/releases.mjs';
 import { newCache } from './lib/caches.mjs';
-import { startGateway } from './lib/gateway.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 
 const STORE = Symbol.for('tidecache.engine');
 const ONE = { consistency: 'one' };

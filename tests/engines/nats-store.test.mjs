@@ -5,9 +5,9 @@ import { after, before, test } from 'node:test';
 import { headers, wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
-import { load } from '../js/lib/package.mjs';
+import { load } from '../lib/package.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
 import { readFrom as read } from './lib/stores.mjs';
 
 const { natsEngine } = await load('tidecache/nats');

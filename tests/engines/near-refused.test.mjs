@@ -6,12 +6,12 @@ import { after, test } from 'node:test';
 import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const ONE = { consistency: 'one' };
 

@@ -4,10 +4,10 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 
 import { Line } from '../../benches/js/links-line.mjs';
-import { OUTAGES, Shop } from '../../benches/js/outages-shop.mjs';
-import { packageFile } from '../js/lib/package.mjs';
-import { longer, seeds } from '../js/lib/random.mjs';
-import { Postgres } from './lib/postgres.mjs';
+import { packageFile } from '../lib/package.mjs';
+import { longer, seeds } from '../lib/random.mjs';
+import { Postgres } from '../lib/servers/postgres.mjs';
+import { OUTAGES, Shop } from '../lib/shop/shop.mjs';
 import { untilCached, visit } from './lib/visits.mjs';
 
 const folder = path.dirname(packageFile('index.js'));

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { run } from '../package/lib/project.mjs';
-import { NODES } from '../package/lib/runtimes.mjs';
+import { run } from '../lib/projects/project.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
 
 const { program, version } = NODES.at(-1);
 

@@ -4,9 +4,9 @@ import process from 'node:process';
 import { test } from 'node:test';
 
 import { postgresEngine } from '../../pkg/postgres.js';
-import { GUARDED_ROLE, poolAt, Postgres, startPgBouncer } from './lib/postgres.mjs';
+import { runSuite, SUITES } from '../lib/run-suite.mjs';
+import { GUARDED_ROLE, poolAt, Postgres, startPgBouncer } from '../lib/servers/postgres.mjs';
 import { cacheOn, LOAD } from './lib/sql-rules.mjs';
-import { runSuite, SUITES } from './lib/suites.mjs';
 
 for (const file of SUITES) {
   test(file, (t) => runSuite(t, process.execPath, file, 'pgbouncer'));

@@ -6,10 +6,10 @@ import { inspect } from 'node:util';
 import { Line } from '../../benches/js/links-line.mjs';
 import { checkDriver } from '../../pkg/engine.js';
 import { postgresEngine } from '../../pkg/postgres.js';
-import { longer } from '../js/lib/random.mjs';
+import { longer } from '../lib/random.mjs';
+import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../lib/servers/postgres.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { assertUnreachable } from './lib/caches.mjs';
-import { GUARDED_ROLE, poolAt, Postgres, requireApp } from './lib/postgres.mjs';
 import { cacheOn, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
 
 const server = await Postgres.start();

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 function open(t, { client, end }) {
   const cache = newCache({ engine: redisEngine({ client }) });

@@ -12,11 +12,11 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
 import { RedisLoad } from './lib/redis-load.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const names = Object.keys(LIBRARIES);
 const ends = [];

@@ -7,10 +7,10 @@ import { createClientPool } from 'redis';
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { assertUnreachable, newCache } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 let servers;
 before(async () => {

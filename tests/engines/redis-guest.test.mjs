@@ -11,10 +11,10 @@ import { createCluster, createSentinel } from 'redis';
 
 import { Line } from '../../benches/js/links-line.mjs';
 import { redisEngine } from '../../pkg/redis.js';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache, newRedisNode } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const host = '127.0.0.1';
 /** How long `close` waits for pending deletes. */

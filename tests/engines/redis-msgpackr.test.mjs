@@ -9,12 +9,12 @@ import { jsonCodec } from '../../pkg/cluster.js';
 import { routeCache } from '../../pkg/express.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { unrunExamples } from '../lib/manual/manual.mjs';
+import { requireApp } from '../lib/servers/postgres.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { unrunExamples } from '../package/lib/manual.mjs';
 import { newCache } from './lib/caches.mjs';
-import { requireApp } from './lib/postgres.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const { code } = (await unrunExamples('guides/redis.md')).find((one) => /Packr/.test(one.code));
 const names = ['Packr', 'DistributedCache', 'redisEngine', 'client'];

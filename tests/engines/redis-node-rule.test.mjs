@@ -9,11 +9,11 @@ import { after, before, test } from 'node:test';
 
 import { redisNode } from '../../pkg/redis-node.js';
 import { initSync, NodeCore } from '../../target/wasm/node/node.js';
-import { forSeeds, longer } from '../js/lib/random.mjs';
-import { commands, replies } from '../js/lib/resp.mjs';
+import { commands, replies } from '../lib/cluster/resp.mjs';
+import { forSeeds, longer } from '../lib/random.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const wasm = readFileSync(new URL('../../target/wasm/node/node.wasm', import.meta.url));
 initSync({ module: new WebAssembly.Module(wasm) });

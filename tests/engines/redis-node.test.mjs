@@ -7,14 +7,14 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { redisNode } from '../../pkg/redis-node.js';
-import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../cluster-e2e/lib/load.mjs';
-import { longer } from '../js/lib/random.mjs';
+import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../lib/cluster/load.mjs';
 import { reservePorts } from '../lib/ports.mjs';
+import { longer } from '../lib/random.mjs';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache, newRedisNode } from './lib/caches.mjs';
-import { freeze } from './lib/freeze.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const IDS = ['a', 'b', 'c'];
 const HOUR_MS = 3_600_000;

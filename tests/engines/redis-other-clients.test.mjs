@@ -8,13 +8,13 @@ import { Redis as Upstash } from '@upstash/redis';
 
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { inRoot } from '../lib/projects/project.mjs';
+import { BUN } from '../lib/projects/runtimes.mjs';
+import { requireApp } from '../lib/servers/postgres.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { inRoot } from '../package/lib/project.mjs';
-import { BUN } from '../package/lib/runtimes.mjs';
 import { newCache } from './lib/caches.mjs';
-import { requireApp } from './lib/postgres.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const host = '127.0.0.1';
 const REJECTED = { name: 'TypeError', message: /pass the result of createClient/ };

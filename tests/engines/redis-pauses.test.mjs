@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 test('getOrSet ends with its value or a timeout, wherever a pause outlasts that', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);

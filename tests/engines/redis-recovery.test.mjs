@@ -11,11 +11,11 @@ import { createClient as createOldestClient } from 'redis-oldest';
 import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { ManagedRedis } from '../lib/servers/managed-redis.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { ManagedRedis } from './lib/managed-redis.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const host = '127.0.0.1';
 const LOAD = { whenUnavailable: 'load', logger: { error() {} } };
@@ -27,7 +27,7 @@ const SEARCH_MS = 3000;
 
 const NO_RETRIES = { retryStrategy: () => null };
 const NO_RECONNECT = { socket: { reconnectStrategy: false } };
-/** Its copies cost no time, see `nodeRedis` in lib/redis-clients.mjs. */
+/** Its copies cost no time, see `nodeRedis` in tests/lib/servers/redis-clients.mjs. */
 const oldest = createOldestClient();
 /** Each returns a client that gives up when it loses its connection. */
 const CLIENTS = {

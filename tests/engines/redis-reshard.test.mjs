@@ -6,11 +6,11 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 /** Hash tags of a slot of the first, the second and the third master. */
 const TAGS = ['{b}', '{c}', '{a}'];

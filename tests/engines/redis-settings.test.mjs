@@ -8,11 +8,11 @@ import { jsonCodec } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisNode } from '../../pkg/redis-node.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { startGateway, of } from '../lib/servers/gateway.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache, newRedisNode } from './lib/caches.mjs';
-import { startGateway, of } from './lib/gateway.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const ends = [];
 let all;

@@ -7,10 +7,10 @@ import { createInterface } from 'node:readline';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { packageFile } from '../js/lib/package.mjs';
-import { longer, seeds } from '../js/lib/random.mjs';
+import { packageFile } from '../lib/package.mjs';
+import { longer, seeds } from '../lib/random.mjs';
+import { packageOf, releasedProject } from '../lib/releases/packages.mjs';
 import { until } from '../lib/wait.mjs';
-import { packageOf, releasedProject } from '../released/api/lib/packages.mjs';
 
 const MODEL = fileURLToPath(new URL('lib/sharing-model.mjs', import.meta.url));
 

@@ -6,11 +6,11 @@ import { after, before, test } from 'node:test';
 
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { freeze } from '../lib/servers/freeze.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
-import { freeze } from './lib/freeze.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 /** The timers of the product: between two pings, and for an answer. */
 const [PING_MS, PONG_MS] = [15_000, 5_000];

@@ -9,10 +9,10 @@ import { after, before, test } from 'node:test';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { newCache, newRedisNode } from './lib/caches.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));
 const [key, cert] = ['key.pem', 'cert.pem'].map((name) => path.join(folder, name));

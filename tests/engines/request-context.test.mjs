@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { TTLCache } from '../../pkg/index.js';
-import { timersLeftBy } from '../lib/request-timers.mjs';
+import { timersLeftBy } from '../lib/time/request-timers.mjs';
 import { KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { Clients } from './lib/clients.mjs';
 

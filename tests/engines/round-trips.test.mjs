@@ -7,15 +7,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
-import { Cluster } from '../js/lib/cluster.mjs';
-import { elapse, timeOf, virtualTest } from '../js/lib/virtual-time.mjs';
+import { Cluster } from '../lib/cluster/in-process.mjs';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { elapse, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { TODAY } from './lib/backends.mjs';
 import { releasedApi } from './lib/clients.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { NatsServers } from './lib/nats-servers.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const RELEASED = await releasedApi('0.3.0');
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
 import { TTLCache, withCache } from '../../pkg/index.js';
-import { forSeeds, longer, told } from '../js/lib/random.mjs';
+import { forSeeds, longer, told } from '../lib/random.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { Clients } from './lib/clients.mjs';

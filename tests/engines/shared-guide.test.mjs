@@ -5,10 +5,10 @@ import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import { test } from 'node:test';
 
+import { PATIENCE } from '../lib/servers/gateway.mjs';
+import { Native, root } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { Native, root } from '../node/lib/native.mjs';
-import { PATIENCE } from './lib/gateway.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const guide = readFileSync(`${root}/docs/guides/server.md`, 'utf8');
 const examples = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code]) => code);

@@ -7,13 +7,13 @@ import { test } from 'node:test';
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { scratch } from '../lib/releases/releases.mjs';
+import { PATIENCE } from '../lib/servers/gateway.mjs';
+import { Native } from '../lib/servers/native.mjs';
+import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { Native } from '../node/lib/native.mjs';
-import { scratch } from '../released/data/lib/releases.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
-import { PATIENCE } from './lib/gateway.mjs';
-import { LIBRARIES } from './lib/redis-clients.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const logger = { error() {} };
 const fails = () => Promise.reject(new Error('the origin is down'));

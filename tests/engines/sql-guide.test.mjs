@@ -4,10 +4,10 @@ import { access, mkdir, readFile, symlink } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { exampleModules, unrunExamples } from '../lib/manual/manual.mjs';
+import { inRoot, makeProject, run, write } from '../lib/projects/project.mjs';
+import { Postgres, project as apps } from '../lib/servers/postgres.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
-import { exampleModules, unrunExamples } from '../package/lib/manual.mjs';
-import { inRoot, makeProject, run, write } from '../package/lib/project.mjs';
-import { Postgres, project as apps } from './lib/postgres.mjs';
 
 const PAGE = 'guides/sql.md';
 const NODE_24 = inRoot('node_modules/node-24/bin/node');

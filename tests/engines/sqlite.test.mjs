@@ -4,10 +4,10 @@ import process from 'node:process';
 import { test } from 'node:test';
 
 import { sqliteEngine } from '../../pkg/sqlite.js';
-import { longer } from '../js/lib/random.mjs';
-import { NODES } from '../package/lib/runtimes.mjs';
-import { OPENERS } from './lib/sqlite.mjs';
-import { runSuite, SUITES } from './lib/suites.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
+import { longer } from '../lib/random.mjs';
+import { runSuite, SUITES } from '../lib/run-suite.mjs';
+import { OPENERS } from '../lib/servers/sqlite.mjs';
 
 const node = NODES.at(-1).program;
 

@@ -6,12 +6,12 @@ import { test } from 'node:test';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
+import { makeProject } from '../lib/projects/project.mjs';
+import { TODAY } from '../lib/projects/workerd.mjs';
+import { of, startGateway } from '../lib/servers/gateway.mjs';
+import { withNative } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { withNative } from '../node/lib/native.mjs';
-import { makeProject } from '../package/lib/project.mjs';
-import { TODAY } from '../package/lib/workerd.mjs';
-import { of, startGateway } from './lib/gateway.mjs';
-import { PROGRAMS, RedisServers } from './lib/redis-servers.mjs';
 
 const REQUESTS = 6;
 /** How many requests run at once, and how often. */

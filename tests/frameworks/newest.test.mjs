@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { tarball, write } from '../package/lib/project.mjs';
+import { tarball, write } from '../lib/projects/project.mjs';
 import { checkSite, npm } from './lib/by-guide.mjs';
 
 const START = '() => { globalThis.isStarted = true; }';

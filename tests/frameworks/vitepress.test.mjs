@@ -3,7 +3,7 @@ import { mkdir, symlink } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { inRoot, makeProject } from '../package/lib/project.mjs';
+import { inRoot, makeProject } from '../lib/projects/project.mjs';
 import { checkSite } from './lib/by-guide.mjs';
 
 const HOME = `<script setup>

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { longer } from '../js/lib/random.mjs';
+import { longer } from '../lib/random.mjs';
 import { CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { score, testsOf } from './lib/suite.mjs';
 

@@ -8,7 +8,7 @@ import { text as textOf } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 
-import { inRoot } from '../package/lib/project.mjs';
+import { inRoot } from '../lib/projects/project.mjs';
 
 const SCRIPT = inRoot('examples/proxy/proxy.mjs');
 const PACKED = gzipSync('packed');

@@ -5,7 +5,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 
-import { inRoot } from '../package/lib/project.mjs';
+import { inRoot } from '../lib/projects/project.mjs';
 import { CAREFUL, CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { inTarget } from './lib/origin.mjs';
 import { CAUSES } from './reasons.mjs';

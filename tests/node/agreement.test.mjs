@@ -4,11 +4,11 @@ import { describe, test } from 'node:test';
 
 import * as ws from 'ws';
 
-import { withCluster } from '../js/lib/cluster.mjs';
-import { load } from '../js/lib/package.mjs';
+import { withCluster } from '../lib/cluster/in-process.mjs';
+import { PATIENT, newCache } from '../lib/cluster/patient-caches.mjs';
+import { load } from '../lib/package.mjs';
+import { Native } from '../lib/servers/native.mjs';
 import { LONG_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
-import { PATIENT, newCache } from './lib/caches.mjs';
-import { Native } from './lib/native.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

@@ -4,8 +4,8 @@ import test from 'node:test';
 
 import { Agent, fetch, interceptors } from 'undici';
 
-import { load } from '../js/lib/package.mjs';
-import { withNative } from './lib/native.mjs';
+import { load } from '../lib/package.mjs';
+import { withNative } from '../lib/servers/native.mjs';
 
 const { createCache } = await load('tidecache/http');
 

@@ -4,9 +4,9 @@ import test, { after } from 'node:test';
 
 import { WebSocket } from 'ws';
 
+import { PATIENT, newCache } from '../lib/cluster/patient-caches.mjs';
+import { Native } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { PATIENT, newCache } from './lib/caches.mjs';
-import { Native } from './lib/native.mjs';
 
 const CLIENTS = 3;
 /** Each client writes so many keys, and reads those of all clients. */

@@ -8,7 +8,7 @@ import { Redis as Upstash } from '@upstash/redis';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 
-import { withNative } from './lib/native.mjs';
+import { withNative } from '../lib/servers/native.mjs';
 
 const run = promisify(execFile);
 const TOKEN = 'r1ght-s3cret';

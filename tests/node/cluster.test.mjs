@@ -5,11 +5,11 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import { Load } from '../cluster-e2e/lib/load.mjs';
-import { World } from '../cluster-e2e/lib/world.mjs';
+import { Load } from '../lib/cluster/load.mjs';
+import { PATIENT } from '../lib/cluster/patient-caches.mjs';
+import { World } from '../lib/cluster/world.mjs';
+import { Native } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { PATIENT } from './lib/caches.mjs';
-import { Native } from './lib/native.mjs';
 
 /** A cluster of native servers. */
 class NativeWorld extends World {

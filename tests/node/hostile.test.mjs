@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { Client, PROTOCOL } from '../js/lib/node-clients.mjs';
+import { Client, PROTOCOL } from '../lib/cluster/node-clients.mjs';
+import { withNative } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { withNative } from './lib/native.mjs';
 
 test('invalid, too long and too deep RESP closes the connection', () =>
   withNative({}, async (native) => {

@@ -9,11 +9,11 @@ import test from 'node:test';
 
 import { Redis } from '@upstash/redis';
 
-import { Client, FRAMES_TYPE, PROTOCOL } from '../js/lib/node-clients.mjs';
-import { commands, replies } from '../js/lib/resp.mjs';
+import { Client, FRAMES_TYPE, PROTOCOL } from '../lib/cluster/node-clients.mjs';
+import { untilReadFails } from '../lib/cluster/patient-caches.mjs';
+import { commands, replies } from '../lib/cluster/resp.mjs';
+import { Native, withNative } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { untilReadFails } from './lib/caches.mjs';
-import { Native, withNative } from './lib/native.mjs';
 
 /** The tokens of most tests: with all rights, to read `user:`, to write it, and an expired one. */
 function configured(text = '') {

@@ -9,8 +9,8 @@ import test, { after } from 'node:test';
 import { promisify } from 'node:util';
 
 import { PLATFORMS, packLauncher, packPlatform } from '../../xtask/js/node-packages.mjs';
+import { Native, program } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { Native, program } from './lib/native.mjs';
 import { serveTarballs } from './lib/registry.mjs';
 
 const folder = fs.mkdtempSync(path.join(tmpdir(), 'tidecache-'));

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { Client } from '../js/lib/node-clients.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { program, root, withNative } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { program, root, withNative } from './lib/native.mjs';
 
 test('errors for invalid settings name them and show no secret', () => {
   const check = (flags, env = {}) =>

@@ -4,10 +4,10 @@ import test from 'node:test';
 
 import { Redis as Upstash } from '@upstash/redis';
 
-import { load } from '../js/lib/package.mjs';
+import { PATIENT, newCache, untilReadFails } from '../lib/cluster/patient-caches.mjs';
+import { load } from '../lib/package.mjs';
+import { Native, withNative } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { PATIENT, newCache, untilReadFails } from './lib/caches.mjs';
-import { Native, withNative } from './lib/native.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 const MONTH = String(30 * 86_400);

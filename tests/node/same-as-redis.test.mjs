@@ -4,12 +4,12 @@ import net from 'node:net';
 import { after, before, test } from 'node:test';
 
 import { jsonCodec } from '../../pkg/cluster.js';
-import { NatsServers } from '../engines/lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { Refused, replies } from '../js/lib/resp.mjs';
+import { PATIENT, newCache } from '../lib/cluster/patient-caches.mjs';
+import { Refused, replies } from '../lib/cluster/resp.mjs';
+import { Native, Wire } from '../lib/servers/native.mjs';
+import { NatsServers } from '../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { PATIENT, newCache } from './lib/caches.mjs';
-import { Native, Wire } from './lib/native.mjs';
 
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 

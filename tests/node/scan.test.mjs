@@ -8,9 +8,9 @@ import { Redis as Upstash } from '@upstash/redis';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 
-import { forSeeds } from '../js/lib/random.mjs';
-import { PROGRAMS, RedisServers } from '../engines/lib/redis-servers.mjs';
-import { withNative } from './lib/native.mjs';
+import { forSeeds } from '../lib/random.mjs';
+import { withNative } from '../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 
 const run = promisify(execFile);
 const names = Array.from({ length: 2000 }, (_, at) => `${at % 4 === 0 ? 'user' : 'page'}:${at}`);

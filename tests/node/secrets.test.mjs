@@ -8,7 +8,7 @@ import path from 'node:path';
 import process from 'node:process';
 import test from 'node:test';
 
-import { Native, program, withNative } from './lib/native.mjs';
+import { Native, program, withNative } from '../lib/servers/native.mjs';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
 const at = (name) => path.join(folder, name);

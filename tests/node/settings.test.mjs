@@ -8,7 +8,7 @@ import process from 'node:process';
 import test from 'node:test';
 
 import { reservePorts } from '../lib/ports.mjs';
-import { program, withNative } from './lib/native.mjs';
+import { program, withNative } from '../lib/servers/native.mjs';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
 const own = Object.entries(process.env).filter(([name]) => !name.startsWith('TIDECACHE_'));

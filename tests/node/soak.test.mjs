@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { Client } from '../js/lib/node-clients.mjs';
-import { Random } from '../js/lib/random.mjs';
-import { withNative } from './lib/native.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { Random } from '../lib/random.mjs';
+import { withNative } from '../lib/servers/native.mjs';
 
 const MINUTES = Number(process.env.MINUTES ?? 0);
 const SEED = Number(process.env.SEED ?? 1);

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { Client } from '../js/lib/node-clients.mjs';
-import { forSeeds } from '../js/lib/random.mjs';
-import { Push, command, replies, version } from '../js/lib/resp.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { Push, command, replies, version } from '../lib/cluster/resp.mjs';
+import { forSeeds } from '../lib/random.mjs';
+import { withNative } from '../lib/servers/native.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { withNative } from './lib/native.mjs';
 
 const threads = (count, ...more) => ({ flags: ['--threads', String(count), ...more] });
 const KEYS = 40;

@@ -10,9 +10,9 @@ import tls from 'node:tls';
 
 import { WebSocket } from 'ws';
 
-import { Client } from '../js/lib/node-clients.mjs';
-import { untilReadFails } from './lib/caches.mjs';
-import { Wire, withNative } from './lib/native.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { untilReadFails } from '../lib/cluster/patient-caches.mjs';
+import { Wire, withNative } from '../lib/servers/native.mjs';
 
 /** Returns a self-signed certificate for this machine, and the flags of a node that has it. */
 function certificate() {

@@ -7,10 +7,10 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import { Client } from '../js/lib/node-clients.mjs';
-import { version } from '../js/lib/resp.mjs';
+import { Client } from '../lib/cluster/node-clients.mjs';
+import { version } from '../lib/cluster/resp.mjs';
+import { Native, program, withNative } from '../lib/servers/native.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { Native, program, withNative } from './lib/native.mjs';
 
 /** Returns the path of a state file, and a function that starts a node with it. */
 function place(t) {

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { barChart } from '../../benches/js/chart.mjs';
 import { documentedParts, writeDocs } from '../../benches/js/docs.mjs';
 import { loadInsides } from '../../benches/js/http-source.mjs';
-import { inRoot, write } from './lib/project.mjs';
+import { inRoot, write } from '../lib/projects/project.mjs';
 
 const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
 const pageOf = (machine, a, b) =>

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { BUNDLERS } from './lib/bundlers.mjs';
-import { EXPECTED } from './lib/contract.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, NODES } from './lib/runtimes.mjs';
-import { BOTH_WAYS, commonScript, moduleScript, ONE } from './lib/scripts.mjs';
+import { BUNDLERS } from '../lib/projects/bundlers.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, NODES } from '../lib/projects/runtimes.mjs';
+import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
 const project = await makeProject('bundlers', {
   'app.mjs': moduleScript(),

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from './lib/runtimes.mjs';
-import { askWorkerd } from './lib/workerd.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 /** Stands alone: its text goes into each runtime. */
 async function contract({ TTLCache }, { bytes }) {

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 
 import { transform } from 'esbuild';
 
-import { makeProject, write } from './lib/project.mjs';
+import { makeProject, write } from '../lib/projects/project.mjs';
 
 const project = await makeProject('class-fields');
 const tsconfigRaw = { compilerOptions: { useDefineForClassFields: false } };

@@ -4,7 +4,6 @@ import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { declarationsIn } from '../released/api/lib/entries.mjs';
 import {
   ADAPTER_NAMES,
   BYTES_NAMES,
@@ -25,9 +24,10 @@ import {
   REGISTER_NAMES,
   SQLITE_NAMES,
   VITE_NAMES,
-} from './lib/contract.mjs';
-import { checkData } from './lib/matrix.mjs';
-import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
+} from '../lib/projects/contract.mjs';
+import { checkData } from '../lib/projects/matrix.mjs';
+import { inRoot, makeProject, run, tarball, write } from '../lib/projects/project.mjs';
+import { declarationsIn } from '../lib/releases/entries.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
 const project = await makeProject('contents');

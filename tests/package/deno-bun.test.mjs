@@ -1,11 +1,11 @@
 /** The packed package in Deno and Bun, each way of loading. */
 import assert from 'node:assert/strict';
 
-import { EXPECTED } from './lib/contract.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, DENO } from './lib/runtimes.mjs';
-import { BOTH_WAYS, commonScript, moduleScript, ONE } from './lib/scripts.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, DENO } from '../lib/projects/runtimes.mjs';
+import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
 const project = await makeProject('deno-bun', {
   'app.mjs': moduleScript(),

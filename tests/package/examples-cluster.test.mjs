@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { longer } from '../js/lib/random.mjs';
-import { inRoot, run, unpack, write } from './lib/project.mjs';
-import { NODES } from './lib/runtimes.mjs';
+import { inRoot, run, unpack, write } from '../lib/projects/project.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
+import { longer } from '../lib/random.mjs';
 
 const EXAMPLE = 'examples/three-nodes';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { examplesOf, withChecks } from './lib/examples.mjs';
-import { expectThrow, expectValue } from './lib/expect.mjs';
+import { examplesOf, withChecks } from '../lib/manual/examples.mjs';
+import { expectThrow, expectValue } from '../lib/manual/expect.mjs';
 
 const fence = '```';
 

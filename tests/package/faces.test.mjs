@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
 
-import { BUNDLERS } from './lib/bundlers.mjs';
+import { BUNDLERS } from '../lib/projects/bundlers.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { askWorkerd } from '../lib/projects/workerd.mjs';
 import { CLUSTER_EXPECTED, CLUSTER_SCRIPTS } from './lib/cluster-contract.mjs';
 import { HTTP_EXPECTED, HTTP_SCRIPTS } from './lib/http-contract.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from './lib/runtimes.mjs';
-import { askWorkerd } from './lib/workerd.mjs';
 
 const FACES = [
   {

@@ -10,8 +10,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { checkBlock, checkData } from './lib/matrix.mjs';
-import { makeProject } from './lib/project.mjs';
+import { checkBlock, checkData } from '../lib/projects/matrix.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
 import { parseFile, walk } from './lib/syntax.mjs';
 
 const project = await makeProject('features');

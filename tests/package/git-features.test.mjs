@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
-import { inRoot, run, write } from './lib/project.mjs';
+import { inRoot, run, write } from '../lib/projects/project.mjs';
 import { useRepository } from './lib/repository.mjs';
 
 const { folder, url, env } = useRepository('features');

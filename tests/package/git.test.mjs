@@ -5,10 +5,10 @@ import path from 'node:path';
 import { test } from 'node:test';
 
 import { rootManifest } from '../../xtask/js/manifest.mjs';
-import { EXPECTED } from './lib/contract.mjs';
-import { inRoot, lastJson, root, run, write } from './lib/project.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { inRoot, lastJson, root, run, write } from '../lib/projects/project.mjs';
+import { commonScript, moduleScript } from '../lib/projects/scripts.mjs';
 import { useRepository } from './lib/repository.mjs';
-import { commonScript, moduleScript } from './lib/scripts.mjs';
 
 const { folder, url, env } = useRepository('git');
 

@@ -2,9 +2,9 @@
 import path from 'node:path';
 import { before, test } from 'node:test';
 
+import { inRoot, run, write } from '../lib/projects/project.mjs';
+import { BUN } from '../lib/projects/runtimes.mjs';
 import { installWithoutRust } from './lib/install.mjs';
-import { inRoot, run, write } from './lib/project.mjs';
-import { BUN } from './lib/runtimes.mjs';
 
 const folder = inRoot('target/package-tests/managers');
 const byNode = (file) => [process.execPath, path.join(folder, 'node_modules', file)];

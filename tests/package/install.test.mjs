@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { test } from 'node:test';
 
+import { inRoot, run } from '../lib/projects/project.mjs';
 import { installWithoutRust, packageNamedBy } from './lib/install.mjs';
-import { inRoot, run } from './lib/project.mjs';
 
 test('the install command names the newest package of packaging/releases', async () => {
   const newest = (await readdir(inRoot('packaging/releases')))

@@ -1,11 +1,11 @@
 /** The packed package in Node: each line of it, each way of loading. */
 import assert from 'node:assert/strict';
 
-import { EXPECTED } from './lib/contract.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { NODES } from './lib/runtimes.mjs';
-import { BOTH_WAYS, commonScript, moduleScript, ONE } from './lib/scripts.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { NODES } from '../lib/projects/runtimes.mjs';
+import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
 /** What a program has to do for the slim entry: find the module's file and read it. */
 const bringModule = { from: 'tidecache/slim', source: 'bytes' };

@@ -4,12 +4,12 @@ import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { BUNDLERS } from './lib/bundlers.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { fileScript, OUTLIVED, workerScript } from './lib/outlive-contract.mjs';
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from './lib/runtimes.mjs';
-import { askWorkerd } from './lib/workerd.mjs';
+import { BUNDLERS } from '../lib/projects/bundlers.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { fileScript, OUTLIVED, workerScript } from '../lib/projects/outlive-contract.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 const project = await makeProject('outlive', {
   'app.mjs': fileScript(),

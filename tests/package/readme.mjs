@@ -1,15 +1,16 @@
 /**
- * Runs the examples in both READMEs and docs/ with the packed package; lib/examples.mjs says what an
- * example is and how it shows a result. Those in TypeScript are type-checked, too.
+ * Runs the examples in both READMEs and docs/ with the packed package. Those in TypeScript are
+ * type-checked, too. tests/lib/manual/examples.mjs says what an example is and how it shows
+ * a result.
  *
  *     node tests/package/readme.mjs [FILE.md ...]
  */
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 
-import { moduleOf, typeCheck } from './lib/example-modules.mjs';
-import { examplesOf } from './lib/examples.mjs';
-import { inRoot, makeProject, run, write } from './lib/project.mjs';
+import { moduleOf, typeCheck } from '../lib/manual/example-modules.mjs';
+import { examplesOf } from '../lib/manual/examples.mjs';
+import { inRoot, makeProject, run, write } from '../lib/projects/project.mjs';
 
 /** Returns the Markdown files whose examples are run. */
 async function papers() {

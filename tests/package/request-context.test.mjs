@@ -4,9 +4,9 @@ import test from 'node:test';
 
 import { build } from 'esbuild';
 
-import { lastJson, makeProject, run } from './lib/project.mjs';
-import { BUN, DENO, NODES } from './lib/runtimes.mjs';
-import { askWorkerd } from './lib/workerd.mjs';
+import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
+import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
+import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 /** Resolves with the request in which the sweeper calls a listener. */
 const SWEEP = `import { AsyncLocalStorage } from 'node:async_hooks';

@@ -14,12 +14,12 @@ import { after, test } from 'node:test';
 import * as esbuild from 'esbuild';
 import { build } from 'vite';
 
-import { startChromium } from '../browser/lib/browsers.mjs';
-import { serve } from '../browser/lib/server.mjs';
-import { untilInPage } from '../lib/page-waits.mjs';
-import { examplesOf, withChecks } from './lib/examples.mjs';
-import { unrunExamples } from './lib/manual.mjs';
-import { inRoot, makeProject, run, tarball, write } from './lib/project.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { examplesOf, withChecks } from '../lib/manual/examples.mjs';
+import { unrunExamples } from '../lib/manual/manual.mjs';
+import { inRoot, makeProject, run, tarball, write } from '../lib/projects/project.mjs';
 
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
@@ -89,7 +89,7 @@ test('the tarball installs the package and nothing else, without a registry', as
 });
 
 test("README's first examples give in Node what they say", async () => {
-  const lib = new URL('./lib/expect.mjs', import.meta.url).href;
+  const lib = new URL('../lib/manual/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
   // This folder has neither Vite nor Redis; readme.mjs and tests/engines run those examples.
   const examples = examplesOf(readme)

@@ -12,9 +12,9 @@ import path from 'node:path';
 
 import ts from 'typescript';
 
-import { longer } from '../js/lib/random.mjs';
-import { inRoot, makeProject, run, write } from './lib/project.mjs';
-import { versionOf } from './lib/runtimes.mjs';
+import { inRoot, makeProject, run, write } from '../lib/projects/project.mjs';
+import { versionOf } from '../lib/projects/runtimes.mjs';
+import { longer } from '../lib/random.mjs';
 
 const COMPILERS = { typescript: checkByOldest, 'typescript-next': checkByNewest };
 const PLATFORMS = {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { makeProject, run } from './lib/project.mjs';
+import { makeProject, run } from '../lib/projects/project.mjs';
 
 const project = await makeProject('uncaught');
 

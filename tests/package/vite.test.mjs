@@ -10,8 +10,8 @@ import { runInNewContext } from 'node:vm';
 
 import { build, createBuilder, createLogger } from 'vite';
 
+import { makeProject, write } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { makeProject, write } from './lib/project.mjs';
 
 const project = await makeProject('vite-plugin');
 const plugin = path.join(project, 'node_modules/tidecache/vite.js');

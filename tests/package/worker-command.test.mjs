@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync, gunzipSync, gzipSync } from 'node:zlib';
 
-import { run, tarball, write } from './lib/project.mjs';
+import { run, tarball, write } from '../lib/projects/project.mjs';
 
 const project = await mkdtemp(path.join(tmpdir(), 'my site #'));
 after(() => rm(project, { recursive: true }));

@@ -6,12 +6,12 @@ import path from 'node:path';
 import { build } from 'esbuild';
 import { Miniflare } from 'miniflare';
 
-import { EXPECTED } from './lib/contract.mjs';
-import { matrix } from './lib/matrix.mjs';
-import { makeProject } from './lib/project.mjs';
-import { versionOf, WORKERD } from './lib/runtimes.mjs';
-import { fetchScript } from './lib/scripts.mjs';
-import { askWorkerd, TODAY } from './lib/workerd.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix } from '../lib/projects/matrix.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
+import { versionOf, WORKERD } from '../lib/projects/runtimes.mjs';
+import { fetchScript } from '../lib/projects/scripts.mjs';
+import { askWorkerd, TODAY } from '../lib/projects/workerd.mjs';
 
 /** Before the day from which on a worker has WeakRef. */
 const WITHOUT_WEAK_REFS = '2025-01-01';

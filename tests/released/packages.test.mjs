@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 
-import { root, tarballOf, VERSIONS } from './api/lib/packages.mjs';
+import { root, tarballOf, VERSIONS } from '../lib/releases/packages.mjs';
 
 test('a released package never changes', () => {
   const sums = VERSIONS.map(tarballOf).map((file) => {

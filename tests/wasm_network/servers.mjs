@@ -14,7 +14,7 @@ import process from 'node:process';
 import { WebSocketServer } from 'ws';
 
 import { reservePorts } from '../lib/ports.mjs';
-import { Native, root } from '../node/lib/native.mjs';
+import { Native, root } from '../lib/servers/native.mjs';
 
 const tokens = path.join(root, 'target/wasm-network-tokens.txt');
 await writeFile(tokens, 'a-token-of-the-tests');

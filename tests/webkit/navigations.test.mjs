@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
-import { longer } from '../js/lib/random.mjs';
+import { makeProject } from '../lib/projects/project.mjs';
+import { longer } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
-import { makeProject } from '../package/lib/project.mjs';
 import { bundle, GLOBALS, register, startApp } from './lib/app.mjs';
 import { openTab } from './lib/driver.mjs';
 

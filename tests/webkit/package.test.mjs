@@ -6,16 +6,16 @@ import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
-import { makeClusterSite } from '../browser/lib/cluster.mjs';
-import { checkAnswers } from '../browser/lib/generated-worker.mjs';
-import { startHttpSite } from '../browser/lib/http-site.mjs';
-import { serve } from '../browser/lib/server.mjs';
-import { makeSite, OUTLIVE, PACKAGE, PLAIN } from '../browser/lib/site.mjs';
+import { makeClusterSite } from '../lib/browsers/cluster-site.mjs';
+import { checkAnswers } from '../lib/browsers/generated-worker.mjs';
+import { startHttpSite } from '../lib/browsers/http-site.mjs';
+import { makeSite, OUTLIVE, PACKAGE, PLAIN } from '../lib/browsers/site.mjs';
+import { serve } from '../lib/browsers/static-server.mjs';
+import { EXPECTED } from '../lib/projects/contract.mjs';
+import { matrix, WEBKIT } from '../lib/projects/matrix.mjs';
+import { OUTLIVED } from '../lib/projects/outlive-contract.mjs';
+import { write } from '../lib/projects/project.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { EXPECTED } from '../package/lib/contract.mjs';
-import { matrix, WEBKIT } from '../package/lib/matrix.mjs';
-import { OUTLIVED } from '../package/lib/outlive-contract.mjs';
-import { write } from '../package/lib/project.mjs';
 import { bundle, GLOBALS, startApp } from './lib/app.mjs';
 import { openTab } from './lib/driver.mjs';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { chooseMillion, fillMillion, listMillion } from './million.mjs';
+import { chooseMillion, fillMillion, listMillion } from '../lib/browsers/playground-million.mjs';
 import { visit } from './visit.mjs';
 
 const ROWS = 12;

@@ -1,7 +1,7 @@
 /** The page without a network: its own service worker serves every panel. */
 import { test } from 'node:test';
 
-import { untilInPage } from '../lib/page-waits.mjs';
+import { untilInPage } from '../lib/browsers/page-waits.mjs';
 import { endServer, visit } from './visit.mjs';
 
 test('once loaded, every panel works without its server', async () => {

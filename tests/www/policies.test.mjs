@@ -4,8 +4,8 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { inRoot } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
-import { inRoot } from '../package/lib/project.mjs';
 import { slide, visit, waitForText } from './visit.mjs';
 
 const ended = (page) =>

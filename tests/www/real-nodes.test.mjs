@@ -8,8 +8,8 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../lib/ports.mjs';
+import { Native } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
-import { Native } from '../node/lib/native.mjs';
 import { assertAccessible, originOfPage, visit, waitForText } from './visit.mjs';
 
 const SCRIPT = fileURLToPath(new URL('children/cache-node.mjs', import.meta.url));

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, before } from 'node:test';
 
-import { startChromium } from '../browser/lib/browsers.mjs';
-import { startServer } from '../lib/playground-server.mjs';
+import { startChromium } from '../lib/browsers/browsers.mjs';
+import { startServer } from '../lib/browsers/playground-server.mjs';
 
 const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-dev-shm-usage'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');

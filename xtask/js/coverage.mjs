@@ -38,7 +38,7 @@ const report = new CoverageReport({
   baseDir: root,
   outputDir: path.join(root, 'target/coverage'),
   reports: [['console-details', { metrics: ['branches', 'functions'] }], 'v8'],
-  // The bundles in pkg/, and the copies that tests/js/lib/package.mjs makes of them.
+  // The bundles in pkg/, and the copies that tests/lib/package.mjs makes of them.
   entryFilter: ({ url }) => /\/(pkg|js-package\/.*\/tidecache)\/[\w-]+\.js/.test(url),
   sourceFilter: (file) => file.startsWith('src/ts/'),
 });

@@ -17,7 +17,7 @@ const SCRIPT_FILES = ['{xtask,tests,benches,examples,www}/**/*.{js,mjs,cjs}'];
 
 const PROMISE_IN_PAGE = {
   selector: 'CallExpression[callee.property.name=waitForFunction] > :function[async=true]',
-  message: 'Playwright takes the promise for a yes. Use tests/lib/page-waits.mjs.',
+  message: 'Playwright takes the promise for a yes. Use tests/lib/browsers/page-waits.mjs.',
 };
 
 /** A time that has gone by: `performance.now() - start`, or a variable such as `tookMs`. */

@@ -9,7 +9,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { load } from '../../tests/js/lib/package.mjs';
+import { load } from '../../tests/lib/package.mjs';
 
 const { TTLCache } = await load();
 const [folder, ...jobs] = process.argv.slice(2);

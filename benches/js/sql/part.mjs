@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 
-import { Postgres } from '../../../tests/engines/lib/postgres.mjs';
-import { root } from '../../../tests/released/api/lib/packages.mjs';
+import { root } from '../../../tests/lib/releases/packages.mjs';
+import { Postgres } from '../../../tests/lib/servers/postgres.mjs';
 import { figure, printHead, printTable, quotient } from '../report.mjs';
 import { median } from '../statistics.mjs';
 

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { inRoot, unpack, write } from '../../package/lib/project.mjs';
+import { inRoot, unpack, write } from '../../lib/projects/project.mjs';
 
 /** The project's folder. */
 export const project = inRoot('target/adapters');

@@ -12,8 +12,8 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 
-import { amount, forSeeds, longer, Random, told } from '../../js/lib/random.mjs';
-import { write } from '../../package/lib/project.mjs';
+import { write } from '../../lib/projects/project.mjs';
+import { amount, forSeeds, longer, Random, told } from '../../lib/random.mjs';
 import { load, project } from './apps.mjs';
 
 const { createCache } = await load('tidecache/http');

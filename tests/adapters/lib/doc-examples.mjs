@@ -1,6 +1,6 @@
 /**
  * The examples in the doc comments of src/ts. They are written as those of the manual are, which
- * tests/package/lib/examples.mjs describes, but they are excerpts: they may use any export of the
+ * tests/lib/manual/examples.mjs describes, but they are excerpts: they may use any export of the
  * package and the names of {@link GIVEN} without declaring them.
  */
 import { readdirSync, readFileSync } from 'node:fs';
@@ -8,8 +8,8 @@ import path from 'node:path';
 
 import ts from 'typescript';
 
-import { examplesOf } from '../../package/lib/examples.mjs';
-import { inRoot } from '../../package/lib/project.mjs';
+import { examplesOf } from '../../lib/manual/examples.mjs';
+import { inRoot } from '../../lib/projects/project.mjs';
 
 const from = (source, ...names) =>
   Object.fromEntries(names.map((name) => [name, `import { ${name} } from '${source}';`]));

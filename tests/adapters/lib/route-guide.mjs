@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { examplesOf } from '../../package/lib/examples.mjs';
-import { inRoot, write } from '../../package/lib/project.mjs';
+import { examplesOf } from '../../lib/manual/examples.mjs';
+import { inRoot, write } from '../../lib/projects/project.mjs';
 import { project } from './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
 

@@ -2,8 +2,8 @@
  * A process of routes-shared.test.mjs, with an app for each backend and framework. Its handlers ask
  * the parent for their responses. It answers `{ id, backend, call }` with the result of the call.
  */
+import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { LIBRARIES } from '../../engines/lib/redis-clients.mjs';
 import { need, ROUTE_APPS } from './route-apps.mjs';
 
 const { DistributedCache } = need('tidecache/cluster');

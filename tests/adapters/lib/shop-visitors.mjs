@@ -10,7 +10,7 @@ import http from 'node:http';
 import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-import { Random } from '../../js/lib/random.mjs';
+import { Random } from '../../lib/random.mjs';
 import { letTimePass } from '../../lib/wait.mjs';
 import { PASSWORD } from './careless-apps.mjs';
 import { gate } from './route-client.mjs';

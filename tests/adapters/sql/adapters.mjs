@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 
-import { poolAt, Postgres } from '../../engines/lib/postgres.mjs';
-import { newFile } from '../../engines/lib/sqlite.mjs';
+import { poolAt, Postgres } from '../../lib/servers/postgres.mjs';
+import { newFile } from '../../lib/servers/sqlite.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { load } from '../lib/apps.mjs';
 import { ROUTE_APPS } from '../lib/route-apps.mjs';

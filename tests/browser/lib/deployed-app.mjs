@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 
 import { build } from 'vite';
 
-import { inRoot, makeProject, write } from '../../package/lib/project.mjs';
+import { inRoot, makeProject, write } from '../../lib/projects/project.mjs';
 
 /** Where the app is. A page outside of it can look at the worker without being its client. */
 export const BASE = '/app/';

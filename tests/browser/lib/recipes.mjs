@@ -7,12 +7,12 @@ import { after, before, describe, test } from 'node:test';
 
 import { build } from 'esbuild';
 
-import { startOrigin } from '../../js/lib/origin.mjs';
-import { deferred } from '../../js/lib/tools.mjs';
+import { typeCheck } from '../../lib/manual/example-modules.mjs';
+import { unrunExamples } from '../../lib/manual/manual.mjs';
+import { inRoot, makeProject } from '../../lib/projects/project.mjs';
+import { startOrigin } from '../../lib/servers/origin.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { typeCheck } from '../../package/lib/example-modules.mjs';
-import { unrunExamples } from '../../package/lib/manual.mjs';
-import { inRoot, makeProject } from '../../package/lib/project.mjs';
 
 /** The guide's blocks, in its order. */
 const FILES = ['cache.ts', 'api.ts', 'watch-key.ts', 'React.ts', 'Vue.ts'];
@@ -58,9 +58,9 @@ function mount(element, key, loader, options) {
 const main = (framework) => `${MOUNT[framework]}
 import { TTLCache } from 'tidecache';
 import { indexedDb } from 'tidecache/persist';
+import { useCached } from './${framework}.js';
 import * as api from './api.js';
 import { cache } from './cache.js';
-import { useCached } from './${framework}.js';
 const textOf = ({ value, error }) => (value?.name ?? 'nothing') + (error ? ', failed' : '');
 const add = (id, loader = api.fetchJson, options) => {
   const element = Object.assign(document.createElement('p'), { id });

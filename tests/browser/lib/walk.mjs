@@ -10,10 +10,10 @@ import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-import { startOrigin } from '../../js/lib/origin.mjs';
-import { Random, told } from '../../js/lib/random.mjs';
+import { inRoot, makeProject, run } from '../../lib/projects/project.mjs';
+import { Random, told } from '../../lib/random.mjs';
+import { startOrigin } from '../../lib/servers/origin.mjs';
 import { until } from '../../lib/wait.mjs';
-import { inRoot, makeProject, run } from '../../package/lib/project.mjs';
 import { CACHES, KEYS, Model, TAGS } from './walk-model.mjs';
 
 /** The release that some tabs run. Its loads can undo another tab's removal. */

@@ -279,7 +279,8 @@ async fn a_value_with_a_type_of_javascript_is_an_error_and_is_not_deleted() {
     let nodes = [Node::start(&[])];
     let with_cache = |script: &str| {
         format!(
-            "const {{ EXAMPLES, TYPES: types }} = await import('./tests/js/lib/value-types.mjs');
+            "const {{ EXAMPLES, TYPES: types }} =
+                await import('./tests/lib/caches/value-types.mjs');
             const cache = new DistributedCache({{ nodes: urls, WebSocket, timeout: '1m', types }});
             for (const {{ about, value }} of EXAMPLES) {script};
             await cache.close();"

@@ -1,11 +1,11 @@
 /** A gateway to an engine, and a client that says its commands byte by byte. */
 import { randomBytes } from 'node:crypto';
 
-import { Client } from '../../js/lib/node-clients.mjs';
-import { Push } from '../../js/lib/resp.mjs';
+import { Client } from '../../lib/cluster/node-clients.mjs';
+import { Push } from '../../lib/cluster/resp.mjs';
+import { PATIENCE } from '../../lib/servers/gateway.mjs';
+import { Native } from '../../lib/servers/native.mjs';
 import { until } from '../../lib/wait.mjs';
-import { Native } from '../../node/lib/native.mjs';
-import { PATIENCE } from './gateway.mjs';
 
 /** Starts a gateway to an engine, or to that of `env`; ends it after the test. */
 export async function gateway(t, engine, { flags = [], env = {} } = {}) {

@@ -8,10 +8,10 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { longer } from '../../js/lib/random.mjs';
+import { NODES } from '../../lib/projects/runtimes.mjs';
+import { longer } from '../../lib/random.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { NODES } from '../../package/lib/runtimes.mjs';
-import { PROGRAMS, RedisServers } from './redis-servers.mjs';
 
 const PROGRAM = fileURLToPath(new URL('loading-process.mjs', import.meta.url));
 

@@ -8,8 +8,8 @@ import { headers, wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
+import { NatsServers, oldProgram } from '../../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { NatsServers, oldProgram } from './nats-servers.mjs';
 
 /** Each user has its name as its password. Who gives none is `app`. */
 const ACCOUNTS = `

@@ -9,11 +9,11 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { load } from '../../js/lib/package.mjs';
-import { deferred } from '../../js/lib/tools.mjs';
+import { unrunExamples } from '../../lib/manual/manual.mjs';
+import { load } from '../../lib/package.mjs';
+import { inRoot, run, unpack, write } from '../../lib/projects/project.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { unrunExamples } from '../../package/lib/manual.mjs';
-import { inRoot, run, unpack, write } from '../../package/lib/project.mjs';
 import { CHUNKS, ModelServer, vectorOf } from './model-server.mjs';
 
 const blocks = await unrunExamples('guides/paid-calls.md');

@@ -20,9 +20,9 @@ import path from 'node:path';
 import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 
-import { Random } from '../../js/lib/random.mjs';
+import { Random } from '../../lib/random.mjs';
+import { ManagedRedis } from '../../lib/servers/managed-redis.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { ManagedRedis } from './managed-redis.mjs';
 
 const [folder, libraryName, ...seeds] = process.argv.slice(2);
 const importFile = (file) => import(pathToFileURL(path.join(folder, file)).href);

@@ -16,7 +16,7 @@ async function sqlite() {
 }
 
 async function postgres() {
-  const { poolAt } = await import('./postgres.mjs');
+  const { poolAt } = await import('../../lib/servers/postgres.mjs');
   return postgresEngine({ pool: poolAt(port, { allowExitOnIdle: true }), table });
 }
 

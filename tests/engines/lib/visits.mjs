@@ -1,4 +1,4 @@
-/** Visits of the shop in benches/js/outages-shop.mjs. */
+/** Visits of the shop in tests/lib/shop/shop.mjs. */
 import assert from 'node:assert/strict';
 
 import { until } from '../../lib/wait.mjs';

@@ -10,11 +10,11 @@ import { pathToFileURL } from 'node:url';
 
 import { checkDriver } from '../../../pkg/engine.js';
 import { sqliteEngine } from '../../../pkg/sqlite.js';
+import { BUN, DENO, NODES } from '../../lib/projects/runtimes.mjs';
+import { requireApp } from '../../lib/servers/postgres.mjs';
+import { connectTo, newFile, OPENERS } from '../../lib/servers/sqlite.mjs';
 import { until } from '../../lib/wait.mjs';
-import { BUN, DENO, NODES } from '../../package/lib/runtimes.mjs';
-import { requireApp } from '../lib/postgres.mjs';
 import { cacheOn, driverOf, LOAD, startChild, testSqlRules } from '../lib/sql-rules.mjs';
-import { connectTo, newFile, OPENERS } from '../lib/sqlite.mjs';
 
 function newPlace(t) {
   const file = newFile();

@@ -4,11 +4,11 @@
 import path from 'node:path';
 import { after, test } from 'node:test';
 
-import { Shop } from '../../../benches/js/outages-shop.mjs';
-import { packageFile } from '../../js/lib/package.mjs';
-import { seeds } from '../../js/lib/random.mjs';
-import { Postgres } from '../lib/postgres.mjs';
-import { connectTo, newFile } from '../lib/sqlite.mjs';
+import { packageFile } from '../../lib/package.mjs';
+import { seeds } from '../../lib/random.mjs';
+import { Postgres } from '../../lib/servers/postgres.mjs';
+import { connectTo, newFile } from '../../lib/servers/sqlite.mjs';
+import { Shop } from '../../lib/shop/shop.mjs';
 import { untilCached, visit } from '../lib/visits.mjs';
 
 const folder = path.dirname(packageFile('index.js'));

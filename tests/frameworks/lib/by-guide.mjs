@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 
-import { startChromium } from '../../browser/lib/browsers.mjs';
-import { findUpdate, firstVisit, startStaticHost } from '../../browser/lib/static-host.mjs';
-import { untilInPage } from '../../lib/page-waits.mjs';
-import { inRoot, run, write } from '../../package/lib/project.mjs';
+import { startChromium } from '../../lib/browsers/browsers.mjs';
+import { untilInPage } from '../../lib/browsers/page-waits.mjs';
+import { findUpdate, firstVisit, startStaticHost } from '../../lib/browsers/static-host.mjs';
+import { inRoot, run, write } from '../../lib/projects/project.mjs';
 
 /** The newest frameworks do not run in Node 20. */
 const PATH = [inRoot('node_modules/node-24/bin'), process.env.PATH].join(path.delimiter);

@@ -1,5 +1,5 @@
 /** `createCache({ partition }).fetch(fetch)` of the packed package, in Node: a cache of one user. */
-import { load } from '../../js/lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 export const edition = 'private';
 

@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 
-import { inRoot } from '../../package/lib/project.mjs';
+import { inRoot } from '../../lib/projects/project.mjs';
 
 const requireFromSuite = createRequire(import.meta.resolve('http-cache-tests/cli.mjs'));
 const fetch = requireFromSuite('node-fetch');

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 
-import { inRoot } from '../../package/lib/project.mjs';
+import { inRoot } from '../../lib/projects/project.mjs';
 
 const SERVER = fileURLToPath(import.meta.resolve('http-cache-tests/server/server.mjs'));
 

@@ -3,8 +3,8 @@ import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { startChromium } from '../../browser/lib/browsers.mjs';
-import { packageFile } from '../../js/lib/package.mjs';
+import { startChromium } from '../../lib/browsers/browsers.mjs';
+import { packageFile } from '../../lib/package.mjs';
 import { advanceClock, runPaced, startClock } from './clock.mjs';
 import { inTarget, startOrigin } from './origin.mjs';
 import { keep } from './run.mjs';

@@ -8,8 +8,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { amount, forSeeds, longer, Random } from '../lib/random.mjs';
-import { elapse, inVirtualTime, virtualTest } from '../lib/virtual-time.mjs';
+import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
+import { elapse, inVirtualTime, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { HANDLER_MS_MAX, MESSAGES_MS, VISITORS, WAIT_MS, withSite } from './lib/route-site.mjs';
 
 const SEEDS = amount(3, longer(10, 500));

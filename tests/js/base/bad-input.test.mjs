@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load, loadFresh } from '../lib/package.mjs';
-import { recorder, REASONS } from '../lib/tools.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { recorder, REASONS } from '../../lib/tools.mjs';
 
 const {
   CacheKeyError,

@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load as loadPackage } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { virtualTest } from '../../lib/time/virtual-time.mjs';
+import { turn } from '../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { load as loadPackage } from '../lib/package.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { turn } from '../lib/tools.mjs';
-import { virtualTest } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await loadPackage();
 const { bytes: storage } = await loadPackage('tidecache/bytes');

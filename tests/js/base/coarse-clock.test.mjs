@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load, loadFresh } from '../lib/package.mjs';
-import { turn } from '../lib/tools.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { turn } from '../../lib/tools.mjs';
 
 let now = 1_700_000_000_000;
 // The package takes it for the platform's own clock: bound functions look native.

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import test from 'node:test';
 
-import { load, packageFile } from '../lib/package.mjs';
+import { load, packageFile } from '../../lib/package.mjs';
 
 const require = createRequire(import.meta.url);
 const local = await load();

@@ -4,8 +4,8 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
-import { load } from '../lib/package.mjs';
-import { elapse, virtualTest } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 
 import sinon from 'sinon';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();
 const { decode, encode } = await codec();

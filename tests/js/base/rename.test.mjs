@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { CacheFirst, createCache } = await load('tidecache/http');

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import test from 'node:test';
 
-import { timersLeftBy } from '../../lib/request-timers.mjs';
+import { newFile } from '../../lib/caches/persist-files.mjs';
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { timersLeftBy } from '../../lib/time/request-timers.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { newFile } from '../lib/persist-files.mjs';
 import { test as withClients } from '../lib/two-clients.mjs';
 
 const { TTLCache } = await load();

@@ -6,8 +6,8 @@ import { inspect } from 'node:util';
 
 import * as ws from 'ws';
 
-import { load, loadFresh } from '../lib/package.mjs';
-import { virtualTest } from '../lib/virtual-time.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { virtualTest } from '../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');

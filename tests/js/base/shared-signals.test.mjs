@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

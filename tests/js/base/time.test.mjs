@@ -4,9 +4,9 @@ import test, { mock } from 'node:test';
 
 import sinon from 'sinon';
 
-import { load, loadFresh } from '../lib/package.mjs';
-import { recorder } from '../lib/tools.mjs';
-import { elapse, virtualTest } from '../lib/virtual-time.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { recorder } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

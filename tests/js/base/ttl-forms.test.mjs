@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
+import { manualClock } from '../../lib/tools.mjs';
 import { KINDS } from '../options/lives.mjs';
-import { manualClock } from '../lib/tools.mjs';
 
 const { TTLCache, cached, withCache } = await load();
 

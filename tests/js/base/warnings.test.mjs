@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load, loadFresh } from '../lib/package.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
 
 const { bytes } = await load('tidecache/bytes');
 

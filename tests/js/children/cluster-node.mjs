@@ -1,7 +1,7 @@
 /** A node in a thread: talks through the thread's own port. */
 import { parentPort, workerData } from 'node:worker_threads';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

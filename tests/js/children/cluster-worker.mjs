@@ -1,7 +1,7 @@
 /** A node in a worker thread: what its parent port says, it answers. */
 import { parentPort } from 'node:worker_threads';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

@@ -1,7 +1,7 @@
 /** Drops clients of a node without closing them, and says whether the node lost them all. */
+import { patientClient } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { patientClient } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 const { TTLCache } = await load();

@@ -1,6 +1,6 @@
 /** Makes many caches, drops or closes them, and says how large the wasm memory has become. */
-import { load } from '../lib/package.mjs';
-import { turn } from '../lib/tools.mjs';
+import { load } from '../../lib/package.mjs';
+import { turn } from '../../lib/tools.mjs';
 
 const CACHES = 10;
 const ENTRIES = 5_000;

@@ -1,5 +1,5 @@
 /** Has clients of nodes that are not there, comes to its end, and says which timers held it. */
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 

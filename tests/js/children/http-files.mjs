@@ -1,8 +1,8 @@
 /** Fills a cache in a folder until it is killed: `node http-files.mjs FOLDER SEED`. */
 import { createHash } from 'node:crypto';
 
-import { load } from '../lib/package.mjs';
-import { Random } from '../lib/random.mjs';
+import { load } from '../../lib/package.mjs';
+import { Random } from '../../lib/random.mjs';
 
 const { createCache } = await load('tidecache/http');
 const [, , directory, seed] = process.argv;

@@ -1,5 +1,5 @@
 /** Has caches with all that could hold a process, and comes to its end. */
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();
 

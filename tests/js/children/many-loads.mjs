@@ -3,8 +3,8 @@
  *
  *     node --expose-gc tests/js/children/many-loads.mjs LOADS
  */
-import { load } from '../lib/package.mjs';
-import { turn as nextTurn } from '../lib/tools.mjs';
+import { load } from '../../lib/package.mjs';
+import { turn as nextTurn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

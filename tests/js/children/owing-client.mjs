@@ -1,6 +1,6 @@
 /** Owes removals to a node that never answers, and comes to its end without a `close`. */
+import { load } from '../../lib/package.mjs';
 import { letTimePass } from '../../lib/wait.mjs';
-import { load } from '../lib/package.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 

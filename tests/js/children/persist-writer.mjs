@@ -2,7 +2,7 @@
  * Counts up in a file until it is killed: `node persist-writer.mjs FILE [once]`. Prints what it has
  * found, and then each count whose removal has resolved.
  */
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { file } = await load('tidecache/persist');

@@ -1,6 +1,6 @@
 /** Fills a cache with many entries that die soon, reads none again, and says what is left. */
+import { load } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load } from '../lib/package.mjs';
 
 const ENTRIES = Number(process.argv[2]);
 const { TTLCache } = await load();

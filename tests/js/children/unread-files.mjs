@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { load } from '../lib/package.mjs';
-import { turn } from '../lib/tools.mjs';
+import { load } from '../../lib/package.mjs';
+import { turn } from '../../lib/tools.mjs';
 
 const { createCache } = await load('tidecache/http');
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 
-import { loadSource } from '../lib/source.mjs';
+import { loadSource } from '../../lib/source.mjs';
 
 const { readNodes } = await loadSource('cluster/links/addresses.ts');
 

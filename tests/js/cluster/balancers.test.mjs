@@ -5,10 +5,10 @@ import net from 'node:net';
 
 import * as ws from 'ws';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 

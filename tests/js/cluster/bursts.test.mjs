@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const KIB = 1024;

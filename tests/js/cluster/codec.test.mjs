@@ -5,8 +5,8 @@ import { inspect } from 'node:util';
 
 import fc from 'fast-check';
 
-import { amount, seeds } from '../lib/random.mjs';
-import { loadSource } from '../lib/source.mjs';
+import { amount, seeds } from '../../lib/random.mjs';
+import { loadSource } from '../../lib/source.mjs';
 
 const { decode, encode } = await loadSource('base/codec.ts');
 

@@ -8,10 +8,10 @@
  */
 import assert from 'node:assert/strict';
 
-import { test, untilPaid } from '../lib/outages.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, forSeeds, longer } from '../lib/random.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { test, untilPaid } from '../../lib/cluster/outages.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, forSeeds, longer } from '../../lib/random.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
-import { loadSource } from '../lib/source.mjs';
+import { loadSource } from '../../lib/source.mjs';
 
 const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/debts.ts');
 

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
+import { cutOff, test, untilPaid } from '../../lib/cluster/outages.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, timeOf } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { cutOff, test, untilPaid } from '../lib/outages.mjs';
-import { load } from '../lib/package.mjs';
 import { slow } from '../lib/two-clients.mjs';
-import { elapse, timeOf } from '../lib/virtual-time.mjs';
 
 const { TTLCache, withCache } = await load();
 

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 
 import { initSync, NodeCore } from '../../../target/wasm/node/node.js';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
 import { TestClient } from '../lib/coordinator.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 initSync({
   module: new WebAssembly.Module(

@@ -7,12 +7,12 @@ import { register } from 'node:module';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { loadFresh } from '../../lib/package.mjs';
+import { amount } from '../../lib/random.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { deferred, turn } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { loadFresh } from '../lib/package.mjs';
-import { amount } from '../lib/random.mjs';
-import { deferred, turn } from '../lib/tools.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 /** Compiles what is imported as `.wasm`, as workerd and bundlers do. */
 const HOOK = `

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 
-import { amount, forSeeds } from '../lib/random.mjs';
-import { loadSources } from '../lib/source.mjs';
+import { amount, forSeeds } from '../../lib/random.mjs';
+import { loadSources } from '../../lib/source.mjs';
 
 const { envelope, settings } = await loadSources({
   envelope: 'cluster/client/envelope.ts',

@@ -1,10 +1,10 @@
 /** What a client says when nodes do not do what it asks: typed errors that say why. */
 import assert from 'node:assert/strict';
 
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 
 const { CacheConnectionError, CacheError, CacheQuorumError } = await load('tidecache/cluster');
 

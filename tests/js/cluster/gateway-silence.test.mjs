@@ -4,8 +4,8 @@ import { once } from 'node:events';
 
 import { WebSocket, WebSocketServer } from 'ws';
 
-import { load, loadFresh } from '../lib/package.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 const { redisEngine } = await loadFresh('redis.js');

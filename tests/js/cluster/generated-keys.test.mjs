@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { createHash, randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 
+import { Cluster } from '../../lib/cluster/in-process.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { Cluster } from '../lib/cluster.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
-import { loadSource } from '../lib/source.mjs';
 
 const { cached, TTLCache, withCache } = await load();
 const { nextCacheHandler, nextUseCacheHandler } = await loadFresh('next.js');

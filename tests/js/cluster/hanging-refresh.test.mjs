@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { test as withClients } from '../lib/two-clients.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 setFlagsFromString('--expose-gc');

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 
 import * as ws from 'ws';
 
+import { load, loadFresh } from '../../lib/package.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load('tidecache');
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');

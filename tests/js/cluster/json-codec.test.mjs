@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import vm from 'node:vm';
 
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { jsonCodec } = await load('tidecache/cluster');
 

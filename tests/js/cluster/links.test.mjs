@@ -7,9 +7,9 @@ import { createServer } from 'node:http';
 import { WebSocket, WebSocketServer } from 'ws';
 
 import { initSync as initNode, NodeCore } from '../../../target/wasm/node/node.js';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
 import { TestClient } from '../lib/coordinator.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 initNode({
   module: new WebAssembly.Module(

@@ -1,10 +1,10 @@
 /** `getOrSetMany`: one load of each key in the whole cluster, and no client blocks another. */
 import assert from 'node:assert/strict';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { elapse, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const upper = (keys) => keys.map((key) => [key, key.toUpperCase()]);
 const valuesOf = async (call) => [...(await call).values()];

@@ -1,13 +1,13 @@
 /** What callers get when something happens in one phase of a load, such as during its write. */
 import assert from 'node:assert/strict';
 
+import { cutOff, test } from '../../lib/cluster/outages.mjs';
+import { load } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { cutOff, test } from '../lib/outages.mjs';
-import { load } from '../lib/package.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { deferred } from '../lib/tools.mjs';
 import { slow } from '../lib/two-clients.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { jsonCodec } = await load('tidecache/cluster');

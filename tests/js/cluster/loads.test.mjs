@@ -1,10 +1,10 @@
 /** `getOrSet`: one load in the whole cluster, and what becomes of it. */
 import assert from 'node:assert/strict';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { deferred, turn } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { deferred, turn } from '../lib/tools.mjs';
-import { elapse, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 /** Declares a test with warm nodes of its own. */
 function test(name, work) {

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { load } from '../../lib/package.mjs';
+import { amount, forSeeds, longer } from '../../lib/random.mjs';
+import { elapse, inVirtualTime, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { MapStorage } from '../lib/map-engine.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, forSeeds, longer } from '../lib/random.mjs';
 import { slow } from '../lib/two-clients.mjs';
-import { elapse, inVirtualTime, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const { withCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');

@@ -1,8 +1,8 @@
 /** The conditional writes of `natsEngine`, on a bucket that refuses each as a conflict. */
 import assert from 'node:assert/strict';
 
-import { loadSource } from '../lib/source.mjs';
-import { virtualTest } from '../lib/virtual-time.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { virtualTest } from '../../lib/time/virtual-time.mjs';
 
 const { remove, replace, putIfAbsent } = await loadSource(
   'cluster/engines/nats/store.ts',

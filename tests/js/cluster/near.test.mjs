@@ -1,12 +1,12 @@
 /** Near copies: used by reads of consistency `one` alone, and dropped when they are outdated. */
 import assert from 'node:assert/strict';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { turn } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { turn } from '../lib/tools.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');

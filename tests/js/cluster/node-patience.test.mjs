@@ -4,12 +4,12 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
+import { Client } from '../../lib/cluster/node-clients.mjs';
+import { commands } from '../../lib/cluster/resp.mjs';
+import { load } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { Client } from '../lib/node-clients.mjs';
-import { load } from '../lib/package.mjs';
-import { commands } from '../lib/resp.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

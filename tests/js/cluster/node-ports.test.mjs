@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import realTest from 'node:test';
 import { MessageChannel as NodeChannel, Worker } from 'node:worker_threads';
 
+import { commands, Push, Refused, replies, version } from '../../lib/cluster/resp.mjs';
+import { load, project } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load, project } from '../lib/package.mjs';
-import { commands, Push, Refused, replies, version } from '../lib/resp.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

@@ -6,10 +6,10 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
+import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../../lib/cluster/node-clients.mjs';
+import { commands, Push, Refused } from '../../lib/cluster/resp.mjs';
+import { packageFile } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
-import { Client, FRAME_BYTES_MAX, FRAMES_TYPE, PROTOCOL } from '../lib/node-clients.mjs';
-import { packageFile } from '../lib/package.mjs';
-import { commands, Push, Refused } from '../lib/resp.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 const bin = (name) => path.join(root, 'node_modules/.bin', name);

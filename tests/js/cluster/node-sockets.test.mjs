@@ -10,12 +10,12 @@ import { promisify } from 'node:util';
 
 import { WebSocket, WebSocketServer } from 'ws';
 
+import { ask, bearer, Client, FRAME_BYTES_MAX, PROTOCOL } from '../../lib/cluster/node-clients.mjs';
+import { command, commands, Push, Refused, version } from '../../lib/cluster/resp.mjs';
+import { load, project } from '../../lib/package.mjs';
+import { amount, forSeeds } from '../../lib/random.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { ask, bearer, Client, FRAME_BYTES_MAX, PROTOCOL } from '../lib/node-clients.mjs';
-import { load, project } from '../lib/package.mjs';
-import { amount, forSeeds } from '../lib/random.mjs';
-import { command, commands, Push, Refused, version } from '../lib/resp.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

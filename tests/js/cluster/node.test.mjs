@@ -2,11 +2,17 @@
 import assert from 'node:assert/strict';
 import net from 'node:net';
 
+import {
+  ask,
+  FRAME_BYTES_MAX,
+  frames,
+  FRAMES_TYPE,
+  PROTOCOL,
+} from '../../lib/cluster/node-clients.mjs';
+import { commands, Refused, replies, version } from '../../lib/cluster/resp.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { ask, FRAME_BYTES_MAX, frames, FRAMES_TYPE, PROTOCOL } from '../lib/node-clients.mjs';
-import { load } from '../lib/package.mjs';
-import { commands, Refused, replies, version } from '../lib/resp.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 

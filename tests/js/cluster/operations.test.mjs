@@ -1,10 +1,10 @@
 /** Every operation of a distributed cache, against real nodes over real channels. */
 import assert from 'node:assert/strict';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 test(
   'a value that was set is held, by every client, until it is deleted',

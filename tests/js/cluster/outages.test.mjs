@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
 
+import { load } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
-import { load } from '../lib/package.mjs';
-import { amount } from '../lib/random.mjs';
-import { elapse, timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
+import { amount } from '../../lib/random.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { WebSocket } = ws;

@@ -1,8 +1,8 @@
 /** Calls that overlap, at each moment of the several round trips that tags and refreshes take. */
 import assert from 'node:assert/strict';
 
+import { elapse, timeOf } from '../../lib/time/virtual-time.mjs';
 import { slow, test } from '../lib/two-clients.mjs';
-import { elapse, timeOf } from '../lib/virtual-time.mjs';
 
 const TRIP_MS = 10;
 const MOMENTS = Array.from({ length: 20 }, (_, at) => (at + 0.5) * TRIP_MS);

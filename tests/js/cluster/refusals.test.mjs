@@ -1,9 +1,9 @@
 /** What is said of a node that has refused a client. */
 import assert from 'node:assert/strict';
 
+import { load as loadPackage } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load as loadPackage } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { DistributedCache } = await loadPackage('tidecache/cluster');
 

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
-import { Cluster } from '../lib/cluster.mjs';
-import { loadSources } from '../lib/source.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
+import { Cluster } from '../../lib/cluster/in-process.mjs';
+import { loadSources } from '../../lib/source.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const HOUR = 3_600_000;
 const KEY = { key: 'k', keyBytes: new TextEncoder().encode('k') };

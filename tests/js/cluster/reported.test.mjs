@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
+import { timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { turn } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { load } from '../lib/package.mjs';
-import { turn } from '../lib/tools.mjs';
-import { timeOf, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();

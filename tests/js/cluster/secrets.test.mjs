@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';
 
-import { load } from '../lib/package.mjs';
-import { loadSources } from '../lib/source.mjs';
+import { load } from '../../lib/package.mjs';
+import { loadSources } from '../../lib/source.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

@@ -1,10 +1,10 @@
 /** An event loop that was blocked, and nodes that hang. */
 import assert from 'node:assert/strict';
 
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { withCluster } from '../lib/cluster.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { elapse, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const { startTimeout } = await loadSource('cluster/links/timeout.ts');
 

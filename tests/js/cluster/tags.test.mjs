@@ -1,11 +1,11 @@
 /** Tags, namespaces and the other members that a distributed cache shares with `TTLCache`. */
 import assert from 'node:assert/strict';
 
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load } from '../lib/package.mjs';
 import { reservedEntry } from '../lib/reserved.mjs';
 import { slow, test } from '../lib/two-clients.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 
 const { cached, TTLCache, withCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');

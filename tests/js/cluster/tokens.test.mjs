@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
 
+import { load, loadFresh } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { natsEngine } = await load('tidecache/nats');

@@ -5,12 +5,12 @@ import { Worker } from 'node:worker_threads';
 
 import * as ws from 'ws';
 
+import { patientClient, warm } from '../../lib/cluster/in-process.mjs';
+import { load, project } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { patientClient, warm } from '../lib/cluster.mjs';
-import { load, project } from '../lib/package.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();

@@ -1,11 +1,11 @@
 /** `whenUnavailable` and `consistency` as defaults, and what `'load'` hides and reports. */
 import assert from 'node:assert/strict';
 
+import { cutOff, test } from '../../lib/cluster/outages.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, timeOf } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { cutOff, test } from '../lib/outages.mjs';
-import { load } from '../lib/package.mjs';
 import { slow } from '../lib/two-clients.mjs';
-import { elapse, timeOf } from '../lib/virtual-time.mjs';
 
 const { TTLCache, withCache } = await load();
 const { jsonCodec } = await load('tidecache/cluster');

@@ -4,12 +4,12 @@ import { after, test } from 'node:test';
 
 import fc from 'fast-check';
 
+import { Decimal, EXAMPLES, TYPES, User } from '../../lib/caches/value-types.mjs';
+import { Cluster } from '../../lib/cluster/in-process.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { amount, seeds } from '../../lib/random.mjs';
+import { loadSources } from '../../lib/source.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { Cluster } from '../lib/cluster.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
-import { amount, seeds } from '../lib/random.mjs';
-import { loadSources } from '../lib/source.mjs';
-import { Decimal, EXAMPLES, TYPES, User } from '../lib/value-types.mjs';
 
 const { TTLCache } = await load();
 const { DistributedCache, jsonCodec } = await load('tidecache/cluster');

@@ -1,9 +1,9 @@
 /** Clients that wait for a load which stores nothing, and the note that frees them. */
 import assert from 'node:assert/strict';
 
+import { elapse, timeOf } from '../../lib/time/virtual-time.mjs';
 import { reservedEntry } from '../lib/reserved.mjs';
 import { slow, test } from '../lib/two-clients.mjs';
-import { elapse, timeOf } from '../lib/virtual-time.mjs';
 
 const LOAD_MS = 200;
 const DOWN = new Error('down');

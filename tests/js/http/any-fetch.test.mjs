@@ -8,9 +8,9 @@ import { text } from 'node:stream/consumers';
 import nodeFetch from 'node-fetch';
 import * as undici from 'undici';
 
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheFirst, createCache, NetworkFirst } = await load('tidecache/http');
 

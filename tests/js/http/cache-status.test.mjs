@@ -1,8 +1,8 @@
 /** Cache-Status (RFC 9211). */
 import assert from 'node:assert/strict';
 
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { createCache, CacheOnly } = await load('tidecache/http');
 

@@ -4,9 +4,9 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 
 const { createCache, NetworkOnly } = await load('tidecache/http');
 

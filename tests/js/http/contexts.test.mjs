@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { until } from '../../lib/wait.mjs';
-import '../lib/untracked.mjs';
-import { Browser } from '../lib/browser.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, Random, seeds } from '../lib/random.mjs';
-import { turn } from '../lib/tools.mjs';
+import '../../lib/untracked.mjs';
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, Random, seeds } from '../../lib/random.mjs';
+import { turn } from '../../lib/tools.mjs';
 
 const { CacheFirst, createCache } = await load('tidecache/http');
 

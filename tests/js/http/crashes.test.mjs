@@ -9,9 +9,9 @@ import path from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { load, project } from '../../lib/package.mjs';
+import { amount, Random, seeds } from '../../lib/random.mjs';
 import { letTimePass } from '../../lib/wait.mjs';
-import { load, project } from '../lib/package.mjs';
-import { amount, Random, seeds } from '../lib/random.mjs';
 
 const KILLS = Number(process.env.KILLS ?? amount(2, 4));
 const MAX_BYTES = 500_000;

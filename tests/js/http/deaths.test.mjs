@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
 import { Disk } from '../lib/disk.mjs';
-import { load } from '../lib/package.mjs';
 
 const { CacheOnly, createCache } = await load('tidecache/http');
 

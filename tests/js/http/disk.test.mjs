@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
+import { load } from '../../lib/package.mjs';
 import { Disk } from '../lib/disk.mjs';
-import { load } from '../lib/package.mjs';
 
 const { CacheOnly, createCache } = await load('tidecache/http');
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 import test from 'node:test';
 
-import '../lib/untracked.mjs';
-import { load, packageFile } from '../lib/package.mjs';
+import '../../lib/untracked.mjs';
+import { load, packageFile } from '../../lib/package.mjs';
 
 const servers = await load('tidecache/http');
 // What bundles for browsers are made from.

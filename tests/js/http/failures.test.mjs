@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, forSeeds, longer, told } from '../../lib/random.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { elapse, inVirtualTime, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { FATES, onDevice } from '../lib/faults.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, forSeeds, longer, told } from '../lib/random.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { elapse, inVirtualTime, timeOf, virtualTest } from '../lib/virtual-time.mjs';
 
 const http = await load('tidecache/http');
 const { serveFiles } = await loadSource('http/flow/built-worker.ts');

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import '../lib/untracked.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
 import { growth } from '../lib/work.mjs';
-import { load } from '../lib/package.mjs';
 
 const { createCache, UndiciStore } = await load('tidecache/http');
 

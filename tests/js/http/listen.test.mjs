@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
+import { load } from '../../lib/package.mjs';
 import { listenerOf } from '../lib/listener.mjs';
-import { load } from '../lib/package.mjs';
 
 const { CacheFirst, createCache, NetworkOnly, route } = await load('tidecache/http');
 

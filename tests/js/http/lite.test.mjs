@@ -4,10 +4,10 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
-import '../lib/untracked.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, longer } from '../lib/random.mjs';
-import { manualClock } from '../lib/tools.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, longer } from '../../lib/random.mjs';
+import { manualClock } from '../../lib/tools.mjs';
 
 const [whole, lite] = [await load('tidecache/http'), await load('tidecache/http/lite')];
 

@@ -1,9 +1,9 @@
 /** What `tidecache/http` refuses, and what it then says. */
 import assert from 'node:assert/strict';
 
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const {
   CacheError,

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 
+import { packageFile } from '../../lib/package.mjs';
+import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { onDevice } from '../lib/faults.mjs';
 import { listenerOf } from '../lib/listener.mjs';
-import { packageFile } from '../lib/package.mjs';
-import { elapse, virtualTest } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, CacheOnly, createCache, NetworkFirst, route } = await import(
   pathToFileURL(packageFile('http-browser.js'))

@@ -8,10 +8,10 @@ import { isDeepStrictEqual } from 'node:util';
 
 import TheirPolicy from 'http-cache-semantics';
 
-import { load } from '../lib/package.mjs';
-import { EXCEPTIONS } from '../lib/policy-exceptions.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, longer, Random } from '../../lib/random.mjs';
 import { drawCase, START } from '../lib/policy-cases.mjs';
-import { amount, longer, Random } from '../lib/random.mjs';
+import { EXCEPTIONS } from '../lib/policy-exceptions.mjs';
 
 const { CachePolicy } = await load('tidecache/http');
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../lib/untracked.mjs';
-import { load } from '../lib/package.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { CacheFirst, createCache, NetworkOnly, route, StaleWhileRevalidate } =
   await load('tidecache/http');

@@ -1,9 +1,9 @@
 /** What `fetch` was sent on to: its head is another URL's, and says nothing of the way there. */
 import assert from 'node:assert/strict';
 
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const full = await load('tidecache/http');
 const lite = await load('tidecache/http/lite');

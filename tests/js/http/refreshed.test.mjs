@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after } from 'node:test';
 
-import { Browser } from '../lib/browser.mjs';
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { elapse, timeOf, virtualTest } from '../lib/virtual-time.mjs';
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 
 const [whole, lite] = [await load('tidecache/http'), await load('tidecache/http/lite')];
 const { createCache, CacheOnly, HttpSemantics, NetworkFirst } = whole;

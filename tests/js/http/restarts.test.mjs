@@ -6,11 +6,11 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
+import { packageFile } from '../../lib/package.mjs';
+import { amount, forSeeds } from '../../lib/random.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { virtualTest } from '../../lib/time/virtual-time.mjs';
 import { onDevice } from '../lib/faults.mjs';
-import { packageFile } from '../lib/package.mjs';
-import { amount, forSeeds } from '../lib/random.mjs';
-import { loadSource } from '../lib/source.mjs';
-import { virtualTest } from '../lib/virtual-time.mjs';
 
 const importFile = (name) => import(pathToFileURL(packageFile(name)));
 const full = await importFile('http-browser.js');

@@ -1,10 +1,10 @@
 /** What the caches of one name do when the browser has little room, or a route allows few. */
 import assert from 'node:assert/strict';
 
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
-import { Browser } from '../lib/browser.mjs';
-import { load } from '../lib/package.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, route } = await load('tidecache/http');
 

@@ -1,11 +1,11 @@
 /** `tidecache/http` in Node: the standard's rules as a caller meets them, against a real origin. */
 import assert from 'node:assert/strict';
 
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { elapse, virtualTest as test } from '../lib/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 

@@ -4,9 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheFirst, CachePolicy, createCache, HttpSemantics, StaleWhileRevalidate } =
   await load('tidecache/http');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
-import { load, loadFresh, packageFile } from '../lib/package.mjs';
+import { load, loadFresh, packageFile } from '../../lib/package.mjs';
 
 const URL_A = 'http://origin.test/a';
 const wasm = await readFile(packageFile('http.wasm'));

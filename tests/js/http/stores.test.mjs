@@ -4,11 +4,11 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import '../lib/untracked.mjs';
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { amount, longer, Random, seeds } from '../lib/random.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import '../../lib/untracked.mjs';
+import { load } from '../../lib/package.mjs';
+import { amount, longer, Random, seeds } from '../../lib/random.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 

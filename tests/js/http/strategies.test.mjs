@@ -1,10 +1,10 @@
 /** `tidecache/http` in Node: each strategy, against a real origin. */
 import assert from 'node:assert/strict';
 
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 
 const http = await load('tidecache/http');
 const { CacheFirst, CacheOnly, createCache, HttpSemantics } = http;

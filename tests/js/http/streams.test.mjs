@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { CacheFirst, createCache, NetworkOnly } = await load('tidecache/http');
 

@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 
 import { Agent, interceptors, request } from 'undici';
 
-import { load } from '../lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { UndiciStore } = await load('tidecache/http');
 

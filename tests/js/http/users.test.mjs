@@ -4,10 +4,10 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { Browser } from '../lib/browser.mjs';
-import { reply, startOrigin } from '../lib/origin.mjs';
-import { load } from '../lib/package.mjs';
-import { virtualTest as test } from '../lib/virtual-time.mjs';
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 

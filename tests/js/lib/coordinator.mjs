@@ -1,5 +1,5 @@
 /** The coordinator of a client without the cache above it: its failures are plain objects. */
-import { loadSource } from './source.mjs';
+import { loadSource } from '../../lib/source.mjs';
 
 const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'CLAIM', 'FILL'];
 const names = ['Coordinator', 'NodeEvents', 'clientModule', 'encodeLease', ...kinds];

@@ -4,8 +4,8 @@ import files from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { Browser } from './browser.mjs';
-import { elapse } from './virtual-time.mjs';
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
 
 const FILE_CALLS = 'appendFile mkdir open readFile readdir rename rm stat writeFile'.split(' ');
 

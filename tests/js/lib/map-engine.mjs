@@ -1,5 +1,5 @@
 /** An engine whose rows are in a `Map`, for tests of several clients in virtual time. */
-import { loadFresh } from './package.mjs';
+import { loadFresh } from '../../lib/package.mjs';
 
 const { customEngine } = await loadFresh('engine.js');
 

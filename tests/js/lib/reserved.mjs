@@ -1,5 +1,5 @@
 /** The entries that a distributed cache keeps for itself, such as markers and notes. */
-import { loadReleased } from '../../released/data/lib/releases.mjs';
+import { loadReleased } from '../../lib/releases/releases.mjs';
 
 // Later clients refuse their keys.
 const { DistributedCache } = await loadReleased('0.2.0', 'cluster');

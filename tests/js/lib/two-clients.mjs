@@ -1,6 +1,6 @@
 /** Tests in virtual time with warm nodes and two clients of them, `a` and `b`. */
-import { withCluster } from './cluster.mjs';
-import { elapse, virtualTest } from './virtual-time.mjs';
+import { withCluster } from '../../lib/cluster/in-process.mjs';
+import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
 
 /** Declares such a test. `open` makes further clients; what any of them logs is in `logged`. */
 export function test(name, work) {

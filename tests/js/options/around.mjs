@@ -2,10 +2,10 @@
 import fs from 'node:fs/promises';
 import path from 'node:path';
 
-import { load, loadFresh } from '../lib/package.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { manualClock } from '../../lib/tools.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
-import { manualClock } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 import { inFolder } from './lives.mjs';
 
 const { TTLCache } = await load();

@@ -1,7 +1,7 @@
 /** Stories of the options that a cache is made with. */
-import { load } from '../lib/package.mjs';
-import { manualClock, recorder, turn } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { manualClock, recorder, turn } from '../../lib/tools.mjs';
 
 const { bytes } = await load('tidecache/bytes');
 const { persistIn } = await load('tidecache/persist');

@@ -1,12 +1,12 @@
 /** Each option of nodes and of their clients makes a difference. */
 import * as ws from 'ws';
 
+import { Cluster } from '../../lib/cluster/in-process.mjs';
+import { load } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
-import { Cluster } from '../lib/cluster.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { consoleErrors } from '../../lib/tools.mjs';
 import { MapStorage } from '../lib/map-engine.mjs';
-import { load } from '../lib/package.mjs';
-import { consoleErrors } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');

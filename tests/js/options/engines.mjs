@@ -1,6 +1,6 @@
 /** Each option of the engines makes a difference in what their servers are sent. */
+import { load, loadFresh } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
-import { load, loadFresh } from '../lib/package.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 const { natsEngine } = await load('tidecache/nats');

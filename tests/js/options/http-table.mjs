@@ -1,9 +1,9 @@
 /** Each option of the response cache makes a difference. */
 import { readdir } from 'node:fs/promises';
 
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { manualClock } from '../../lib/tools.mjs';
 import { listenerOf } from '../lib/listener.mjs';
-import { manualClock } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
 import { asks, http, limits, looks, PAGE, stores, world } from './http.mjs';
 import { inFolder } from './lives.mjs';
 

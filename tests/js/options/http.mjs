@@ -1,7 +1,7 @@
 /** Stories of the options of strategies, told with a network that is a function. */
-import { load } from '../lib/package.mjs';
-import { manualClock } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { manualClock } from '../../lib/tools.mjs';
 
 export const http = await load('tidecache/http');
 const { CacheOnly, HttpSemantics } = http;

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 
-import { load } from '../lib/package.mjs';
-import { deferred, manualClock, turn } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { deferred, manualClock, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

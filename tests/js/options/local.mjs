@@ -1,6 +1,6 @@
 /** Each option of the local caches makes a difference, at each method that takes it. */
-import { load } from '../lib/package.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
 import { caches, ofBytes, policies } from './caches.mjs';
 import { IGNORED, KINDS, lives, loads, wraps } from './lives.mjs';
 import { testStories } from './table.mjs';

@@ -1,5 +1,5 @@
 /** Each option of `LRUCache` makes a difference, at each method that takes it. */
-import { elapse } from '../lib/virtual-time.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
 import { fetches, open, places, reads, stale, toCache, writes } from './lru.mjs';
 
 /** Returns the keys of a cache into which more was put than it may hold. */

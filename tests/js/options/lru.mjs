@@ -2,9 +2,9 @@
  * Stories of the options of `LRUCache`. Many may be given to the cache or to a call: the same story
  * is told of both, by `split`, which says what the cache has and what the call.
  */
-import { load } from '../lib/package.mjs';
-import { deferred } from '../lib/tools.mjs';
-import { elapse } from '../lib/virtual-time.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 

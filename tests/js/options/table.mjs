@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { inVirtualTime } from '../lib/virtual-time.mjs';
+import { inVirtualTime } from '../../lib/time/virtual-time.mjs';
 
 /** Resolves with the end of a story, or with the error that it ends in. */
 function endOf(story, option, world) {

@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 
 import { writeModuleText } from '../../../xtask/js/module-text.mjs';
-import { packageFile } from '../lib/package.mjs';
-import { loadSource } from '../lib/source.mjs';
+import { packageFile } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
 
 const { readModuleText } = await loadSource('wasm/module-text.ts');
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import test, { after, before } from 'node:test';
 
-import { loadFresh, packageFile } from '../lib/package.mjs';
+import { loadFresh, packageFile } from '../../lib/package.mjs';
 
 const bytes = new Uint8Array(readFileSync(packageFile('core.wasm')));
 /** The shortest valid module there is: it exports nothing. */

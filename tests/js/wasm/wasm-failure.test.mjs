@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { loadFresh } from '../lib/package.mjs';
+import { loadFresh } from '../../lib/package.mjs';
 
 const { CompileError, Instance, Module, compile } = WebAssembly;
 

@@ -4,7 +4,7 @@
  *
  * The function stands alone, for the same reason.
  */
-import { CLUSTER_NAMES } from './contract.mjs';
+import { CLUSTER_NAMES } from '../../lib/projects/contract.mjs';
 
 /** Uses a little of everything and returns what came of it, as JSON can hold it. */
 export async function clusterContract(tidecache) {

@@ -1,5 +1,5 @@
 /** A little of `tidecache/http`, as every runtime runs it; it stands alone, as `contract` does. */
-import { HTTP_NAMES } from './contract.mjs';
+import { HTTP_NAMES } from '../../lib/projects/contract.mjs';
 
 /** Uses a little of everything and returns what came of it; the network is a function. */
 export async function httpContract(tidecache) {

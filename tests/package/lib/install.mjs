@@ -5,8 +5,8 @@ import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { examplesOf, withChecks } from './examples.mjs';
-import { inRoot, root, run, write } from './project.mjs';
+import { examplesOf, withChecks } from '../../lib/manual/examples.mjs';
+import { inRoot, root, run, write } from '../../lib/projects/project.mjs';
 
 /** Resolves with the package that the first install command with a path names, from the root. */
 export async function packageNamedBy(page) {
@@ -25,7 +25,8 @@ async function emptyProject(t) {
 /** Runs the README's first example in `app` by `runner`, a command, and checks its results. */
 async function runFirstExample(app, [program, ...words], env) {
   const [{ code }] = examplesOf(await readFile(inRoot('README.md'), 'utf8'));
-  const checks = `import { expectValue } from '${new URL('expect.mjs', import.meta.url)}';\n`;
+  const lib = new URL('../../lib/manual/expect.mjs', import.meta.url);
+  const checks = `import { expectValue } from '${lib}';\n`;
   await write(app, { 'first.mjs': `${checks}${withChecks(code, 'js')}\nconsole.log('ran');` });
   assert.equal(await run(program, [...words, 'first.mjs'], { cwd: app, env }), 'ran\n');
 }

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, before } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { inRoot, root, run, write } from './project.mjs';
+import { inRoot, root, run, write } from '../../lib/projects/project.mjs';
 
 /** What is compiled or minified already, and what it was made from: that is not done again. */
 const BUILT = ['target/wasm', 'target/minified', 'target/xtask/stamps'];

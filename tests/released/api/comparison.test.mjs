@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 
+import { FIRST, packageOf, releasedProject } from '../../lib/releases/packages.mjs';
 import { compare } from './lib/declarations.mjs';
 import { asAddition, asBreak } from './lib/findings.mjs';
-import { FIRST, packageOf, releasedProject } from './lib/packages.mjs';
 
 const released = packageOf(releasedProject(FIRST));
 const declarationsOf = (entry) => readFileSync(path.join(released, `${entry}.d.ts`), 'utf8');

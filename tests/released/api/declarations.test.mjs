@@ -7,9 +7,14 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
 
+import {
+  packageOf,
+  releasedProject,
+  todaysProject,
+  VERSIONS,
+} from '../../lib/releases/packages.mjs';
 import { WIDENED } from './corrections.mjs';
 import { additionsBetween, breaksBetween } from './lib/api.mjs';
-import { packageOf, releasedProject, todaysProject, VERSIONS } from './lib/packages.mjs';
 
 const today = packageOf(todaysProject());
 const list = new URL('added.txt', import.meta.url);

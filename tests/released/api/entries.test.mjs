@@ -4,8 +4,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import path from 'node:path';
 import test from 'node:test';
 
+import { FIRST, packageOf, releasedProject, root } from '../../lib/releases/packages.mjs';
 import { additionsBetween, breaksBetween } from './lib/api.mjs';
-import { FIRST, packageOf, releasedProject, root } from './lib/packages.mjs';
 
 const released = packageOf(releasedProject(FIRST));
 

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { FIRST, packageOf, releasedProject, todaysProject } from '../../lib/releases/packages.mjs';
 import { codesOf } from './lib/api.mjs';
 import { unmentioned } from './lib/mentions.mjs';
-import { FIRST, packageOf, releasedProject, todaysProject } from './lib/packages.mjs';
 import { check, programs } from './lib/programs.mjs';
 
 const released = releasedProject(FIRST);

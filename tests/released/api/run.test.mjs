@@ -4,8 +4,8 @@ import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import test from 'node:test';
 
+import { FIRST, releasedProject, todaysProject } from '../../lib/releases/packages.mjs';
 import { CORRECTIONS } from './corrections.mjs';
-import { FIRST, releasedProject, todaysProject } from './lib/packages.mjs';
 import { programs } from './lib/programs.mjs';
 
 const runner = fileURLToPath(new URL('lib/runner.mjs', import.meta.url));

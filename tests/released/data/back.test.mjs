@@ -3,10 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
 
-import { copyOf, newFile } from '../../js/lib/persist-files.mjs';
-import { compareAdapters, fillAdapters } from './lib/adapters.mjs';
-import { compareAll, compareMore, errorsOf, fill, fillMore } from './lib/caches.mjs';
-import { CHANGED, readChanges, writeChanges, writeFirst } from './lib/changes.mjs';
+import { copyOf, newFile } from '../../lib/caches/persist-files.mjs';
 import {
   loadReleased,
   loadToday,
@@ -14,7 +11,10 @@ import {
   scratch,
   SINCE_SECOND,
   SINCE_THIRD,
-} from './lib/releases.mjs';
+} from '../../lib/releases/releases.mjs';
+import { compareAdapters, fillAdapters } from './lib/adapters.mjs';
+import { compareAll, compareMore, errorsOf, fill, fillMore } from './lib/caches.mjs';
+import { CHANGED, readChanges, writeChanges, writeFirst } from './lib/changes.mjs';
 import { ASKED, BASE, origin } from './lib/responses.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');

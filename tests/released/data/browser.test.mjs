@@ -3,13 +3,19 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
+import {
+  RELEASES,
+  SINCE_SECOND,
+  SINCE_SIXTH,
+  SINCE_THIRD,
+  stored,
+} from '../../lib/releases/releases.mjs';
 import { CHANGED } from './lib/changes.mjs';
 import { changeInPage, findChangesInPage } from './lib/in-page.mjs';
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
 import { findPrecachedInPage, PRECACHED, precacheInPage } from './lib/in-page.mjs';
 import { EXPIRED, expireInPage, findExpiredInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { RELEASES, SINCE_SECOND, SINCE_SIXTH, SINCE_THIRD, stored } from './lib/releases.mjs';
 import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
 const pages = await startPages();

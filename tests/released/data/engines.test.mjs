@@ -5,12 +5,6 @@ import test from 'node:test';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
-import { NatsServers } from '../../engines/lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { compare, compareEngine } from './lib/caches.mjs';
-import { compareEnvelopes } from './lib/envelopes.mjs';
-import { compareTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import {
   loadToday,
   RELEASES,
@@ -18,7 +12,13 @@ import {
   SINCE_FOURTH,
   SINCE_SECOND,
   stored,
-} from './lib/releases.mjs';
+} from '../../lib/releases/releases.mjs';
+import { NatsServers } from '../../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { compare, compareEngine } from './lib/caches.mjs';
+import { compareEnvelopes } from './lib/envelopes.mjs';
+import { compareTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues } from './lib/values.mjs';
 
 const { DistributedCache, jsonCodec } = await loadToday('cluster');

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
+import { ends, RELEASES, SINCE_FOURTH, stored } from '../../lib/releases/releases.mjs';
 import { liveInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
-import { ends, RELEASES, SINCE_FOURTH, stored } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());

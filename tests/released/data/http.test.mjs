@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 
-import { loadToday, RELEASES, SINCE_SECOND, stored } from './lib/releases.mjs';
+import { loadToday, RELEASES, SINCE_SECOND, stored } from '../../lib/releases/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
 
 const library = await loadToday('http');

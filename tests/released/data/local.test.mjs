@@ -4,10 +4,7 @@ import { readFileSync, statSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 
-import { journalOf } from '../../js/lib/persist-files.mjs';
-import { compareAdapters, compareBuilds } from './lib/adapters.mjs';
-import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
-import { CHANGED, readChanges } from './lib/changes.mjs';
+import { journalOf } from '../../lib/caches/persist-files.mjs';
 import {
   loadToday,
   RELEASES,
@@ -17,7 +14,10 @@ import {
   SINCE_SIXTH,
   SINCE_THIRD,
   stored,
-} from './lib/releases.mjs';
+} from '../../lib/releases/releases.mjs';
+import { compareAdapters, compareBuilds } from './lib/adapters.mjs';
+import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
+import { CHANGED, readChanges } from './lib/changes.mjs';
 import { compareChains, compareRoutes, withRoutesFile } from './lib/routes.mjs';
 import { FAR, texts } from './lib/values.mjs';
 

@@ -4,9 +4,9 @@ import { cpSync, promises, readdirSync, readFileSync, writeFileSync } from 'node
 import path from 'node:path';
 import test from 'node:test';
 
+import { loadToday, RELEASES, scratch, stored } from '../../lib/releases/releases.mjs';
 import { letTimePass } from '../../lib/wait.mjs';
 import { errorsOf } from './lib/caches.mjs';
-import { loadToday, RELEASES, scratch, stored } from './lib/releases.mjs';
 import { ASKED, BASE, origin } from './lib/responses.mjs';
 
 const { TTLCache } = await loadToday('index');

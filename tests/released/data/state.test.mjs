@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
 
+import { loadToday, SINCE_FOURTH, SINCE_SECOND, stored } from '../../lib/releases/releases.mjs';
 import { said } from '../node/lib/says.mjs';
 import { compare } from './lib/caches.mjs';
 import { compareEnvelopes } from './lib/envelopes.mjs';
-import { loadToday, SINCE_FOURTH, SINCE_SECOND, stored } from './lib/releases.mjs';
 import { asSavedAt, LIFE_MS, startWithState, withClient } from './lib/state.mjs';
 import { jsonValues, values } from './lib/values.mjs';
 

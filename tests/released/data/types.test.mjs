@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { Cluster } from '../../js/lib/cluster.mjs';
-import { EXAMPLES, TYPES } from '../../js/lib/value-types.mjs';
+import { EXAMPLES, TYPES } from '../../lib/caches/value-types.mjs';
+import { Cluster } from '../../lib/cluster/in-process.mjs';
+import { loadReleased, RELEASES, SINCE_FIFTH } from '../../lib/releases/releases.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { loadReleased, RELEASES, SINCE_FIFTH } from './lib/releases.mjs';
 
 const cluster = new Cluster({ ids: ['a'], maxTimeout: LONG_TIMEOUT_MS });
 const typed = cluster.client({ timeout: LONG_TIMEOUT_MS, types: TYPES });

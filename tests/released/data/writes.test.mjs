@@ -3,11 +3,17 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import test, { after } from 'node:test';
 
-import { copyOf, fillUp, journalOf, newFile } from '../../js/lib/persist-files.mjs';
-import { drawCalls, searchPersisted } from '../../js/lib/persist-search.mjs';
-import { amount, forSeeds } from '../../js/lib/random.mjs';
+import { copyOf, fillUp, journalOf, newFile } from '../../lib/caches/persist-files.mjs';
+import { drawCalls, searchPersisted } from '../../lib/caches/persist-search.mjs';
+import { amount, forSeeds } from '../../lib/random.mjs';
+import {
+  ends,
+  loadReleased,
+  loadToday,
+  RELEASES,
+  SINCE_THIRD,
+} from '../../lib/releases/releases.mjs';
 import { startPages } from './lib/page.mjs';
-import { ends, loadReleased, loadToday, RELEASES, SINCE_THIRD } from './lib/releases.mjs';
 
 const pages = await startPages();
 after(() => pages.close());

@@ -9,8 +9,8 @@ import { createInterface } from 'node:readline';
 import test from 'node:test';
 import tls from 'node:tls';
 
-import { Native, Wire, program } from '../../node/lib/native.mjs';
-import { scratch } from '../data/lib/releases.mjs';
+import { scratch } from '../../lib/releases/releases.mjs';
+import { Native, Wire, program } from '../../lib/servers/native.mjs';
 
 const folder = scratch();
 const at = (name) => path.join(folder, name);

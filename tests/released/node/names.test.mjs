@@ -10,8 +10,8 @@ import process from 'node:process';
 import { spawnSync } from 'node:child_process';
 import test from 'node:test';
 
-import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { Native, program } from '../../node/lib/native.mjs';
+import { Native, program } from '../../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { GOLDEN, VERSIONS, none } from './lib/lists.mjs';
 import { TOKEN, said } from './lib/says.mjs';
 

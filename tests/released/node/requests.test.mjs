@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { Client } from '../../js/lib/node-clients.mjs';
-import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
+import { Client } from '../../lib/cluster/node-clients.mjs';
+import { Native } from '../../lib/servers/native.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { Native } from '../../node/lib/native.mjs';
 import { VERSIONS, none } from './lib/lists.mjs';
 import { TOKEN, commands, requests } from './lib/says.mjs';
 

@@ -6,8 +6,8 @@ import path from 'node:path';
 import process from 'node:process';
 import test from 'node:test';
 
-import { program } from '../../node/lib/native.mjs';
-import { scratch } from '../data/lib/releases.mjs';
+import { scratch } from '../../lib/releases/releases.mjs';
+import { program } from '../../lib/servers/native.mjs';
 import { VERSIONS, filled, halves, holds, none } from './lib/lists.mjs';
 
 const folder = scratch();

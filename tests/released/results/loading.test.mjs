@@ -1,9 +1,9 @@
 /** Random programs of loading calls give callers and loaders what they got from a release. */
 import test from 'node:test';
 
-import '../../js/lib/untracked.mjs';
-import { forSeeds, longer } from '../../js/lib/random.mjs';
-import { loadReleased } from '../data/lib/releases.mjs';
+import '../../lib/untracked.mjs';
+import { forSeeds, longer } from '../../lib/random.mjs';
+import { loadReleased } from '../../lib/releases/releases.mjs';
 import { assertSame, differences, loadTested, RELEASE } from './lib/compare.mjs';
 import { loadingProgram } from './lib/loading-programs.mjs';
 import { runLoading, SUBJECTS } from './lib/loading-runs.mjs';

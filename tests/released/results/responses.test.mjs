@@ -6,9 +6,9 @@
  */
 import test, { mock } from 'node:test';
 
-import '../../js/lib/untracked.mjs';
-import { forSeeds, longer } from '../../js/lib/random.mjs';
-import { loadReleased } from '../data/lib/releases.mjs';
+import '../../lib/untracked.mjs';
+import { forSeeds, longer } from '../../lib/random.mjs';
+import { loadReleased } from '../../lib/releases/releases.mjs';
 import { assertSame, differences, loadTested, RELEASE } from './lib/compare.mjs';
 import { responseProgram, runResponses, STORAGES } from './lib/response-programs.mjs';
 

@@ -4,9 +4,9 @@ import { describe, test } from 'node:test';
 
 import { WebSocket } from 'ws';
 
-import { command } from '../../js/lib/resp.mjs';
+import { command } from '../../lib/cluster/resp.mjs';
+import { VERSIONS } from '../../lib/releases/packages.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { VERSIONS } from '../api/lib/packages.mjs';
 import { startNative, startScript, WAYS } from './lib/nodes.mjs';
 import { released, today } from './lib/packages.mjs';
 import { RecordedNode } from './lib/recorded-node.mjs';

@@ -4,11 +4,11 @@ import { test } from 'node:test';
 
 import { WebSocket } from 'ws';
 
-import { PROGRAMS, RedisServers } from '../../engines/lib/redis-servers.mjs';
-import { command } from '../../js/lib/resp.mjs';
+import { command } from '../../lib/cluster/resp.mjs';
+import { SINCE_SECOND } from '../../lib/releases/releases.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { ENGINE_CALLS } from '../0.1.0/wire/calls.mjs';
-import { SINCE_SECOND } from '../data/lib/releases.mjs';
 import { startNative, WAYS } from './lib/nodes.mjs';
 import { released } from './lib/packages.mjs';
 import { Play } from './lib/play.mjs';

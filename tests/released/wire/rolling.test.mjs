@@ -7,12 +7,12 @@ import { describe, test } from 'node:test';
 
 import * as ws from 'ws';
 
-import { longer } from '../../js/lib/random.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
+import { longer } from '../../lib/random.mjs';
+import { VERSIONS } from '../../lib/releases/packages.mjs';
+import { Native } from '../../lib/servers/native.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
-import { Native } from '../../node/lib/native.mjs';
 import { VALUES } from '../0.1.0/wire/values.mjs';
-import { VERSIONS } from '../api/lib/packages.mjs';
 import { Load } from './lib/load.mjs';
 import { released, today } from './lib/packages.mjs';
 

@@ -1,7 +1,7 @@
 /** A site with bundled scripts, whose pages have the package in their global scope. */
 import { build } from 'esbuild';
 
-import { startOrigin } from '../../js/lib/origin.mjs';
+import { startOrigin } from '../../lib/servers/origin.mjs';
 
 const PAGE = '<!doctype html><link rel="icon" href="data:," /><script src="/page.js"></script>';
 

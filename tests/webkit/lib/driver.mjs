@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
-import { chromiumCommand, find } from '../../browser/lib/browsers.mjs';
-import { PAGE_GIVE_UP_MS } from '../../lib/page-waits.mjs';
+import { chromiumCommand, find } from '../../lib/browsers/browsers.mjs';
+import { PAGE_GIVE_UP_MS } from '../../lib/browsers/page-waits.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { until } from '../../lib/wait.mjs';
 

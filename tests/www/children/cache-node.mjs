@@ -1,5 +1,5 @@
 /** A node in JavaScript in a process of its own. Arguments: its port, its id, an origin, a token. */
-import { load } from '../../js/lib/package.mjs';
+import { load } from '../../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 const [port, id, origin, token] = process.argv.slice(2);

@@ -130,7 +130,7 @@ fn is_long(file: &str) -> bool {
 }
 
 /// Returns whether `npm test` runs all of a file. The two functions are those of
-/// tests/js/lib/random.mjs, by which a search goes further.
+/// tests/lib/random.mjs, by which a search goes further.
 fn is_plain(project: &Project, file: &str) -> bool {
     let goes_further = |text: String| text.contains("amount(") || text.contains("longer(");
     !(is_packed(file) || is_long(file) || project.read(file).is_ok_and(goes_further))

@@ -215,7 +215,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "webkit", about: "the packed package in WebKit; real navigations, also in Chromium",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/webkit", "tests/browser/lib"]],
+        from: &[PACKAGE, &["tests/webkit"]],
         commands: &[if cfg!(target_os = "linux") {
             "{node-test} --test-concurrency=2 {tests:tests/webkit}"
         } else {
@@ -322,7 +322,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "offline-site", about: "a VitePress site works offline by the guide",
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, &["tests/frameworks", "tests/browser/lib", "docs/guides"]],
+        from: &[PACKAGE, &["tests/frameworks", "docs/guides"]],
         commands: &["{node-test} {tests:tests/frameworks!newest}"],
     },
     Step {

@@ -12,11 +12,11 @@ import { createInterface } from 'node:readline';
 
 import { Line } from '../../../../benches/js/links-line.mjs';
 import { DistributedCache } from '../../../../pkg/cluster.js';
-import { freeze } from '../../../engines/lib/freeze.mjs';
-import { NatsServers } from '../../../engines/lib/nats-servers.mjs';
-import { PROGRAMS, RedisServers } from '../../../engines/lib/redis-servers.mjs';
 import { RewritingProxy } from '../../../engines/lib/rewriting-proxy.mjs';
 import { reservePorts } from '../../../lib/ports.mjs';
+import { freeze } from '../../../lib/servers/freeze.mjs';
+import { NatsServers } from '../../../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
 const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join(',');

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 
-import { Cluster } from '../../lib/cluster.mjs';
-import { load } from '../../lib/package.mjs';
-import { loadSources } from '../../lib/source.mjs';
-import { elapse } from '../../lib/virtual-time.mjs';
+import { Cluster } from '../../../lib/cluster/in-process.mjs';
+import { load } from '../../../lib/package.mjs';
+import { loadSources } from '../../../lib/source.mjs';
+import { elapse } from '../../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { pageCache, runs, pages, fields } = await loadSources({

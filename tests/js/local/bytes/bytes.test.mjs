@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import vm from 'node:vm';
 
+import { load, loadFresh, packageFile } from '../../../lib/package.mjs';
+import { amount } from '../../../lib/random.mjs';
+import { elapse, inVirtualTime, virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { bytesOf } from '../../lib/byte-values.mjs';
-import { load, loadFresh, packageFile } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
-import { elapse, inVirtualTime, virtualTest } from '../../lib/virtual-time.mjs';
 
 const { CacheError, TTLCache, TTLLFUCache } = await load();
 const { CacheSerializationError, bytes } = await load('tidecache/bytes');

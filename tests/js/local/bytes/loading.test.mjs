@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount, Random } from '../../lib/random.mjs';
-import { manualClock, turn } from '../../lib/tools.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, Random } from '../../../lib/random.mjs';
+import { manualClock, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

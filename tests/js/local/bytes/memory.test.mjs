@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { loadFresh } from '../../../lib/package.mjs';
+import { amount, forSeeds, Random } from '../../../lib/random.mjs';
 import { byteSetup } from '../../lib/byte-values.mjs';
 import { watchInstances } from '../../lib/growing.mjs';
-import { loadFresh } from '../../lib/package.mjs';
-import { amount, forSeeds, Random } from '../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from '../model/pair.mjs';
 import { drawSetup, REASONS } from '../model/script.mjs';
 

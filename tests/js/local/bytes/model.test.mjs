@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { byteSetup, makeText } from '../../lib/byte-values.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, longer } from '../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from '../model/pair.mjs';
 import { drawSetup, POLICIES, REASONS } from '../model/script.mjs';
 

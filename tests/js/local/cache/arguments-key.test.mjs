@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { forSeeds } from '../../lib/random.mjs';
+import { load } from '../../../lib/package.mjs';
+import { forSeeds } from '../../../lib/random.mjs';
 
 const { TTLCache, withCache } = await load();
 

@@ -7,8 +7,8 @@ import test from 'node:test';
 
 import { transformSync } from 'esbuild';
 
-import { load, project } from '../../lib/package.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { load, project } from '../../../lib/package.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache, cached } = await load();
 

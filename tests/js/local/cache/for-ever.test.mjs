@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load, loadFresh } from '../../lib/package.mjs';
-import { manualClock } from '../../lib/tools.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
+import { manualClock } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { apolloCache } = await loadFresh('apollo.js');

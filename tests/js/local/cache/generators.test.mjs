@@ -4,8 +4,8 @@ import test from 'node:test';
 
 import { transformSync } from 'esbuild';
 
+import { loadFresh } from '../../../lib/package.mjs';
 import { MapStorage } from '../../lib/map-engine.mjs';
-import { loadFresh } from '../../lib/package.mjs';
 
 const SOURCE = 'async function* chunks() { yield 1; }';
 const compiled = transformSync(SOURCE, { target: 'es2017' }).code;

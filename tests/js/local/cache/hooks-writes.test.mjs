@@ -4,8 +4,8 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
-import { load } from '../../lib/package.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { load } from '../../lib/package.mjs';
+import { load } from '../../../lib/package.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { joinBy } = await load('tidecache/channel');

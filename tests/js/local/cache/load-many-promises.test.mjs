@@ -1,10 +1,10 @@
 /** Promises and thenables among the values of a batch's loader: each key is a load of its own. */
 import assert from 'node:assert/strict';
 
-import { withCluster } from '../../lib/cluster.mjs';
-import { load } from '../../lib/package.mjs';
-import { deferred } from '../../lib/tools.mjs';
-import { elapse, timeOf, virtualTest } from '../../lib/virtual-time.mjs';
+import { withCluster } from '../../../lib/cluster/in-process.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';
+import { deferred } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

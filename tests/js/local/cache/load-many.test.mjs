@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
-import { elapse, virtualTest } from '../../lib/virtual-time.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse, virtualTest } from '../../../lib/time/virtual-time.mjs';
+import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { persistIn } = await load('tidecache/persist');

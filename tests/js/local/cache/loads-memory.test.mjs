@@ -5,8 +5,8 @@ import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { project } from '../../lib/package.mjs';
-import { longer } from '../../lib/random.mjs';
+import { project } from '../../../lib/package.mjs';
+import { longer } from '../../../lib/random.mjs';
 
 const LOADS = Number(process.env.LOADS ?? longer(20_000, 100_000));
 /** What a heap may differ by from one collection to the next. */

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { Cluster } from '../../lib/cluster.mjs';
-import { load, loadFresh } from '../../lib/package.mjs';
-import { virtualTest } from '../../lib/virtual-time.mjs';
+import { Cluster } from '../../../lib/cluster/in-process.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
+import { virtualTest } from '../../../lib/time/virtual-time.mjs';
 
 const { cached, TTLCache, withCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { packageFile } from '../../lib/package.mjs';
+import { packageFile } from '../../../lib/package.mjs';
 import { AROUND } from '../../options/around.mjs';
 import { CLUSTER } from '../../options/cluster.mjs';
 import { declaredOptions } from '../../options/declared.mjs';

@@ -1,5 +1,5 @@
 /** Each option of what works within one process makes a difference. */
-import '../../lib/untracked.mjs';
+import '../../../lib/untracked.mjs';
 import { AROUND } from '../../options/around.mjs';
 import { HTTP } from '../../options/http-table.mjs';
 import { testLocalStories } from '../../options/local.mjs';

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'node:test';
 
+import { load, loadFresh, project } from '../../../lib/package.mjs';
+import { amount } from '../../../lib/random.mjs';
 import { watchInstances } from '../../lib/growing.mjs';
-import { load, loadFresh, project } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
 
 const { TTLCache } = await load();
 const folder = path.join(path.dirname(fileURLToPath(import.meta.url)), '../../children');

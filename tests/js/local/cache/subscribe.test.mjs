@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
+import { elapse, virtualTest } from '../../../lib/time/virtual-time.mjs';
+import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
-import { elapse, virtualTest } from '../../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
+import { load } from '../../../lib/package.mjs';
 import { inFolder } from '../../options/lives.mjs';
 
 const { TTLCache, withCache } = await load();

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 
 const { CacheConflictError, TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

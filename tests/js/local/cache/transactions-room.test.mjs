@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { REASONS, recorder } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { REASONS, recorder } from '../../../lib/tools.mjs';
 
 const { EvictionPolicy, TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache, withCache } = await load();
 

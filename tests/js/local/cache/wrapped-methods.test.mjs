@@ -4,8 +4,8 @@ import test from 'node:test';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
-import { load, loadFresh } from '../../lib/package.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache, withCache } = await load();
 const { persistIn } = await load('tidecache/persist');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
+import { load } from '../../../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();
 

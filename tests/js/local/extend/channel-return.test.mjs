@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { load } from '../../../lib/package.mjs';
+import { deferred, stopClock, manualClock, turn } from '../../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
-import { load } from '../../lib/package.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
-import { deferred, stopClock, manualClock, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { joinBy } = await load('tidecache/channel');

@@ -5,11 +5,11 @@ import { once } from 'node:events';
 import test from 'node:test';
 import { Worker } from 'node:worker_threads';
 
+import { load, project } from '../../../lib/package.mjs';
+import { amount, forSeeds, Random } from '../../../lib/random.mjs';
+import { manualClock, turn } from '../../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../../lib/wait.mjs';
-import { load, project } from '../../lib/package.mjs';
-import { amount, forSeeds, Random } from '../../lib/random.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
-import { manualClock, turn } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { broadcast, joinBy } = await load('tidecache/channel');

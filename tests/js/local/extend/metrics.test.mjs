@@ -6,7 +6,7 @@ import test from 'node:test';
 import * as openTelemetry from '@opentelemetry/api';
 import { DataPointType, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 
-import { load } from '../../lib/package.mjs';
+import { load } from '../../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { instrument, metricsText, publish, whatIf } = await load('tidecache/metrics');

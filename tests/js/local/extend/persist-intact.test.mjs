@@ -4,12 +4,12 @@ import { execFileSync } from 'node:child_process';
 import { promises, readFileSync, statSync, truncateSync, unlinkSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
 
+import { copyOf, filesBeside, fillUp, newFile } from '../../../lib/caches/persist-files.mjs';
+import { load, project } from '../../../lib/package.mjs';
+import { loadSources } from '../../../lib/source.mjs';
+import { block, elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';
+import { deferred } from '../../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
-import { load, project } from '../../lib/package.mjs';
-import { copyOf, filesBeside, fillUp, newFile } from '../../lib/persist-files.mjs';
-import { loadSources } from '../../lib/source.mjs';
-import { deferred } from '../../lib/tools.mjs';
-import { block, elapse, timeOf, virtualTest } from '../../lib/virtual-time.mjs';
 
 const { TTLCache } = await load();
 const { dump, file, persistIn } = await load('tidecache/persist');

@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { copyOf, filesBeside, newFile } from '../../../lib/caches/persist-files.mjs';
+import { load, project } from '../../../lib/package.mjs';
+import { amount, Random, seeds } from '../../../lib/random.mjs';
 import { letTimePass, until } from '../../../lib/wait.mjs';
-import { load, project } from '../../lib/package.mjs';
-import { copyOf, filesBeside, newFile } from '../../lib/persist-files.mjs';
-import { amount, Random, seeds } from '../../lib/random.mjs';
 
 const KILLS = Number(process.env.KILLS ?? amount(3, 5));
 const { TTLCache } = await load();

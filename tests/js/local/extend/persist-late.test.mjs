@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load as loadPackage } from '../../lib/package.mjs';
-import { deferred, stopClock, turn } from '../../lib/tools.mjs';
+import { load as loadPackage } from '../../../lib/package.mjs';
+import { deferred, stopClock, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await loadPackage();
 const { dump, persistIn } = await loadPackage('tidecache/persist');

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load as loadPackage } from '../../lib/package.mjs';
-import { forSeeds } from '../../lib/random.mjs';
-import { manualClock } from '../../lib/tools.mjs';
+import { load as loadPackage } from '../../../lib/package.mjs';
+import { forSeeds } from '../../../lib/random.mjs';
+import { manualClock } from '../../../lib/tools.mjs';
 
 const { cached, TTLCache, withCache } = await loadPackage();
 const { bytes } = await loadPackage('tidecache/bytes');

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { load } from '../../../lib/package.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../../lib/wait.mjs';
-import { load } from '../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { broadcast } = await load('tidecache/channel');

@@ -5,9 +5,6 @@ import { chmodSync, lstatSync, promises, renameSync, statSync, symlinkSync } fro
 import path from 'node:path';
 import test from 'node:test';
 
-import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
-import { hasLinks } from '../../lib/files.mjs';
-import { load, project } from '../../lib/package.mjs';
 import {
   copyOf,
   filesBeside,
@@ -15,8 +12,11 @@ import {
   isOnDisk,
   journalOf,
   newFile,
-} from '../../lib/persist-files.mjs';
-import { deferred, manualClock, turn } from '../../lib/tools.mjs';
+} from '../../../lib/caches/persist-files.mjs';
+import { hasLinks } from '../../../lib/files.mjs';
+import { load, project } from '../../../lib/package.mjs';
+import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
+import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { filesBeside, newFile } from '../../lib/persist-files.mjs';
+import { filesBeside, newFile } from '../../../lib/caches/persist-files.mjs';
+import { load } from '../../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { file } = await load('tidecache/persist');

@@ -12,9 +12,6 @@ import {
 } from 'node:fs';
 import test from 'node:test';
 
-import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
-import { hasLinks } from '../../lib/files.mjs';
-import { load } from '../../lib/package.mjs';
 import {
   copyOf,
   filesBeside,
@@ -22,11 +19,14 @@ import {
   isOnDisk,
   journalOf,
   newFile,
-} from '../../lib/persist-files.mjs';
-import { drawCalls, searchPersisted } from '../../lib/persist-search.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
-import { deferred, stopClock, turn } from '../../lib/tools.mjs';
-import { block, elapse, inVirtualTime } from '../../lib/virtual-time.mjs';
+} from '../../../lib/caches/persist-files.mjs';
+import { drawCalls, searchPersisted } from '../../../lib/caches/persist-search.mjs';
+import { hasLinks } from '../../../lib/files.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
+import { block, elapse, inVirtualTime } from '../../../lib/time/virtual-time.mjs';
+import { deferred, stopClock, turn } from '../../../lib/tools.mjs';
+import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
 const { TTLCache, withCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -4,10 +4,10 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
+import { newFile } from '../../../lib/caches/persist-files.mjs';
+import { load as loadPackage } from '../../../lib/package.mjs';
+import { deferred, manualClock } from '../../../lib/tools.mjs';
 import { until } from '../../../lib/wait.mjs';
-import { load as loadPackage } from '../../lib/package.mjs';
-import { newFile } from '../../lib/persist-files.mjs';
-import { deferred, manualClock } from '../../lib/tools.mjs';
 
 const { TTLCache, TTLLRUCache, TTLFIFOCache } = await loadPackage();
 const { dump, load, file, indexedDb, persistIn, CacheSerializationError } =

@@ -5,8 +5,8 @@ import v8 from 'node:v8';
 import vm from 'node:vm';
 
 import { seeded } from '../../../../examples/demo/random.mjs';
-import { compare, fill, idsFor, usesFor } from '../../lib/cache-uses.mjs';
-import { load } from '../../lib/package.mjs';
+import { compare, fill, idsFor, usesFor } from '../../../lib/caches/cache-uses.mjs';
+import { load } from '../../../lib/package.mjs';
 
 const { TTLCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');

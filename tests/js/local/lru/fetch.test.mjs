@@ -6,9 +6,9 @@ import test from 'node:test';
 import fc from 'fast-check';
 import { LRUCache as Original } from 'lru-cache';
 
-import { load } from '../../lib/package.mjs';
-import { amount, longer } from '../../lib/random.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, longer } from '../../../lib/random.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 import { statusOf, timers } from './twins.mjs';
 
 const { LRUCache } = await load('tidecache/lru');

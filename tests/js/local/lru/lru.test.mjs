@@ -5,8 +5,8 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
 
 const { EvictionPolicy, LRUCache } = await load('tidecache/lru');
 

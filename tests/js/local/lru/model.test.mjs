@@ -9,8 +9,8 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
-import { load } from '../../lib/package.mjs';
-import { amount, longer } from '../../lib/random.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, longer } from '../../../lib/random.mjs';
 import { KEYS, Twins } from './twins.mjs';
 
 const { SEED = 1 } = process.env;

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { LRUCache as Original } from 'lru-cache';
 import sinon from 'sinon';
 
-import { load } from '../../lib/package.mjs';
+import { load } from '../../../lib/package.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 

@@ -10,9 +10,9 @@ import test from 'node:test';
 
 import fc from 'fast-check';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds, longer, Random } from '../../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawOperation, drawSetup, makeValue, POLICIES, REASONS } from './script.mjs';
 

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, longer } from '../../lib/random.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { VirtualPlatform } from '../../lib/virtual-platform.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawSetup, POLICIES, REASONS } from './script.mjs';

@@ -4,9 +4,9 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds, longer, Random } from '../../../lib/random.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

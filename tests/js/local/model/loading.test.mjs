@@ -8,10 +8,10 @@ import test from 'node:test';
 import fc from 'fast-check';
 import sinon from 'sinon';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
-import { deferred, turn } from '../../lib/tools.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount } from '../../../lib/random.mjs';
+import { deferred, turn } from '../../../lib/tools.mjs';
 import { LoadModel } from './load-model.mjs';
 
 const { TTLCache } = await load();

@@ -1,7 +1,7 @@
 /** A cache and its twin, which do the same and must look the same after each operation. */
 import assert from 'node:assert/strict';
 
-import { told } from '../../lib/random.mjs';
+import { told } from '../../../lib/random.mjs';
 import { Model } from './model.mjs';
 import { drawOperation } from './script.mjs';
 

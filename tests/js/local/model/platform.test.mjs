@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds, longer } from '../../lib/random.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { VirtualPlatform } from '../../lib/virtual-platform.mjs';
 import { Pair, runScript } from './pair.mjs';
 import { drawSetup, REASONS } from './script.mjs';

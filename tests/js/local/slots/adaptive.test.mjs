@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load, loadFresh } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

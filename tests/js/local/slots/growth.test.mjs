@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount } from '../../../lib/random.mjs';
+import { loadSource } from '../../../lib/source.mjs';
+import { REASONS } from '../../../lib/tools.mjs';
 import { growth } from '../../lib/work.mjs';
-import { load } from '../../lib/package.mjs';
-import { amount } from '../../lib/random.mjs';
-import { loadSource } from '../../lib/source.mjs';
-import { REASONS } from '../../lib/tools.mjs';
 
 const { EvictionPolicy, TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

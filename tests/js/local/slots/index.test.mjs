@@ -4,8 +4,8 @@ import test from 'node:test';
 
 import { LRUCache } from 'lru-cache';
 
-import { amount, forSeeds } from '../../lib/random.mjs';
-import { loadSource } from '../../lib/source.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
+import { loadSource } from '../../../lib/source.mjs';
 
 const { TTLCache } = await loadSource('entry/default.ts');
 const { HashIndex, PROBES_MAX } = await loadSource('local/slots/hash-index.ts', ['PROBES_MAX']);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load as loadPackage } from '../../lib/package.mjs';
+import { load as loadPackage } from '../../../lib/package.mjs';
 
 const { TTLCache } = await loadPackage();
 

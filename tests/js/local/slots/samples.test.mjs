@@ -5,9 +5,9 @@ import test from 'node:test';
 
 import { LRUCache as Peer } from 'lru-cache';
 
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
-import { loadSource, loadSources } from '../../lib/source.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
+import { loadSource, loadSources } from '../../../lib/source.mjs';
 
 const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { load } from '../../lib/package.mjs';
-import { loadSource } from '../../lib/source.mjs';
-import { manualClock, REASONS, recorder } from '../../lib/tools.mjs';
+import { load } from '../../../lib/package.mjs';
+import { loadSource } from '../../../lib/source.mjs';
+import { manualClock, REASONS, recorder } from '../../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';
 
-import { load } from '../../lib/package.mjs';
-import { amount, forSeeds } from '../../lib/random.mjs';
+import { load } from '../../../lib/package.mjs';
+import { amount, forSeeds } from '../../../lib/random.mjs';
 
 const { EvictionPolicy, TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

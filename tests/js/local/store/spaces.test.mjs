@@ -4,10 +4,10 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'node:test';
 
-import '../../lib/untracked.mjs';
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { manualClock } from '../../../lib/tools.mjs';
 import { until } from '../../../lib/wait.mjs';
-import { load } from '../../lib/package.mjs';
-import { manualClock } from '../../lib/tools.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -1,8 +1,8 @@
 /** The timer of the sweep is set again only for an entry that ends before it fires. */
 import assert from 'node:assert/strict';
 
-import { load } from '../../lib/package.mjs';
-import { elapse, virtualTest } from '../../lib/virtual-time.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse, virtualTest } from '../../../lib/time/virtual-time.mjs';
 
 const { TTLCache } = await load();
 

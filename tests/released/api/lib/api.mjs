@@ -2,8 +2,14 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
+import {
+  declarationsIn,
+  missingNeeds,
+  missingPlaces,
+  resolve,
+  typesOf,
+} from '../../../lib/releases/entries.mjs';
 import { compare } from './declarations.mjs';
-import { declarationsIn, missingNeeds, missingPlaces, resolve, typesOf } from './entries.mjs';
 import { asAddition, asBreak } from './findings.mjs';
 import { normalize } from './normal.mjs';
 

@@ -10,9 +10,9 @@ import path from 'node:path';
 
 import { ts } from './typescript.mjs';
 
-import { typesOf } from './entries.mjs';
+import { typesOf } from '../../../lib/releases/entries.mjs';
+import { packageOf } from '../../../lib/releases/packages.mjs';
 import { OPAQUE } from './normal.mjs';
-import { packageOf } from './packages.mjs';
 
 /** Returns the names of all that no program uses, as `tidecache/lru: LRUCache.pop`. */
 export function unmentioned(project, { program, files }) {

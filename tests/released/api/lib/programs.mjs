@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url';
 
 import { ts } from './typescript.mjs';
 
-import { root } from './packages.mjs';
+import { root } from '../../../lib/releases/packages.mjs';
 
 const source = new URL('../programs/', import.meta.url);
 

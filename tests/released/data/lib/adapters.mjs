@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 
-import { root } from '../../api/lib/packages.mjs';
+import { root } from '../../../lib/releases/packages.mjs';
 
 const require = createRequire(path.join(root, 'target/adapters/package.json'));
 

@@ -4,9 +4,9 @@
  */
 import { readFile } from 'node:fs/promises';
 
-import { startChromium } from '../../../browser/lib/browsers.mjs';
-import { packageFile } from '../../../js/lib/package.mjs';
-import { releasedFile } from './releases.mjs';
+import { startChromium } from '../../../lib/browsers/browsers.mjs';
+import { packageFile } from '../../../lib/package.mjs';
+import { releasedFile } from '../../../lib/releases/releases.mjs';
 
 const ORIGIN = 'http://127.0.0.1:26480';
 const TOOLS = new URL('page-tools.mjs', import.meta.url);

@@ -7,9 +7,9 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 
+import { root } from '../../../lib/releases/packages.mjs';
+import { loadToday } from '../../../lib/releases/releases.mjs';
 import { until } from '../../../lib/wait.mjs';
-import { root } from '../../api/lib/packages.mjs';
-import { loadToday } from './releases.mjs';
 
 const require = createRequire(path.join(root, 'target/adapters/package.json'));
 

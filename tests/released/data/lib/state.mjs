@@ -1,9 +1,9 @@
 /** Nodes with a state file, and the moments in such a file. */
 import { crc32 } from 'node:zlib';
 
+import { loadToday } from '../../../lib/releases/releases.mjs';
+import { Native } from '../../../lib/servers/native.mjs';
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
-import { Native } from '../../../node/lib/native.mjs';
-import { loadToday } from './releases.mjs';
 
 const { DistributedCache } = await loadToday('cluster');
 

@@ -1,8 +1,8 @@
 /** Values with `types`, and results of functions whose keys and tags are stored as hashes. */
 import assert from 'node:assert/strict';
 
-import { Decimal, EXAMPLES, TYPES, User } from '../../../js/lib/value-types.mjs';
-import { loadToday } from './releases.mjs';
+import { Decimal, EXAMPLES, TYPES, User } from '../../../lib/caches/value-types.mjs';
+import { loadToday } from '../../../lib/releases/releases.mjs';
 import { LONG } from './values.mjs';
 
 export { TYPES };

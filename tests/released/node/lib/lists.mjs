@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 
-import { root } from '../../../node/lib/native.mjs';
+import { root } from '../../../lib/servers/native.mjs';
 
 const released = path.join(root, 'tests/released');
 

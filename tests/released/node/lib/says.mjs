@@ -1,5 +1,5 @@
 /** Commands and requests of the lists, said to a server that runs. */
-import { Refused, replies, version } from '../../../js/lib/resp.mjs';
+import { Refused, replies, version } from '../../../lib/cluster/resp.mjs';
 import { filled, halves, holds } from './lists.mjs';
 
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');

@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { inspect, isDeepStrictEqual } from 'node:util';
 
-import { loadReleased, loadToday } from '../../data/lib/releases.mjs';
+import { loadReleased, loadToday } from '../../../lib/releases/releases.mjs';
 
 /** The release that today's build is compared with. */
 export const RELEASE = process.env.RELEASE ?? '0.5.0';

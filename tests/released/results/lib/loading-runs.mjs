@@ -1,6 +1,6 @@
 /** Runs a program of `loading-programs.mjs` in virtual time. */
-import { warm } from '../../../js/lib/cluster.mjs';
-import { elapse, inVirtualTime } from '../../../js/lib/virtual-time.mjs';
+import { warm } from '../../../lib/cluster/in-process.mjs';
+import { elapse, inVirtualTime } from '../../../lib/time/virtual-time.mjs';
 
 const KEYS = ['a', 'b', 'c', 'd', 'extra'];
 const COUNTERS = ['hits', 'misses', 'staleHits', 'loads', 'loadErrors', 'coalesced'];

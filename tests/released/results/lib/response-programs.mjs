@@ -1,8 +1,8 @@
 /** Random programs of requests to a response cache, and their runs. */
-import { Browser } from '../../../js/lib/browser.mjs';
-import { manualClock } from '../../../js/lib/tools.mjs';
-import { inVirtualTime } from '../../../js/lib/virtual-time.mjs';
-import { scratch } from '../../data/lib/releases.mjs';
+import { Browser } from '../../../lib/caches/fake-browser.mjs';
+import { scratch } from '../../../lib/releases/releases.mjs';
+import { inVirtualTime } from '../../../lib/time/virtual-time.mjs';
+import { manualClock } from '../../../lib/tools.mjs';
 import { someOf } from './compare.mjs';
 
 const ORIGIN = 'http://origin.test';

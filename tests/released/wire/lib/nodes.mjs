@@ -1,8 +1,8 @@
 /** Today's nodes as a recorded conversation wants them, all by one interface. */
 import * as ws from 'ws';
 
+import { Native } from '../../../lib/servers/native.mjs';
 import { letTimePass } from '../../../lib/wait.mjs';
-import { Native } from '../../../node/lib/native.mjs';
 import { today } from './packages.mjs';
 import { Talker } from './talker.mjs';
 

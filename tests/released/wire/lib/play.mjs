@@ -1,7 +1,7 @@
 /** Plays what old programs said to today's nodes, and compares what they hear. */
 import assert from 'node:assert/strict';
 
-import { version } from '../../../js/lib/resp.mjs';
+import { version } from '../../../lib/cluster/resp.mjs';
 import { until } from '../../../lib/wait.mjs';
 import { named, nameIn, split, toLine } from './tape.mjs';
 

@@ -7,7 +7,7 @@ import http from 'node:http';
 
 import { WebSocketServer } from 'ws';
 
-import { version } from '../../../js/lib/resp.mjs';
+import { version } from '../../../lib/cluster/resp.mjs';
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { named, split, toLine } from './tape.mjs';
 

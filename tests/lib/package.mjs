@@ -1,0 +1,74 @@
+/**
+ * The built package, for the tests: the development bundle, or with `--all` what users install.
+ *
+ * pkg/ is copied once for each of its states, below target/js-package, so that a build beside
+ * running tests does not change what they load.
+ */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+import { copyFiles } from './files.mjs';
+
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const built = path.join(root, 'pkg');
+
+/**
+ * The project that the package is installed in; `node_modules/tidecache` is in it. Programs that a
+ * test starts use the test's own.
+ */
+export const project = process.env.TIDECACHE_PROJECT ?? install();
+
+/** Returns the path of a file of the package. */
+export function packageFile(name) {
+  return path.join(project, 'node_modules/tidecache', name);
+}
+
+/** Imports the package as users do: `tidecache`, `tidecache/http`. */
+export function load(name = 'tidecache') {
+  return import(pathToFileURL(path.join(project, `${name.replaceAll('/', '-')}.mjs`)).href);
+}
+
+let copies = 0;
+
+/** Imports a file of the package once more: a module of its own, nothing compiled yet. */
+export function loadFresh(file = 'index.js') {
+  return import(`${pathToFileURL(packageFile(file)).href}?copy=${++copies}`);
+}
+
+function install() {
+  // The build writes the manifest last.
+  const manifest = statSync(path.join(built, 'package.json'), { throwIfNoEntry: false });
+  if (manifest === undefined) {
+    throw new Error('pkg/ is not built; `cargo xtask test FILE` builds it and runs the file');
+  }
+  const state = String(manifest.mtimeMs);
+  const folder = path.join(root, 'target/js-package', state);
+  if (existsSync(folder)) {
+    return folder;
+  }
+  mkdirSync(path.dirname(folder), { recursive: true });
+  const draft = mkdtempSync(`${folder}-`);
+  copyFiles(built, path.join(draft, 'node_modules/tidecache'));
+  const entries = ['', '/slim', '/cluster', '/http', '/http/slim', '/bytes', '/lru', '/metrics'];
+  for (const entry of [...entries, '/persist', '/channel', '/nats', '/redis-node', '/http/lite']) {
+    const name = `tidecache${entry}`;
+    const file = path.join(draft, `${name.replaceAll('/', '-')}.mjs`);
+    writeFileSync(file, `export * from '${name}';\n`);
+  }
+  try {
+    renameSync(draft, folder);
+  } catch {
+    // Another test file was faster; its copy is the same.
+    rmSync(draft, { recursive: true, force: true });
+  }
+  return folder;
+}

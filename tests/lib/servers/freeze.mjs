@@ -1,0 +1,17 @@
+/** Stops a program as a debugger or a full disk would. */
+import { readdir, readFile } from 'node:fs/promises';
+
+import { until } from '../wait.mjs';
+
+/** Sends SIGSTOP and waits until every thread stands still: on a busy machine that takes a moment. */
+export async function freeze(child) {
+  child.kill('SIGSTOP');
+  const threads = `/proc/${child.pid}/task`;
+  const isStill = async (thread) => {
+    const stat = await readFile(`${threads}/${thread}/stat`, 'utf8');
+    return stat[stat.lastIndexOf(')') + 2] === 'T';
+  };
+  await until('it stands still', async () =>
+    (await Promise.all((await readdir(threads)).map(isStill))).every(Boolean),
+  );
+}

@@ -1,0 +1,201 @@
+/**
+ * The clocks and timers of the process in virtual time, for one test. However busy the machine is,
+ * no timer of the package fires before its turn, and no test waits for one.
+ */
+import { syncBuiltinESMExports } from 'node:module';
+import test from 'node:test';
+import timers from 'node:timers/promises';
+
+import { turn } from '../tools.mjs';
+import { ENDLESS_TIMEOUT_MS } from '../wait.mjs';
+import { Sockets } from './sockets.mjs';
+
+const real = { setTimeout, clearTimeout, wall: Date.now, now: performance.now.bind(performance) };
+
+/** What works in other threads and returns a Promise. */
+const JOBS = [
+  [WebAssembly, 'compile'],
+  [WebAssembly, 'instantiate'],
+  [crypto.subtle, 'digest'],
+];
+
+/** A test that takes longer waits for a timeout that it must not wait for, or for nothing. */
+const LIMIT_MS = ENDLESS_TIMEOUT_MS / 2;
+
+let current;
+
+/**
+ * Resolves with what `work` does while time passes by itself: when the process has nothing to do,
+ * it jumps to the next timer. Messages of ports and sockets, files and compiling take no time.
+ * Threads and other processes are not seen, so tests with those run in real time.
+ */
+export async function inVirtualTime(work) {
+  const time = new VirtualTime();
+  current = time;
+  try {
+    return await time.run(work);
+  } finally {
+    time.restore();
+  }
+}
+
+/** Declares a test that runs {@link inVirtualTime}. */
+export function virtualTest(name, work) {
+  test(name, (t) => inVirtualTime(() => work(t)));
+}
+
+/** Resolves with the milliseconds of virtual time that `work` takes. */
+export async function timeOf(work) {
+  checkVirtual();
+  const start = performance.now();
+  await work();
+  return performance.now() - start;
+}
+
+/** Resolves with `'it waits'` after `ms` of virtual time. */
+export function elapse(ms) {
+  checkVirtual();
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms, 'it waits');
+  });
+}
+
+/** Lets `ms` of virtual time pass in which no timer fires, as in synchronous work. */
+export function block(ms) {
+  checkVirtual();
+  current.block(ms);
+}
+
+function checkVirtual() {
+  if (setTimeout === real.setTimeout) throw new Error('time is real here; use virtualTest');
+}
+
+class VirtualTime {
+  /** The milliseconds that have passed. */
+  #now = 0;
+  #sockets = new Sockets();
+  #timers = new Set();
+  #replaced = [];
+  #messages = 0;
+  #jobs = 0;
+
+  constructor() {
+    // A node refuses writes in the millisecond in which another one was closed.
+    const [wall, monotonic] = [Date.now() + 2, Math.ceil(performance.now()) + 2];
+    Date.now = () => wall + this.#now;
+    performance.now = () => monotonic + this.#now;
+    const clear = (timer) => void (this.#timers.delete(timer) || real.clearTimeout(timer));
+    this.#replace(globalThis, 'setTimeout', this.#set.bind(this, false));
+    this.#replace(globalThis, 'setInterval', this.#set.bind(this, true));
+    this.#replace(globalThis, 'clearTimeout', clear);
+    this.#replace(globalThis, 'clearInterval', clear);
+    this.#replace(AbortSignal, 'timeout', (ms) => {
+      const controller = new AbortController();
+      this.#set(false, () => controller.abort(new DOMException('timed out', 'TimeoutError')), ms);
+      return controller.signal;
+    });
+    for (const { prototype } of [MessagePort, BroadcastChannel]) {
+      this.#watch(prototype, 'postMessage', () => this.#messages++);
+    }
+    for (const [owner, name] of JOBS) {
+      this.#watch(owner, name, (job) => {
+        const end = () => this.#jobs--;
+        this.#jobs++;
+        job.then(end, end);
+      });
+    }
+  }
+
+  /** Resolves with what `work` does, and fires timers until then. */
+  async run(work) {
+    // So `until` of wait.mjs polls in virtual time, too.
+    this.#replace(timers, 'setTimeout', elapse);
+    syncBuiltinESMExports();
+    let isOver = false;
+    const result = (async () => work())();
+    const end = () => (isOver = true);
+    result.then(end, end);
+    for (await this.#idle(); !isOver; await this.#idle()) {
+      if (!this.#fireNext()) throw new Error('the test waits for what does not come');
+    }
+    return result;
+  }
+
+  block(ms) {
+    this.#now += ms;
+  }
+
+  /** Gives the real timers back. The clocks stay as far ahead as they are: they never go back. */
+  restore() {
+    for (const [owner, name, value] of this.#replaced) owner[name] = value;
+    syncBuiltinESMExports();
+    this.#sockets.close();
+    const wallAhead = Math.max(0, Date.now() - real.wall());
+    const ahead = Math.max(0, performance.now() - real.now());
+    Date.now = () => real.wall() + wallAhead;
+    performance.now = () => real.now() + ahead;
+  }
+
+  #replace(owner, name, value) {
+    this.#replaced.push([owner, name, owner[name]]);
+    owner[name] = value;
+  }
+
+  #watch(owner, name, note) {
+    const call = owner[name];
+    this.#replace(owner, name, function watched(...words) {
+      const result = call.apply(this, words);
+      note(result);
+      return result;
+    });
+  }
+
+  #set(repeats, callback, ms, ...words) {
+    // As Node does: what is too long, or not positive, is one millisecond.
+    const delay = ms >= 1 && ms < 2 ** 31 ? Math.trunc(ms) : 1;
+    const timer = {
+      fire: () => {
+        if (repeats) timer.refresh();
+        callback(...words);
+      },
+      refresh: () => {
+        timer.at = this.#now + delay;
+        this.#timers.add(timer);
+        return timer;
+      },
+      ref: () => timer,
+      unref: () => timer,
+    };
+    return timer.refresh();
+  }
+
+  /** Fires the first timer within the limit; returns whether there was one. */
+  #fireNext() {
+    let first;
+    for (const timer of this.#timers) if (timer.at < (first?.at ?? LIMIT_MS)) first = timer;
+    if (first === undefined) return false;
+    this.#timers.delete(first);
+    this.#now = Math.max(this.#now, first.at);
+    first.fire();
+    return true;
+  }
+
+  /** Resolves after some turns of the event loop in which nothing was sent or under way. */
+  async #idle() {
+    for (let quiet = 0; quiet < 3; quiet++) {
+      const progress = this.#progress;
+      await turn();
+      const resources = process.getActiveResourcesInfo();
+      const isWorking = this.#jobs > 0 || resources.some(isRequest);
+      const goesOn = isWorking || resources.includes('Immediate') || this.#sockets.isBusy;
+      if (isWorking) await new Promise((resolve) => real.setTimeout(resolve, 1));
+      if (goesOn || progress !== this.#progress) quiet = -1;
+    }
+  }
+
+  get #progress() {
+    return this.#messages + this.#sockets.progress;
+  }
+}
+
+const isRequest = (resource) => /^(FSReq|CloseReq|GetAddrInfo)/.test(resource);
