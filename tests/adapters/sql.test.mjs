@@ -5,4 +5,4 @@ import { NODES } from '../lib/projects/runtimes.mjs';
 import { runSuite } from '../lib/run-suite.mjs';
 
 test('the adapters work on the SQL engines', (t) =>
-  runSuite(t, NODES.at(-1).program, '../adapters/sql/adapters.mjs'));
+  runSuite(t, NODES.at(-1).program, new URL('sql/adapters.mjs', import.meta.url)));

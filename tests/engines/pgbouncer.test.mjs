@@ -4,12 +4,13 @@ import process from 'node:process';
 import { test } from 'node:test';
 
 import { postgresEngine } from '../../pkg/postgres.js';
-import { runSuite, SUITES } from '../lib/run-suite.mjs';
+import { runSuite } from '../lib/run-suite.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, startPgBouncer } from '../lib/servers/postgres.mjs';
 import { cacheOn, LOAD } from './lib/sql-rules.mjs';
+import { SUITES } from './lib/suites.mjs';
 
 for (const file of SUITES) {
-  test(file, (t) => runSuite(t, process.execPath, file, 'pgbouncer'));
+  test(file, (t) => runSuite(t, process.execPath, new URL(file, import.meta.url), 'pgbouncer'));
 }
 
 test('a wrong password is not hidden, and no setting stays in a session', async (t) => {

@@ -6,8 +6,9 @@ import { test } from 'node:test';
 import { sqliteEngine } from '../../pkg/sqlite.js';
 import { NODES } from '../lib/projects/runtimes.mjs';
 import { longer } from '../lib/random.mjs';
-import { runSuite, SUITES } from '../lib/run-suite.mjs';
+import { runSuite } from '../lib/run-suite.mjs';
 import { OPENERS } from '../lib/servers/sqlite.mjs';
+import { SUITES } from './lib/suites.mjs';
 
 const node = NODES.at(-1).program;
 
@@ -20,11 +21,12 @@ test('without node:sqlite the error names the option open', (t) => {
 });
 
 for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) {
-  test(file, (t) => runSuite(t, node, file, 'node:sqlite'));
+  test(file, (t) => runSuite(t, node, new URL(file, import.meta.url), 'node:sqlite'));
 }
 
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
   for (const file of SUITES) {
-    test(`${file} with ${client}`, (t) => runSuite(t, node, file, client));
+    test(`${file} with ${client}`, (t) =>
+      runSuite(t, node, new URL(file, import.meta.url), client));
   }
 }

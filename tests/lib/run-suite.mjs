@@ -1,22 +1,14 @@
-/** Runs the tests that all backends share on a single one, in another process. */
+/** Runs a file of tests in another process, for another version of Node or for a single backend. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
-/** The files whose tests all come from backends.mjs. */
-export const SUITES = ['guarantees', 'shared-answers', 'shared-model', 'request-context'].map(
-  (name) => `${name}.test.mjs`,
-);
-
-/** Resolves when a file of tests/engines has passed with `ONLY_BACKEND=backend`. */
+/** Resolves when the file at the URL `file` has passed with `ONLY_BACKEND=backend`. */
 export async function runSuite(t, node, file, backend) {
   const env = { ...process.env, ONLY_BACKEND: backend, NODE_TEST_CONTEXT: undefined };
-  const words = [
-    '--test-reporter=tap',
-    fileURLToPath(new URL(`../engines/${file}`, import.meta.url)),
-  ];
+  const words = ['--test-reporter=tap', fileURLToPath(file)];
   const child = spawn(node, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));

@@ -6,10 +6,12 @@
  */
 import { existsSync } from 'node:fs';
 
-import { NODE_24 } from '../../../benches/js/rounds.mjs';
+import { inRoot } from '../../lib/projects/project.mjs';
 import { AGAINST_RFC } from '../reasons.mjs';
 import { runContestant } from './run.mjs';
 import { runWorker } from './worker.mjs';
+
+const NODE_24 = inRoot('node_modules/node-24/bin/node');
 
 /** What the report compares ours with. */
 export const CONTROLS = [
