@@ -120,13 +120,12 @@ export class Entries<K, V> {
     if (metrics?.hasSubscribers) warnOnce(UNPUBLISHED);
     const mayHaveSize = this.sizes ?? options ?? cache.sizeCalculation;
     const size = mayHaveSize ? this.#sizeOf(key, kept, options) : 0;
-    if (size !== 0 && cache.maxEntrySize !== 0 && size > cache.maxEntrySize) {
+    if (size !== 0 && this.#isTooLarge(size)) {
       this.delete(key, 'set');
       Object.assign(options?.status ?? {}, { set: 'miss', maxEntrySizeExceeded: true });
       return;
     }
-    // A key that was just missed is often stored next.
-    let slot = key !== undefined && key === slots.missed ? undefined : slots.find(key);
+    let slot = slots.findUnlessMissed(key);
     const before = slot === undefined ? undefined : this.valueAt(slot);
     if (slot === undefined) {
       slot = slots.add(key, kept, size);
@@ -136,12 +135,7 @@ export class Entries<K, V> {
     }
     if (slot !== undefined) {
       this.#weigh(slot, size);
-      // `null` and `false` mean no TTL, not the default TTL.
-      const ttl = options?.ttl === undefined ? cache.ttl : options.ttl;
-      const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
-      if (before === undefined || !(options?.noUpdateTTL ?? cache.noUpdateTTL)) {
-        ages?.begin(slot, ttl || 0, options?.start);
-      }
+      this.#startTtl(slot, before, options);
       if (options?.status ?? this.callbacks) {
         this.#report(slot, before, options?.status);
       }
@@ -259,6 +253,21 @@ export class Entries<K, V> {
       throw wrongType(`sizeCalculation gave ${numberOrKind(size)}; pass a positive integer`);
     }
     return size;
+  }
+
+  #isTooLarge(size: number): boolean {
+    const { maxEntrySize } = this.cache;
+    return maxEntrySize !== 0 && size > maxEntrySize;
+  }
+
+  /** Starts the TTL of a stored value, unless `noUpdateTTL` keeps the TTL of `before`. */
+  #startTtl(slot: number, before: V | undefined, options: SetOptions<K, V> | undefined): void {
+    // `null` and `false` mean no TTL, not the default TTL.
+    const ttl = options?.ttl === undefined ? this.cache.ttl : options.ttl;
+    const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
+    if (before === undefined || !(options?.noUpdateTTL ?? this.cache.noUpdateTTL)) {
+      ages?.begin(slot, ttl || 0, options?.start);
+    }
   }
 
   /** Replaces the value in `slot`. Returns whether its key is still held. */
@@ -561,14 +570,21 @@ class Queue {
   add(callback: Call['callback'] | undefined, ...args: unknown[]): void {
     if (callback !== undefined) {
       const call = { callback, args, next: undefined };
-      this.#last = this.#last === undefined ? (this.#first = call) : (this.#last.next = call);
+      if (this.#last === undefined) {
+        this.#first = call;
+      } else {
+        this.#last.next = call;
+      }
+      this.#last = call;
     }
   }
 
   take(): Call | undefined {
     const call = this.#first;
     this.#first = call?.next;
-    this.#last = this.#first && this.#last;
+    if (this.#first === undefined) {
+      this.#last = undefined;
+    }
     return call;
   }
 }

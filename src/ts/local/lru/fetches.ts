@@ -20,23 +20,50 @@ export function fetchValue<K, V, FC>(
 ): V | Promise<V | undefined> {
   const { status } = options;
   const slot = entries.slots.find(key);
-  const held = slot === undefined ? undefined : entries.valueAt(slot);
-  const running = slot === undefined ? undefined : entries.pendingAt(slot);
-  const isStale = slot !== undefined && !running && entries.isStale(slot);
-  if (slot !== undefined && !running && !isStale && !options.forceRefresh) {
+  if (slot === undefined) {
+    if (status) reportLoad(status, 'miss', false);
+    return new Fetch(entries, key, undefined, options).begin(method, options.context!).promise;
+  }
+  const held = entries.valueAt(slot);
+  const running = entries.pendingAt(slot);
+  const state = running ? 'inflight' : stateOf(entries, slot, options);
+  if (state === 'hit') {
     entries.use(slot, options);
-    if (status) entries.ages?.report(slot, status);
-    if (status) status.fetch = 'hit';
+    if (status) {
+      entries.ages?.report(slot, status);
+      status.fetch = 'hit';
+    }
     return held as V;
   }
-  const givesStale = held !== undefined && (options.allowStale ?? entries.cache.allowStale);
-  if (status) {
-    const fetch = slot === undefined ? 'miss' : isStale ? 'stale' : 'refresh';
-    Object.assign(status, running ? { fetch: 'inflight' } : { fetch, fetchDispatched: true });
-    if (givesStale && (running ?? isStale)) status.returnedStale = true;
-  }
+  const returnsHeld = held !== undefined && (options.allowStale ?? entries.cache.allowStale);
+  if (status) reportLoad(status, state, returnsHeld);
   const pending = running ?? new Fetch(entries, key, held, options).begin(method, options.context!);
-  return givesStale ? held : pending.promise;
+  return returnsHeld ? held : pending.promise;
+}
+
+/** Returns whether the value in `slot` is a hit, or else why it has to be loaded again. */
+function stateOf<K, V, FC>(
+  entries: Entries<K, V>,
+  slot: number,
+  options: FetchOptions<K, V, FC>,
+): 'hit' | 'stale' | 'refresh' {
+  if (entries.isStale(slot)) {
+    return 'stale';
+  }
+  return options.forceRefresh ? 'refresh' : 'hit';
+}
+
+/** Fills in `status` for a call that starts or joins a load. */
+function reportLoad<K, V>(
+  status: LRUStatus<K, V>,
+  fetch: 'miss' | 'stale' | 'refresh' | 'inflight',
+  returnsHeld: boolean,
+): void {
+  Object.assign(status, fetch === 'inflight' ? { fetch } : { fetch, fetchDispatched: true });
+  // The value that a forced refresh returns is still fresh.
+  if (returnsHeld && fetch !== 'refresh') {
+    status.returnedStale = true;
+  }
 }
 
 /** The load of one key. */

@@ -420,9 +420,30 @@ function pairOf<K, V>(key: K, value: V | undefined): [K, V] | undefined {
   return key === undefined || value === undefined ? undefined : [key, value];
 }
 
-/** Throws a `TypeError` for options that lru-cache refuses, and warns where it warns. */
+/** Throws a `TypeError` where lru-cache throws for its options, and warns where it warns. */
 function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
-  const { max = 0, maxSize = 0, maxEntrySize = 0, ttl, perf, sizeCalculation } = options;
+  const { max = 0, maxSize = 0, maxEntrySize = 0, perf, sizeCalculation } = options;
+  checkLimits(options);
+  if (perf !== undefined && typeof perf?.now !== 'function') {
+    throw wrongType('perf has no method now(); pass a clock like performance');
+  }
+  checkFunction(sizeCalculation || undefined, 'sizeCalculation');
+  checkFunction(options.memoMethod, 'memoMethod');
+  checkFunction(options.fetchMethod, 'fetchMethod');
+  const tracksSizes = maxSize !== 0 || Boolean(maxEntrySize);
+  if (sizeCalculation && !tracksSizes) {
+    throw wrongType('cannot set sizeCalculation without setting maxSize or maxEntrySize');
+  }
+  if (options.evictionPolicy !== undefined) readPolicy(options.evictionPolicy);
+  const hasCapacity = max !== 0 || maxSize !== 0;
+  if (!hasCapacity && !options.ttlAutopurge) {
+    warnOnce('an LRUCache with only a ttl grows without limit; pass max, maxSize or ttlAutopurge');
+  }
+}
+
+/** Throws unless the limits on number, size and time are valid, and at least one is set. */
+function checkLimits<K, V, FC>(options: LRUOptions<K, V, FC>): void {
+  const { max = 0, maxSize = 0, maxEntrySize = 0, ttl } = options;
   checkInteger(max, 'max');
   checkInteger(maxSize, 'maxSize');
   checkInteger(options.backgroundFetchSize, 'backgroundFetchSize');
@@ -435,25 +456,13 @@ function checkOptions<K, V, FC>(options: LRUOptions<K, V, FC>): void {
   if (maxSize !== 0 && maxEntrySize > maxSize) {
     throw wrongType('maxEntrySize is above maxSize; pass at most maxSize');
   }
-  if (perf !== undefined && typeof perf?.now !== 'function') {
-    throw wrongType('perf has no method now(); pass a clock like performance');
-  }
-  checkFunction(sizeCalculation || undefined, 'sizeCalculation');
-  checkFunction(options.memoMethod, 'memoMethod');
-  checkFunction(options.fetchMethod, 'fetchMethod');
-  if (sizeCalculation && maxSize === 0 && !maxEntrySize) {
-    throw wrongType('cannot set sizeCalculation without setting maxSize or maxEntrySize');
-  }
-  if (options.evictionPolicy !== undefined) readPolicy(options.evictionPolicy);
-  if (max === 0 && maxSize === 0 && !options.ttlAutopurge) {
-    warnOnce('an LRUCache with only a ttl grows without limit; pass max, maxSize or ttlAutopurge');
-  }
 }
 
 /** Throws unless `number` is a positive integer, 0 or unset. `isLax` allows `false` and `null`. */
 function checkInteger(number: unknown, name: string, isLax = false): void {
   const isNone = number === undefined || number === 0;
-  if (!isNone && !isPositive(number) && !(isLax && !number && !Number.isNaN(number))) {
+  const isSwitchedOff = isLax && !number && !Number.isNaN(number);
+  if (!isNone && !isSwitchedOff && !isPositive(number)) {
     throw wrongType(`${name} is ${describe(number)}; pass a positive integer`);
   }
 }

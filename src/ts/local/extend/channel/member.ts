@@ -221,33 +221,49 @@ export class Member implements Extension {
     if (message === undefined || message.from === this.#self || this.#isClosed) {
       return;
     }
-    const { from } = message;
     if (message.type === 'changes') {
       for (const change of message.changes) {
         this.#receiveChange(change);
       }
     } else if (message.type === 'hello') {
-      if (this.#removals.size > 0) {
-        this.#post({ type: 'past', from: this.#self, removals: this.#removals });
-      }
-      // A cache offers its entries only if it has some and is not waiting for a state itself.
-      if (this.#onState === undefined && this.#host.entries().length > 0) {
-        this.#post({ type: 'offer', from: this.#self, to: from });
-      }
+      this.#answerHello(message.from);
     } else if (message.type === 'past') {
       this.#receiveRemovals(message.removals);
-    } else if (message.to !== this.#self) {
-      // The message is addressed to another cache.
-    } else if (message.type === 'fetch') {
-      this.#sendState(from);
-    } else if (message.type === 'state') {
-      if (from === this.#offeredBy) {
-        this.#onState?.(message);
-      }
-    } else if (this.#onState !== undefined && this.#offeredBy === undefined) {
-      // The first `offer`.
-      this.#offeredBy = from;
-      this.#post({ type: 'fetch', from: this.#self, to: from });
+    } else if (message.to === this.#self) {
+      this.#receiveHandover(message);
+    }
+  }
+
+  /** Tells a new cache the recent removals, and offers it the entries. */
+  #answerHello(from: number): void {
+    if (this.#removals.size > 0) {
+      this.#post({ type: 'past', from: this.#self, removals: this.#removals });
+    }
+    // A cache offers its entries only if it has some and is not waiting for a state itself.
+    if (this.#onState === undefined && this.#host.entries().length > 0) {
+      this.#post({ type: 'offer', from: this.#self, to: from });
+    }
+  }
+
+  /** Handles a step of passing the entries to a new cache: `offer`, then `fetch`, then `state`. */
+  #receiveHandover(message: Extract<Message, { to: number }>): void {
+    const { from } = message;
+    switch (message.type) {
+      case 'offer':
+        // Only the first offer is accepted.
+        if (this.#onState !== undefined && this.#offeredBy === undefined) {
+          this.#offeredBy = from;
+          this.#post({ type: 'fetch', from: this.#self, to: from });
+        }
+        break;
+      case 'fetch':
+        this.#sendState(from);
+        break;
+      case 'state':
+        if (from === this.#offeredBy) {
+          this.#onState?.(message);
+        }
+        break;
     }
   }
 

@@ -31,6 +31,7 @@ import {
   type ExtensionHost,
   type Path,
   type Persisted,
+  type RemoteChange,
   type SavedEntry,
 } from '../../../base/extension.js';
 import { isForeign } from '../../../base/format.js';
@@ -307,32 +308,57 @@ export class Persistence implements Extension, Persisted {
     }
     if (this.#tracksKeys()) {
       if (kind === 'set') {
-        // If the key has an entry, `#noteEntry` has just recorded it, so it is not marked new.
-        const key = changes.of(path, true);
-        key.isSet = true;
-        key.loadVersion = loadVersion;
-      } else if (isHeld && !this.#isExpiredElsewhere()) {
-        changes.of(path);
-      } else if (kind === 'clear' && path.length === 1) {
-        if (elsewhere === undefined) {
-          changes.keys.clear();
-        } else if (this.#target.writes === 'parts') {
-          this.#noteEntriesSince(elsewhere.at);
-        }
-      }
-      // After a `set` in another tab the persisted entry there is newer than the one removed here.
-      if (this.#target.writes === 'parts' && kind !== 'set' && elsewhere?.kind !== 'set') {
-        const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
-        const text = kind === 'tag' ? path[0]! : textOf(path);
-        const name = (this.#isExpiredElsewhere() ? 'expire' : kind) + text;
-        const at = Math.min(this.#host.now(), elsewhere?.at ?? Infinity);
-        removals.set(name, Math.max(at, removals.get(name) ?? at));
+        this.#noteSet(path, loadVersion);
+      } else {
+        this.#noteRemovedKeys(kind, path, isHeld, elsewhere);
+        this.#noteRemovalTime(kind, path, elsewhere);
       }
     }
     // If another cache removes a key that is not held, no write is needed for this alone.
-    if (elsewhere === undefined || !isOfKey || isHeld || changes.hasManyRemote) {
+    const changesNoEntry = elsewhere !== undefined && isOfKey && !isHeld;
+    if (!changesNoEntry || changes.hasManyRemote) {
       this.#arm();
     }
+  }
+
+  #noteSet(path: Path, loadVersion: number | undefined): void {
+    // If the key has an entry, `#noteEntry` has just recorded it, so it is not marked new.
+    const key = this.#pending.of(path, true);
+    key.isSet = true;
+    key.loadVersion = loadVersion;
+  }
+
+  /** Updates the pending keys for a removal. `isHeld`: it removes one key, which has an entry. */
+  #noteRemovedKeys(
+    kind: ChangeKind,
+    path: Path,
+    isHeld: boolean,
+    elsewhere: RemoteChange | undefined,
+  ): void {
+    const clearsWholeCache = kind === 'clear' && path.length === 1;
+    if (isHeld && !this.#isExpiredElsewhere()) {
+      this.#pending.of(path);
+    } else if (clearsWholeCache) {
+      if (elsewhere === undefined) {
+        this.#pending.keys.clear();
+      } else if (this.#target.writes === 'parts') {
+        this.#noteEntriesSince(elsewhere.at);
+      }
+    }
+  }
+
+  /** Notes when a key, tag or prefix was removed, if other tabs write to the same store. */
+  #noteRemovalTime(kind: ChangeKind, path: Path, elsewhere: RemoteChange | undefined): void {
+    // After a `set` in another tab the persisted entry there is newer than the one removed here.
+    if (this.#target.writes !== 'parts' || elsewhere?.kind === 'set') {
+      return;
+    }
+    const changes = this.#pending;
+    const removals = elsewhere === undefined ? changes.removals : changes.remoteRemovals;
+    const text = kind === 'tag' ? path[0]! : textOf(path);
+    const name = (this.#isExpiredElsewhere() ? 'expire' : kind) + text;
+    const at = Math.min(this.#host.now(), elsewhere?.at ?? Infinity);
+    removals.set(name, Math.max(at, removals.get(name) ?? at));
   }
 
   /**
