@@ -1,6 +1,6 @@
 /**
  * The options `whenUnavailable` and `consistency`. A local cache checks and ignores them, so that
- * one program runs on either class.
+ * the same code runs on either class.
  */
 
 import { describe, wrongType } from './errors.js';

@@ -110,7 +110,7 @@ export function isThenable(value: unknown): boolean {
 
 /**
  * Visits the values in a loader's result. Throws if it has none by key, such as a Response.
- * A Promise among them that nobody awaits, such as that of an extra key, may reject unnoticed.
+ * A Promise among them that nobody awaits, such as an extra key's, may reject unnoticed.
  */
 export function forEachFound<V>(
   given: Found<V>,

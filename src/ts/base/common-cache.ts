@@ -179,7 +179,7 @@ export interface WrapHost {
   check(options: object): void;
   /** Makes each change of a key also remove the key with this prefix. */
   addPrefix(keyPrefix: string): void;
-  /** Returns a generated key, or its hash below `prefix` if the cache would refuse it. */
+  /** Returns a generated key, or its hash below `prefix` if the cache would reject it. */
   readonly fitKey?: (prefix: string, key: string) => string;
   /** The same for a generated tag. */
   readonly fitTag?: (tag: string) => string;

@@ -19,7 +19,7 @@ const transactions = new Set<IDBTransaction>();
 /** Set while the page is in the back-forward cache. Resolves when it returns. */
 let frozen: Promise<void> | undefined;
 
-/** A database, whose version is that of its format. It connects whenever it has to. */
+/** A database, whose version is its format's version. It connects whenever it has to. */
 export class Database {
   readonly #name: string;
   readonly #stores: string[];
@@ -62,8 +62,8 @@ export class Database {
   /**
    * Runs `work` in a transaction, synchronously if there is a connection. Resolves with its result
    * when the writes have taken effect. With `isOneStep`, `work` makes all its requests before it
-   * returns, and the transaction commits at once. Only such a transaction runs after `pagehide`,
-   * since the browser finishes it without the page.
+   * returns, and the transaction commits immediately. Only such a transaction runs after
+   * `pagehide`, since the browser finishes it without the page.
    * @throws {CacheError} `ERR_CACHE_FORMAT`: the database has a newer version.
    */
   async transact<T>(mode: IDBTransactionMode, work: Work<T>, isOneStep = false): Promise<T> {

@@ -22,7 +22,7 @@ export type CacheErrorCode =
 
 /**
  * Sets the name of a class, which the build shortens, and the `Symbol.toStringTag` of its
- * instances. Vue does not wrap objects with a tag of their own in a Proxy, nor does valtio wrap
+ * instances. Vue does not wrap objects with their own tag in a Proxy, nor does valtio wrap
  * iterable ones. Behind a Proxy private fields cannot be read.
  */
 export function named(of: { readonly prototype: object }, name: string): void {
@@ -84,7 +84,7 @@ export class CacheError extends Error {
   /** Whether `error` is an error of this class, from any entry of the package. */
   static override [Symbol.hasInstance](error: unknown): boolean {
     const brand = brandOf(this.name);
-    // A subclass outside the package has no symbol of its own, even with the same name.
+    // A subclass outside the package does not have its own symbol, even with the same name.
     return Object.hasOwn(this.prototype, brand)
       ? (Object(error) as Record<symbol, unknown>)[brand] === true
       : super[Symbol.hasInstance](error);

@@ -49,7 +49,7 @@ export interface Persisted {
 
 /**
  * Called for each write and removal by a user; not for evictions, expirations and `touch`. The path
- * is that of a key or a prefix, or only the tag. A `set` may still be refused. `isLoaded`: the
+ * names a key or a prefix, or only the tag. A `set` may still store nothing. `isLoaded`: the
  * value comes from a load without the option `fresh`. `loadVersion`: see
  * {@link ExtensionHost.versionLoads}.
  */
@@ -157,7 +157,7 @@ export function once(make: () => Extension): Attachable {
 const MARK = '\0';
 
 /**
- * Returns a text that is unique to a path. That of a key outside of namespaces is the key itself,
+ * Returns a text that is unique to a path. For a key outside of namespaces it is the key itself,
  * unless it begins with {@link MARK}.
  */
 export function textOf(path: Path): string {

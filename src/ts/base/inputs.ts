@@ -40,7 +40,7 @@ export function spanOf(ttl: Duration | Date, clock?: MonotonicClock): Duration {
   return Math.max(end - now, Number.MIN_VALUE);
 }
 
-/** Returns the keys as an array. A string is refused: it is an iterable of characters. */
+/** Returns the keys as an array. Throws for a string, which is an iterable of characters. */
 export function readKeys(keys: Iterable<Key>): Key[] {
   if (typeof keys === 'string' || typeof keys?.[Symbol.iterator] !== 'function') {
     throw wrongType(`the keys are ${describe(keys)}; pass an array of strings`);
@@ -118,7 +118,7 @@ const UNITS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** Recent texts. Programs pass the same few at each call, and parsing costs as much as a hit. */
+/** Recent texts. Callers pass the same few each time, and parsing costs as much as a hit. */
 const parsed = /* @__PURE__ */ new Map<string, number>();
 const PARSED_MAX = 64;
 

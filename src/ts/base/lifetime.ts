@@ -149,7 +149,7 @@ export function jittered(
   }
   const drawn = random();
   if (typeof drawn !== 'number' || !(drawn >= 0 && drawn < 1)) {
-    throw outOfRange(`random() gave ${describe(drawn)}; it must give 0 <= x < 1`);
+    throw outOfRange(`random() returned ${describe(drawn)}; it must return 0 <= x < 1`);
   }
   return Math.max(Math.min(ttl, 1), ttl * (1 - jitter * drawn));
 }

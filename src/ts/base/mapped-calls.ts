@@ -83,7 +83,7 @@ export function stackOf(called: unknown): string {
     captureStackTrace?.(trace, called);
     return String(trace.stack);
   } catch {
-    // The program may have replaced the function that formats stacks.
+    // The application may have replaced the function that formats stacks.
     return '';
   }
 }

@@ -12,7 +12,7 @@ import { warnUnlessPlain } from './warning.js';
 /** The checked options of a cache. Durations are in milliseconds. */
 export interface Config<V> {
   readonly defaultTtl: number;
-  /** Whether the program has chosen {@link defaultTtl}. */
+  /** Whether the application has chosen {@link defaultTtl}. */
   readonly hasOwnTtl: boolean;
   /** Changes when the cache is resized. */
   maxSize: number;
@@ -32,7 +32,7 @@ export interface Config<V> {
   readonly ifAbsent: boolean;
   readonly jitter: number;
   readonly clone: ((value: V) => V) | undefined;
-  /** Whether {@link clone} is a function of the program. */
+  /** Whether {@link clone} is the application's own function. */
   readonly hasOwnClone: boolean;
   readonly clock: MonotonicClock | undefined;
   readonly random: () => number;

@@ -57,7 +57,7 @@ interface AsyncHooks {
 
 /**
  * Does what `AsyncLocalStorage.snapshot()` does, in a way that the users of Node's async hooks
- * tolerate. Returns `undefined` where resources are not those of Node.
+ * tolerate. Returns `undefined` where resources are not Node's.
  */
 function snapshotForHooks(
   Resource: NonNullable<AsyncHooks['AsyncResource']>,
@@ -102,15 +102,15 @@ export function outsideRequest<T>(set: () => T): T {
     try {
       return inFirstContext(set);
     } catch {
-      // workerd refuses if an earlier request imported the package. Its timers end with a request.
+      // workerd throws if an earlier request imported the package. Its timers end with a request.
     }
   }
   return set();
 }
 
 /**
- * Returns an optional package that the program has installed, or `undefined`. It is resolved from
- * the program's first file, then from the working directory.
+ * Returns an optional package that the application has installed, or `undefined`. It is resolved
+ * from the application's first file, then from the working directory.
  */
 export function optionalPackage(name: string): unknown {
   const builtin = nodeBuiltin('module') as ModuleBuiltin | undefined;
@@ -213,7 +213,7 @@ export type WebSocketConstructor = new (url: string, protocols?: string | string
 type Sockets = { readonly WebSocket?: WebSocketConstructor };
 
 /**
- * Returns `given`, else the platform's constructor, else that of the package `ws`. Returns
+ * Returns `given`, else the platform's constructor, else the one from the package `ws`. Returns
  * `undefined` if there is none, as in Node 20 without `ws`, and in Cloudflare's workers, where a
  * socket closes with the request that opened it.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `given` is not a function.

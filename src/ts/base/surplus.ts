@@ -1,8 +1,8 @@
 /**
- * Warns of arguments that a method ignores, such as those of Redis in `expire(key, ttl)`. Released
- * versions accept such calls, so they cannot be refused.
+ * Warns of arguments that a method ignores, such as Redis' TTL in `expire(key, ttl)`. Released
+ * versions accept such calls, so they must not throw.
  *
- * Methods also get surplus arguments from `map` and from events. So a method that may be used in
+ * Methods also get extra arguments from `map` and from events. So a method that may be used in
  * that way warns only of the types that a mistaken caller would pass.
  */
 
@@ -11,7 +11,7 @@ import { isItemOf } from './mapped-calls.js';
 import { isA } from './platform.js';
 import { warnOnce } from './warning.js';
 
-/** Which surplus arguments of a method are mistakes, and what to do instead. */
+/** Which extra arguments of a method are mistakes, and what to do instead. */
 type Rule = readonly [isMistake: (surplus: unknown) => boolean, remedy: string];
 
 const always = (): boolean => true;

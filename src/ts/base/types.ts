@@ -131,7 +131,7 @@ export const EvictionPolicy = {
   SIEVE: 'sieve',
   /** Evicts entries that were used only once early; entries that are used again stay long. */
   S3FIFO: 's3-fifo',
-  /** Keeps a new entry only if its key is asked for more often than those of its victims. */
+  /** Keeps a new entry only if its key is asked for more often than the keys of its victims. */
   WTinyLFU: 'w-tinylfu',
   /** Measures the hit rate of each kind of key, and evicts the kind with the lowest. */
   Adaptive: 'adaptive',

@@ -4,7 +4,7 @@ const given = new Set<string>();
 
 /**
  * Logs a warning once per process. It is for calls that are probably mistakes, but which must not
- * fail, because existing programs make them.
+ * fail, because existing applications make them.
  */
 export function warnOnce(message: string): void {
   if (!given.has(message)) {

@@ -1,5 +1,5 @@
 /**
- * `getOrSetMany`. Each key follows the rules of `getOrSet`, with a load of its own that other calls
+ * `getOrSetMany`. Each key follows the rules of `getOrSet`, with its own load, which other calls
  * may join. The loads that one call starts share one call of its loader, one Promise and one timer.
  * A key whose value is a Promise, or waits for a hook, ends later and keeps no other key waiting.
  */

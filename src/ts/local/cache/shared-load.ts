@@ -63,7 +63,7 @@ export interface Compute<V> {
   [EAGER]?: true;
 }
 
-/** Returns a function that calls a program's loader with its context. */
+/** Returns a function that calls the application's loader with its context. */
 export function withContext<V>(loader: Loader<V>): Compute<V> {
   const compute: Compute<V> = (load) => loader(load.context());
   return EAGER in loader ? eager(compute) : compute;
@@ -107,11 +107,11 @@ export class SharedLoad<V> implements WatchedLoad {
   readonly #number: number;
   /** Its place among the changes of all tabs, if the cache is persisted in IndexedDB. */
   readonly #version: number | undefined;
-  /** From this time of the cache's clock on, callers start another load beside it. */
+  /** From this time of the cache's clock on, callers start another load alongside it. */
   #overdueAt: number | undefined;
   /** The result of a loader that {@link startNow} has called. */
   #started: Promise<V> | undefined;
-  /** The starter's options for storing, with those of `setOptions`. */
+  /** The starter's options for storing, with the options from `setOptions`. */
   #storing: Pick<CheckedLoad<V>, 'lifetime' | 'ttl'>;
   #isSkipped = false;
   #controller: AbortController | undefined;
@@ -323,7 +323,7 @@ export class SharedLoad<V> implements WatchedLoad {
     }
   }
 
-  /** Returns the lifetime with a TTL that is known only now: that of a function or a `Date`. */
+  /** Returns the lifetime with a TTL that is known only now: from a function or a `Date`. */
   #finalLifetime(): Lifetime {
     const { lifetime, ttl } = this.#storing;
     const late =
@@ -435,7 +435,7 @@ class SignalTraps implements ProxyHandler<Unread> {
 
 /**
  * Lets a loader's context take its signal from `owner` at the first use. A signal costs more than
- * the rest of a load, a getter of the object itself a fifth, and a spread omits that of a class.
+ * the rest of a load, a getter of the object itself a fifth, and a spread omits a class's getter.
  */
 export function withSignal<C>(
   owner: HasSignal,

@@ -192,7 +192,7 @@ export class StoreTransaction<V> implements Transaction<V> {
   }
 
   #checkOpen(): void {
-    // The program may have been too busy for the timer to fire.
+    // The application may have been too busy for the timer to fire.
     this.#isLate ||= Date.now() >= this.#deadline;
     if (this.#isLate) {
       this.#end('rolled back');

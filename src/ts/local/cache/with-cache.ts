@@ -95,7 +95,7 @@ export function withCache<A extends unknown[], V, R extends V | undefined>(
     if (host.isShared) {
       warnOnce(
         `the results of ${fn.name || 'a method'} are lost at a restart; ` +
-          'use @cached, and give it a key that names the instance',
+          'use @cached, and pass a key that names the instance',
       );
     }
     const ownKey = `${prefix}@${instanceId(this)}${key.slice(prefix.length)}`;
@@ -202,7 +202,7 @@ function resultsOf<This, A extends unknown[], V, R>(
     if (hit !== undefined) {
       return hit;
     }
-    // The program may have changed its list of tags; the other options are copies.
+    // The application may have changed its list of tags; the other options are copies.
     return tags === undefined && options.tags === undefined
       ? loadOne(scope, key, loaderOf(self, args), checked, valueOf)
       : byGetOrSet(key, self, args, tags);

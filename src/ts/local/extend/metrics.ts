@@ -259,15 +259,15 @@ function nameOf(names: Names, name: string, of: object): string {
 }
 
 /**
- * Returns the counters of a cache and of each of its namespaces, or only those of a namespace. The
- * counters of a closed cache are 0.
+ * Returns the counters of a cache and of each of its namespaces, or only one namespace's counters.
+ * The counters of a closed cache are 0.
  */
 function rowsOf(measured: Measured, names: Names = new Map()): Row[] {
   const metrics = metricsOf(measured);
   const { name, counts, of, prefix } = metrics;
   const cache = nameOf(names, name, of);
   const namespaces = (prefix === '' && of.namespaces?.all()) || [];
-  // A cache's counters include those of its namespaces. If all are 0, it is closed or unused.
+  // A cache's counters include its namespaces. If all are 0, it is closed or unused.
   const isClosed = Object.values(counts).every((count) => count === 0);
   return [{ prefix, counts }, ...namespaces].map((row, at) => ({
     hasGauges: at === 0,

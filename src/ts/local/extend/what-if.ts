@@ -4,11 +4,12 @@
  * A cache of a hundredth of the size that gets a hundredth of the keys, chosen by hash, has about a
  * hundredth of the misses. So each row is a {@link Model}: a small cache of the real core, without
  * values. Its hits say little, because they depend on a few hot keys. Only its misses are used, and
- * only their difference from those of the *twin*, the model with the cache's own limit and policy.
+ * only their difference from the misses of the *twin*, the model with the cache's own limit and
+ * policy.
  *
- * A program that fills its misses would make other writes with another cache:
+ * An application that fills its misses would make other writes with another cache:
  * - A write after a real miss, a *fill*, goes only to the models that lack the key.
- * - A model that misses where the cache hits repeats the last write of the key, if the program
+ * - A model that misses where the cache hits repeats the last write of the key, if the application
  *   would have filled that miss. It would not for a session that is written once.
  */
 
@@ -185,7 +186,7 @@ class Simulation implements SharedSimulation {
       this.#sample.awaitFill(entry.key, false);
     }
     const fills = staleMs !== undefined || entry.isFilled || this.#fillBalance > 0;
-    // A stale hit without a load is that of `getEntry` with `allowStale`.
+    // A stale hit without a load comes from `getEntry` with `allowStale`.
     const accepted = isFresh ? staleMs : (staleMs ?? Infinity);
     this.#read(entry.key, now, accepted, isFresh && fills ? entry : undefined);
   }
@@ -326,7 +327,7 @@ class Simulation implements SharedSimulation {
       const extra = table.extras.of(slot);
       const { slide = 0, whileRevalidate = 0, tags = [] } = extra ?? {};
       const how = { sliding: slide !== 0, whileRevalidate, tags, window: windowOf(extra) };
-      // The mean, because `weigh` is the program's own function and may be slow.
+      // The mean, because `weigh` is the application's own function and may be slow.
       const { weight = slots.posted(WEIGHT) / slots.size, isFilled = true } = known.get(key) ?? {};
       const entry = this.#hold(key, how, slide || fresh - table.created[slot]!, weight);
       entry.isFilled = isFilled;
@@ -362,7 +363,7 @@ class Sampled {
   weight = 0;
   /** Its tags, and the prefix of its namespace. */
   groups: readonly string[] = [];
-  /** Whether the program has filled a miss of this key. */
+  /** Whether the application has filled a miss of this key. */
   isFilled = false;
   /** How many more calls missed during its last load. A model's own fill takes no time. */
   joined = 0;
@@ -452,7 +453,7 @@ class Sample {
 /** The small cache of one row. */
 class Model {
   readonly slots: SlotTable<Sampled>;
-  /** The misses of all keys that those of the sample stand for. */
+  /** The misses of all keys that the sample's misses stand for. */
   misses: number;
   readonly #rate: number;
   /** When the TTL of the entry in each slot ends. */

@@ -19,7 +19,7 @@ type Getting<K, V> = GetOptions & Pick<SetOptions<K, V>, 'status'>;
 type Called = 'dispose' | 'disposeAfter' | 'onInsert';
 type Functions = Called | 'fetchMethod' | 'memoMethod' | 'sizeCalculation' | 'perf';
 
-/** The properties of the cache, which are the defaults of its calls. Programs may assign them. */
+/** The properties of the cache, which are the defaults of its calls. Users may assign them. */
 export interface Settings<K, V> extends Required<Omit<LRUOptions<K, V>, Functions>> {
   sizeCalculation: SizeCalculator<K, V> | undefined;
 }
@@ -250,7 +250,7 @@ export class Entries<K, V> {
     }
     const size = calculate(kept, key);
     if (!isPositive(size)) {
-      throw wrongType(`sizeCalculation gave ${numberOrKind(size)}; pass a positive integer`);
+      throw wrongType(`sizeCalculation returned ${numberOrKind(size)}; return a positive integer`);
     }
     return size;
   }

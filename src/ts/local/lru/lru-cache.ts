@@ -1,8 +1,8 @@
 /**
  * `LRUCache`: the class of lru-cache 11, with this package's storage and eviction policies.
  *
- * Names, options and results are those of lru-cache. A test makes random operations on both and
- * compares them. docs/from-lru-cache.md lists the differences.
+ * Names, options and results are the same as in lru-cache. A test makes random operations on both
+ * and compares them. docs/from-lru-cache.md lists the differences.
  */
 
 import { CacheError, describe, named, wrongType } from '../../base/errors.js';
@@ -393,7 +393,7 @@ export class LRUCache<K, V, FC = unknown> {
 }
 
 /** The types of lru-cache, under the names that they have there. */
-// eslint-disable-next-line @typescript-eslint/no-namespace -- programs write `LRUCache.Options`
+// eslint-disable-next-line @typescript-eslint/no-namespace -- users write `LRUCache.Options`
 export declare namespace LRUCache {
   export type { Disposer, DisposeReason, Inserter, InsertReason, SizeCalculator };
   export type { Getting as GetOptions, Having as HasOptions, Peeking as PeekOptions, SetOptions };

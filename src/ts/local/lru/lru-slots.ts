@@ -73,7 +73,7 @@ export class LruSlots extends SlotTable<unknown> {
     return key !== undefined && key === this.missed ? undefined : this.find(key);
   }
 
-  /** Stores a new entry. Returns its slot, `undefined` if the policy refuses it. */
+  /** Stores a new entry. Returns its slot, `undefined` if the policy does not admit it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
     this.missed = undefined;
     if (typeof key !== 'string') {

@@ -1,4 +1,4 @@
-/** The order of use, for programs that iterate. */
+/** The order of use, for applications that iterate. */
 
 /** The fields of a place (a log record): its slot, its neighbours, and the entry's next place. */
 const SLOT = 0;
@@ -73,7 +73,7 @@ export class Order {
   }
 
   /**
-   * Returns a function that gives the slots in their present order, and then `undefined`. Entries
+   * Returns a function that returns the slots in their present order, and then `undefined`. Entries
    * that are used or added meanwhile do not come again, and removed ones are left out.
    */
   walk(isNewestFirst: boolean): () => number | undefined {

@@ -168,7 +168,7 @@ export class SlotTable<V> {
     }
   }
 
-  /** Stores a new entry. Returns its slot, or `NO_SLOT` if the policy refuses it. */
+  /** Stores a new entry. Returns its slot, or `NO_SLOT` if the policy does not admit it. */
   insert(key: string, value: V, now: number, deadline: number, weight: number): number {
     if (this.heldMiss !== undefined) {
       if (this.heldMiss !== key) {
@@ -285,7 +285,7 @@ export class SlotTable<V> {
     this.applyRemovals();
   }
 
-  /** Applies the `maxSize` of the configuration: evicts surplus entries. */
+  /** Applies the `maxSize` of the configuration: evicts extra entries. */
   resize(now: number): void {
     const entries = Math.min(this.config.maxSize, ENTRIES_MAX);
     while (this.size > entries) {

@@ -14,7 +14,7 @@ import { KeyWatches } from './key-watches.js';
 import { Namespace, Namespaces } from './namespaces.js';
 import type { Observer } from './observer.js';
 
-/** The limit on consecutive calls, so callbacks that trigger callbacks cannot block the program. */
+/** The limit on consecutive calls, so callbacks that trigger callbacks cannot block the thread. */
 const CALLS_MAX = 1000;
 
 const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error', 'invalidate'] as const;
@@ -22,7 +22,7 @@ type EventName = (typeof EVENTS)[number];
 /** `cleared` is the prefix of a `clear`, which concerns that namespace; `''`: all of them. */
 type Payload = { readonly key?: Key; readonly error?: CacheError; readonly cleared?: string };
 
-/** A listener for all events of a kind, or for those of keys that begin with `prefix`. */
+/** A listener for all events of a kind, or only for keys that begin with `prefix`. */
 interface Listener {
   readonly prefix: string;
   readonly call: (payload: never) => unknown;
@@ -100,8 +100,8 @@ export class Callbacks<V> {
   }
 
   /**
-   * Queues the event of a removal for {@link run}, unless the entry was an error. `slot` is that of
-   * the entry, if it had one.
+   * Queues the event of a removal for {@link run}, unless the entry was an error. `slot` is the
+   * entry's slot, if it had one.
    */
   noteRemoval(key: string, value: V, reason: RemovalReason, slot?: number): void {
     if (this.reports(reason) && value !== undefined) {

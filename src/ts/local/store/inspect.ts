@@ -45,7 +45,7 @@ export function show<V>(
   }
 }
 
-/** Returns its own entries, then those of its namespaces, with their keys as events have them. */
+/** Returns its own entries, then its namespaces' entries, with their keys as events have them. */
 function firstEntries<V>(store: Store<V>, prefix: string): Map<unknown, V> {
   const { namespaces } = store.callbacks;
   const namesOf = (of: string): string[] => namespaces?.path(of).slice(0, -1) ?? [];
@@ -56,7 +56,7 @@ function firstEntries<V>(store: Store<V>, prefix: string): Map<unknown, V> {
     const isInside = own.every((name, at) => name === names[at]);
     for (const [key, value] of isInside ? store.entriesOf(one) : []) {
       const path = [...names.slice(own.length), key];
-      // A key with a colon can look like that of a namespace.
+      // A key with a colon can look like a key in a namespace.
       if (
         entries.set(entries.has(path.join(':')) ? path : path.join(':'), value).size === SHOWN_MAX
       ) {

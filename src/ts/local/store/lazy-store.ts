@@ -155,7 +155,7 @@ export class LazyStore<V> {
     }
   }
 
-  /** Changes `maxSize`. Surplus entries are evicted at once. */
+  /** Changes `maxSize`. Extra entries are evicted immediately. */
   resize(maxSize: number): void {
     checkCount(maxSize, 'maxSize', 1);
     this.config.maxSize = maxSize;
@@ -185,7 +185,7 @@ export class LazyStore<V> {
     return this.#persist?.afterRemoval?.()?.then(() => result) ?? result;
   }
 
-  /** Resolves when all changes so far are stored, also those of calls that wait for the store. */
+  /** Resolves when all changes so far are stored, also from calls that wait for the store. */
   async flush(): Promise<void> {
     if (this.atOnce() === undefined) {
       await this.ready();

@@ -129,7 +129,7 @@ export class Namespace {
   readonly gets = new KeyedQueue();
   /** The counters at the last `resetStats`. */
   atReset = NO_COUNTS;
-  /** The counters of a namespace. Those of the whole cache are in its store. */
+  /** The counters of a namespace. The whole cache's counters are in its store. */
   readonly counts: { -readonly [K in keyof Counts]: Counts[K] } = { ...NO_COUNTS };
   /** The slots of a namespace's entries, including expired ones that were not swept yet. */
   readonly slots = new Set<number>();

@@ -20,7 +20,7 @@ export interface Observer {
   stop(): void;
   hit(slot: number, now: number, staleMs?: number): void;
   miss(key: string, staleMs?: number): void;
-  /** `slot` is `NO_SLOT` if the entry was refused. `span` is the TTL after jitter. */
+  /** `slot` is `NO_SLOT` if the entry was not stored. `span` is the TTL after jitter. */
   set(key: string, slot: number, how: Written, span: number, weight: number, now: number): void;
   /** The TTL of a key restarts with `span`; 0 ends it. */
   touch(key: string, span: number): void;

@@ -51,7 +51,7 @@ export class Store<V> implements SyncCache<V> {
   readonly lifetime: Lifetime;
   /** Whether values are stored as they are: without weight, copy and jitter. */
   readonly plain: boolean;
-  /** A field of its own, because each hit would otherwise have to read {@link counters}. */
+  /** A separate field, because each hit would otherwise have to read {@link counters}. */
   hits = 0;
   readonly counters = { misses: 0, staleHits: 0, loads: 0, loadErrors: 0, coalesced: 0 };
 
@@ -376,12 +376,14 @@ export class Store<V> implements SyncCache<V> {
     const span = jittered(this.config, lifetime.ttl);
     const stored = this.copy(key, value);
     if (stored === undefined) {
-      throw wrongType(`clone gave undefined for ${describe(key)}, which is a miss; return a copy`);
+      throw wrongType(
+        `clone returned undefined for ${describe(key)}, which is a miss; return a copy`,
+      );
     }
     return { key, value: stored, lifetime, span, weight };
   }
 
-  /** Returns the value to store. Errors of the program's own `clone` are rethrown. */
+  /** Returns the value to store. Errors of the application's own `clone` are rethrown. */
   private copy(key: string, value: V): V {
     try {
       return this.table.copy(value);
@@ -431,7 +433,7 @@ export class Store<V> implements SyncCache<V> {
 
   /**
    * Stores prepared values that share their conditions. Unconditional values that fit into the
-   * cache together never evict each other and are never refused.
+   * cache together never evict each other and are always stored.
    */
   putAll(prepared: readonly Prepared<V>[], now: number): void {
     const isConditional = prepared[0]?.lifetime.conditional === true;

@@ -107,7 +107,7 @@ export class FileStore implements Target {
   readonly path: string;
   readonly #files: FileSystem;
   readonly #paths: Paths;
-  /** The journal beside `path`, where version 0.2.0 puts it even if that is a symbolic link. */
+  /** The journal next to `path`, where version 0.2.0 puts it even if that is a symbolic link. */
   readonly #journalAtPath: string;
   /** The file itself, behind any symbolic links. */
   #snapshot: string;
@@ -121,7 +121,7 @@ export class FileStore implements Target {
     this.path = path;
     this.#files = files;
     this.#paths = paths;
-    // Resolved now, because the program may change its working directory.
+    // Resolved now, because the application may change its working directory.
     this.#snapshot = paths.resolve(path);
     this.#journalAtPath = this.#snapshot + JOURNAL;
     this.#journal = this.#journalAtPath;
@@ -269,7 +269,7 @@ export class FileStore implements Target {
       return;
     }
     await this.#files.mkdir(this.#paths.dirname(this.#snapshot), { recursive: true });
-    // Random, because processes in containers may write at once and have the same process id.
+    // Random, because processes in containers may write concurrently and have the same process id.
     const draft = `${this.#snapshot}.${Math.random().toString(36).slice(2)}${DRAFT}`;
     this.#knownDrafts.add(draft);
     const mark = newMark();
@@ -443,7 +443,7 @@ function codeOf(error: unknown): unknown {
   return (error as { code?: unknown }).code;
 }
 
-/** The journal's magic number: that of a snapshot, with `TDJ` for `TDC`. */
+/** The journal's magic number: a snapshot's, with `TDJ` for `TDC`. */
 const MAGIC = Uint8Array.of(0x89, 0x54, 0x44, 0x4a, 0x0d, 0x0a, 0x1a, 0x0a);
 const HEAD_BYTES = 8 + 4;
 /** Fixed, so that equal entries make files of equal size. */

@@ -175,9 +175,9 @@ export class Persistence implements Extension, Persisted {
   }
 
   /**
-   * Writes at once, unless such a write has failed before. A Node process that would end calls this
-   * again after each attempt, so a store that fails would keep it alive. So would a listener of
-   * `beforeExit` that reads a sliding entry, if deadlines counted more than once.
+   * Writes immediately, unless such a write has failed before. A Node process that would end calls
+   * this again after each attempt, so a store that fails would keep it alive. So would a listener
+   * of `beforeExit` that reads a sliding entry, if deadlines counted more than once.
    */
   onExit(isProcess: boolean): void {
     const hasDeadlines = this.#pending.hasDeadlines && !(isProcess && this.#hasExitDeadlines);
@@ -458,7 +458,7 @@ export class Persistence implements Extension, Persisted {
     })());
   }
 
-  /** Like `#writeSoon`, but starts at once if idle: tests with fake timers expect that. */
+  /** Like `#writeSoon`, but starts immediately if idle: tests with fake timers expect that. */
   #writeNow(mayOverlap = false): Promise<Failure> {
     if (this.#answered !== undefined || !(mayOverlap || this.#isIdle())) {
       return this.#writeSoon();

@@ -182,7 +182,7 @@ function readAll(snapshot: Uint8Array, isCopied: boolean): SavedEntry[] {
     entries.push(readEntry(reader, isCopied));
   }
   if (reader.left !== SUM_BYTES) {
-    throw new RangeError('it has surplus bytes after its entries');
+    throw new RangeError('it has extra bytes after its entries');
   }
   return entries;
 }
