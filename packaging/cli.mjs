@@ -42,7 +42,7 @@ async function main() {
   if (values.help) return console.log(HELP);
   const [command, folder] = positionals;
   if (command !== 'service-worker' || positionals.length !== 2) {
-    const message = 'give the command service-worker and one folder, in quotes if it has spaces';
+    const message = 'pass the command service-worker and one folder, in quotes if it has spaces';
     throw Object.assign(new Error(message), { code: 'ERR_PARSE_ARGS' });
   }
   const unread = values.config === undefined && CONFIGS.find(existsSync);
@@ -56,7 +56,7 @@ async function main() {
 
 async function readOptions(file) {
   if (!existsSync(file)) throw new Error(`there is no file '${file}'; correct --config`);
-  const remedy = 'give JSON such as { "base": "/" }, or an .mjs file with `export default { … }`';
+  const remedy = 'use JSON such as { "base": "/" }, or an .mjs file with `export default { … }`';
   let options;
   try {
     const isModule = /\.[cm]?[jt]s$/.test(file);

@@ -33,7 +33,7 @@ const PAGES = {
   cluster: {
     title: 'Cluster API',
     entries: {
-      cluster: 'cluster',
+      cluster: 'shared',
       redis: 'redis',
       'redis-node': 'redis',
       nats: 'nats',
@@ -44,7 +44,7 @@ const PAGES = {
   },
   lru: {
     title: 'LRUCache API',
-    note: 'Options without a description are those of lru-cache, with the same defaults.',
+    note: 'Options without a description work as in lru-cache, with the same defaults.',
     entries: { lru: 'from-lru-cache' },
   },
   adapters: {
@@ -70,7 +70,7 @@ const VARIANTS = {
 /** The exports that most readers look for. They come first. */
 const MAIN = ['TTLCache', 'createCache', 'HttpCache', 'DistributedCache'];
 
-/** Types that programs only pass from one import to another. Their members are not shown. */
+/** Types that applications only pass from one import to another. Their members are not shown. */
 const OPAQUE = ['Attachable', 'PairStore', 'Storage'];
 
 /** Methods of `DistributedCache` that a backend refuses. tests/docs calls them all to check it. */
@@ -364,7 +364,7 @@ function paragraphsOf(node) {
       .replace(/\{@link\s+(\S+?)\s*\}/g, '`$1`')
       .replace(/\bdocs\/([\w/-]+\.md)/g, '[the manual](../$1)')
       .replace(/(^|\.\s+)\[the manual/g, '$1[The manual')
-      .replace(/^```[jt]s$/gm, '$& no-run an excerpt of a program'),
+      .replace(/^```[jt]s$/gm, '$& no-run an excerpt of an application'),
   );
 }
 

@@ -56,7 +56,7 @@ test('encode shows no value, whatever it cannot write and whichever codec it has
     }
   }
   const forgetful = { encode: JSON.stringify, decode: JSON.parse };
-  assert.match(await logOf(() => encode('k', SECRET, forgetful)), /gave a string/);
+  assert.match(await logOf(() => encode('k', SECRET, forgetful)), /returned a string/);
 });
 
 test('decode quotes nothing of a damaged value', async () => {

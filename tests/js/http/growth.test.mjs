@@ -31,7 +31,7 @@ test('a URL with many variants costs no more for each of them', async () => {
   assert.ok(factor < 20, `${factor} times the work for ten times as much`);
 });
 
-test('so it is in an UndiciStore', async () => {
+test('UndiciStore: a URL with many variants costs no more for each of them', async () => {
   const factor = await growth(
     50,
     () => new UndiciStore(),

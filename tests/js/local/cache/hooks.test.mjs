@@ -174,7 +174,7 @@ test('a slow hook cannot reorder two sets of one key', async () => {
   assert.equal(await cache.get('a'), 1);
 });
 
-test('nor can it in setMany, nor between setMany and set', async () => {
+test('setMany: a slow preSet holds back only its key, and a later set still wins', async () => {
   const gates = { 1: deferred(), 2: deferred() };
   const cache = makeCache({ preSet: (key, value) => gates[value]?.promise });
   const all = [cache.setMany({ a: 1, b: 3 }), cache.set('a', 2)];
@@ -186,7 +186,7 @@ test('nor can it in setMany, nor between setMany and set', async () => {
   assert.equal(await cache.get('a'), 2);
 });
 
-test('nor can a load come between a set and its hook, or before it', async () => {
+test('preSet: a set and a load of one key keep their order while the hook runs', async () => {
   const gates = { old: deferred(), loaded: deferred() };
   const started = [];
   const cache = makeCache({
@@ -210,7 +210,7 @@ test('nor can a load come between a set and its hook, or before it', async () =>
   assert.equal(await cache.get('a'), 'new');
 });
 
-test('nor can it reorder two sets of one key in a transaction', async () => {
+test('transaction: a slow preSet cannot reorder two sets of one key', async () => {
   const gates = [deferred(), deferred()];
   const cache = makeCache({ preSet: (key, value) => gates[value].promise });
   await cache.transaction(async (tx) => {

@@ -68,7 +68,7 @@ for (const evictionPolicy of Object.values(EvictionPolicy)) {
   });
 }
 
-test('neither evicts more than it needs room for', async () => {
+test('commit and setMany evict no more than they need room for', async () => {
   for (const write of [commit, setMany]) {
     for (const evictionPolicy of ['lru', 'fifo']) {
       const { told, onEvicted } = recorder();

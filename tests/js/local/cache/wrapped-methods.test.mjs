@@ -38,7 +38,7 @@ test('each instance has results of its own, and keeps them', async () => {
   assert.deepEqual(runs, ['ada 7', 'bob 7']);
 });
 
-test('so have instances of a derived class, and classes that inherit a static method', async () => {
+test('withCache: subclasses keep separate results, also of a static method', async () => {
   const { Users } = makeUsers(new TTLCache());
   class Admins extends Users {}
   assert.equal(await new Users('ada').find(7), 'ada 7');

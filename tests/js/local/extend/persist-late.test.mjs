@@ -60,7 +60,7 @@ for (const [change, version, count] of [
     assert.deepEqual([writes.length, errors.length], [count, version]);
   });
 
-  test(`so is a ${change} before a close, at version ${version}`, async (t) => {
+  test(`${change}, then close: a late store of version ${version} gets ${count} writes`, async (t) => {
     const { cache, writes, answer } = await late(t);
     await cache[change]('theirs', 2);
     const closed = cache.close();

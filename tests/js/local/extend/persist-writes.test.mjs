@@ -345,7 +345,7 @@ function pauseAtReads(t, chance) {
   });
 }
 
-test('so they do if the process pauses while it reads, with the default loadTimeout', (t) =>
+test('loadTimeout: with the default, the files match the cache after a pause in a read', (t) =>
   forSeeds(amount(1, 3), async (chance) => {
     const name = newFile();
     const timing = { loadTimeout: undefined };
