@@ -1,8 +1,8 @@
-//! One cell of `cluster::Client` or of the crate `redis`, for benches/js/rust-client.mjs.
+//! One cell of `cluster::Client` or of the crate `redis`, for benches/js/rust-client/part.mjs.
 //!
 //! Arguments: `nodes`, `engine` or `redis`; URLs with commas between them; `get` or `set`; calls
 //! under way; threads of the runtime; milliseconds. It prints a line of JSON. With `offer` as the
-//! third and last argument it is the twin of benches/js/links-caller.mjs.
+//! third and last argument it is the twin of tests/soak/links-caller.mjs.
 
 use std::error::Error;
 use std::sync::atomic::AtomicU64;

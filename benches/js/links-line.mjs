@@ -1,4 +1,4 @@
-/** The network between a caller and its peer, with the faults of links.mjs. */
+/** The network between a caller and its peer, with the faults of tests/soak/links.mjs. */
 import { connect, createServer } from 'node:net';
 
 /** The line passes bytes on in pieces of this length, so that a long answer takes its time. */

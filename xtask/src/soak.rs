@@ -81,7 +81,7 @@ const SOAKS: &[Soak] = &[
         what: "outages",
         length: ("--rounds", "1"),
         has_package: true,
-        files: &["benches/js/outages-soak.mjs"],
+        files: &["tests/soak/outages.mjs"],
     },
     // Runs random programs of loads and of requests on a release and on today's build.
     Soak {
@@ -105,7 +105,7 @@ const SOAKS: &[Soak] = &[
         what: "links",
         length: ("--only", "."),
         has_package: true,
-        files: &["benches/js/links.mjs"],
+        files: &["tests/soak/links.mjs"],
     },
     // Watches the memory of a busy `tidecache-node`.
     Soak {

@@ -6,8 +6,8 @@ import path from 'node:path';
 
 import { root } from '../../../tests/lib/releases/packages.mjs';
 import { Postgres } from '../../../tests/lib/servers/postgres.mjs';
-import { figure, printHead, printTable, quotient } from '../report.mjs';
-import { median } from '../statistics.mjs';
+import { figure, printHead, printTable, quotient } from '../lib/report.mjs';
+import { median } from '../lib/statistics.mjs';
 
 const project = path.join(root, 'target/bench/sql');
 /** Keyv 6 and `node:sqlite` need a newer Node than the oldest that the package supports. */

@@ -1,6 +1,6 @@
 /**
  * An index that evicts the response with the lowest rank. On web traffic its byte hit ratio is
- * close to that of the best policy of `TTLCache` (benches/js/http-bytes.mjs), with far less code.
+ * close to that of the best policy of `TTLCache` (benches/js/http/bytes.mjs), with far less code.
  *
  * A service worker starts anew for each visit. The eviction hints restore the use counts and the
  * order, but not the ages, so `frecency` alone would keep the popular files of old deployments and

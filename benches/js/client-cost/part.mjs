@@ -1,0 +1,65 @@
+/** What a call costs the caller's process: the cache beside the clients of Redis and NATS. */
+import { fileURLToPath } from 'node:url';
+
+import { NatsServers } from '../../../tests/lib/servers/nats-servers.mjs';
+import { versionsOf } from '../lib/machine.mjs';
+import { buildServer, Server } from '../lib/servers.mjs';
+import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
+import { chosen, runRounds } from '../lib/rounds.mjs';
+
+const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
+
+const ABOUT = `10,000 keys with values of 100 characters; 64 concurrent calls. Microseconds of CPU time of the client's
+process, all its threads. 'NATS client' sends the requests of a key-value get and put through
+@nats-io/nats-core.`;
+
+const CLIENTS = [
+  { name: 'ioredis' },
+  { name: 'redisEngine, ioredis' },
+  { name: 'node-redis' },
+  { name: 'redisEngine, node-redis' },
+  { name: 'NATS client' },
+  { name: 'natsEngine, connection' },
+  { name: 'natsEngine, servers', isExtra: true },
+  { name: 'three nodes' },
+];
+const CALLS = ['get', 'set'];
+
+/** Measures the clients that `--cells` names, and returns the report. */
+export async function runClientCost(options) {
+  const { rounds, quick, onProgress } = options;
+  const contestants = chosen(CLIENTS, options).map(({ name }) => name);
+  const program = await buildServer(onProgress);
+  const servers = [];
+  try {
+    servers.push(await NatsServers.start());
+    for (const name of ['redis-server', ...Array(3).fill('tidecache-node')]) {
+      servers.push(await Server.start(name, program));
+    }
+    const [nats, redis, ...nodes] = servers;
+    const urls = {
+      nats: nats.urls,
+      redis: `redis://127.0.0.1:${redis.respPort}`,
+      nodes: nodes.map(({ ws }) => ws),
+    };
+    const parameters = { urls, tasks: 64, ms: quick ? 500 : 1200 };
+    const [part, cells] = ['client-cost', [{ name: 'get and set', parameters, contestants }]];
+    const [results] = await runRounds({ ...options, part, script, cells, count: rounds });
+    printHead(part, ABOUT);
+    const byCall = CALLS.map((call) =>
+      results.map((round) => Object.fromEntries(contestants.map((who) => [who, round[who][call]]))),
+    );
+    const rows = contestants.map((who) => [
+      who,
+      ...byCall.map((measured) => figureOf(measured, who, 'cpuNs', 1e3)),
+    ]);
+    const calls = CALLS.map((name) => ({ name, contestants }));
+    return {
+      tables: [printTable(['µs of CPU', ...CALLS], rows)],
+      cases: casesOf(calls, byCall),
+      versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
+    };
+  } finally {
+    await Promise.all(servers.map((server) => server.stop()));
+  }
+}

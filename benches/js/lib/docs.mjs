@@ -1,0 +1,96 @@
+/**
+ * Writes what was measured into the documents, between `<!-- bench:PART -->` and
+ * `<!-- bench:end -->`. What stands outside the markers stays.
+ *
+ * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/ or
+ * docs/data, `details` are the tables of the block `PART:details`, `cases` go into docs/data/PART.csv,
+ * `chart` into docs/data/PART.svg, and `headline` into the README.
+ */
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+import { SUMMED_UP, summaryOf } from './summary.mjs';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const BLOCK = /(<!-- bench:([\w:-]+) -->)[^]*?(<!-- bench:end -->)/g;
+/** The block that names the machine, the date and the build once for its whole page. */
+const MACHINE = 'machine';
+/** The block that compares figures of several parts. */
+const SUMMARY = 'summary';
+
+/** Resolves with the parts for which a page has a block. */
+export async function documentedParts(folder = root) {
+  const texts = await Promise.all((await pagesOf(folder)).map((file) => readFile(file, 'utf8')));
+  return [...new Set(texts.flatMap(partsOf))];
+}
+
+/** Writes the parts that the journal has and a page has a block for. */
+export async function writeDocs({ reports, machine }, folder = root) {
+  const { cpu, cores, node, date, build } = machine;
+  const measuredOn = `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}, build ${build}`;
+  const pages = await pagesOf(folder);
+  for (const file of pages) {
+    await rewrite(file, (name, text) => {
+      const [part, field = 'tables'] = name.split(':');
+      // After a run of some parts the page keeps that block, and their tables name their run.
+      const isWhole = partsOf(text).every((one) => one in reports);
+      if (part === MACHINE) return isWhole ? measuredOn : undefined;
+      if (reports[part]?.[field] === undefined) return undefined;
+      const isNamed = text.includes(`<!-- bench:${MACHINE} -->${isWhole ? '' : `${measuredOn}<`}`);
+      const source = sourceOf(part, reports[part], machine, isNamed ? [] : [measuredOn]);
+      return `\n\n${[...reports[part][field].map(markdown), source].join('\n\n')}\n\n`;
+    });
+  }
+  await rewrite(path.join(folder, 'README.md'), (part) => reports[part]?.headline);
+  for (const part of await documentedParts(folder)) {
+    const { cases, chart } = reports[part] ?? {};
+    if (cases) await writeFile(path.join(folder, `docs/data/${part}.csv`), csv(cases));
+    if (chart) await writeFile(path.join(folder, `docs/data/${part}.svg`), chart);
+  }
+  // Last, because it throws if `--cells` has left out one of its figures.
+  if (!SUMMED_UP.every((part) => part in reports)) return;
+  const summary = `\n\n${markdown(summaryOf(reports))}\n\n`;
+  for (const file of pages) await rewrite(file, (name) => (name === SUMMARY ? summary : undefined));
+}
+
+async function pagesOf(folder) {
+  const filesIn = async (place) => (await readdir(place)).map((name) => path.join(place, name));
+  const files = await Promise.all(
+    ['docs', 'docs/data'].map((one) => filesIn(path.join(folder, one))),
+  );
+  return files.flat().filter((file) => file.endsWith('.md'));
+}
+
+const partsOf = (text) =>
+  [...text.matchAll(BLOCK)]
+    .map((match) => match[2].split(':')[0])
+    .filter((part) => part !== MACHINE && part !== SUMMARY);
+
+/** Replaces each block of a file for which `contentOf` returns a text. */
+async function rewrite(file, contentOf) {
+  const text = await readFile(file, 'utf8');
+  const written = text.replace(BLOCK, (block, begin, part, end) => {
+    const content = contentOf(part, text);
+    return content === undefined ? block : `${begin}${content}${end}`;
+  });
+  if (written !== text) await writeFile(file, written);
+}
+
+/** Returns the line below a table: the arguments, the run if it is another, and what was compared. */
+function sourceOf(part, { versions = {} }, { settings }, run) {
+  const words = ['--only', part, ...settings].join(' ');
+  const compared = Object.entries(versions).map((pair) => pair.join(' '));
+  const facts = [`\`${words}\``, ...run, ...compared];
+  return `${facts.join(', ')}.`.replace(/(.{1,119})(?: |$)/g, '$1\n').trim();
+}
+
+function markdown({ heads, rows }) {
+  const [head, ...lines] = [heads, ...rows].map((row) => `| ${row.join(' | ')} |`);
+  return [head, `|${'---|'.repeat(heads.length)}`, ...lines].join('\n');
+}
+
+function csv({ heads, rows }) {
+  const field = (text) => (/[",\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  return [heads, ...rows].map((row) => `${row.map(String).map(field).join()}\n`).join('');
+}

@@ -1,0 +1,191 @@
+/**
+ * The loading calls, for Node and for pages. In each job, all contestants do the same work. One
+ * cache goes through all workloads, so its hits run on code that has also seen misses. Keys are new
+ * strings, made outside the timed parts.
+ */
+import { seeded, zipf } from '../../../tests/lib/keys.mjs';
+
+const SIZE = 5_000;
+const TTL_MS = 3_600_000;
+const TIMEOUT_MS = 2_000;
+/** The keys of one timed part. */
+const SLICE = 5_000;
+/** The keys of one call for several keys. */
+const BATCH = 100;
+
+/** The name of our contestant in each job. */
+export const OURS = 'Tidecache';
+
+const load = async (key) => ({ key });
+/** A query for many rows, which come in any order and so have to be indexed. */
+export const loadAll = async (keys) => new Map(keys.map((key) => [key, { key }]));
+
+/** Adds the cheapest timeout that a rival's user can write: one timer for a load, none for a hit. */
+const loadInTime = (key) =>
+  new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('the load took too long')), TIMEOUT_MS);
+    const ending = (end) => (outcome) => {
+      clearTimeout(timer);
+      end(outcome);
+    };
+    load(key).then(ending(resolve), ending(reject));
+  });
+
+const cacheOf = ({ TTLCache }, more) =>
+  new TTLCache({ maxSize: SIZE, defaultTtl: TTL_MS, ...more });
+
+async function lruOf(more) {
+  const { LRUCache } = await import('lru-cache');
+  return new LRUCache({ max: SIZE, ttl: TTL_MS, ...more });
+}
+
+/** `optionsOf` makes new options for each call, as a program that writes them there does. */
+const byGetOrSet = (defaults, optionsOf) => (ours) => {
+  const cache = cacheOf(ours, defaults);
+  return (key) => cache.getOrSet(key, () => load(key), optionsOf?.());
+};
+
+/** With a tag, the keys that have it are kept in a Set, since lru-cache has no tags. */
+const byLru =
+  ({ loader = load, hasTag = false, ...more } = {}) =>
+  async () => {
+    const tagged = new Set();
+    const tagging = {
+      fetchMethod: (key) => (tagged.add(key), loader(key)),
+      dispose: (_, key) => tagged.delete(key),
+    };
+    const cache = await lruOf({ fetchMethod: loader, ...(hasTag && tagging), ...more });
+    return (key) => cache.fetch(key);
+  };
+
+const byDedupe =
+  ({ loader = load, hasTag = false, ...more } = {}) =>
+  async () => {
+    const { createCache } = (await import('async-cache-dedupe')).default;
+    const storage = { type: 'memory', options: { size: SIZE, invalidation: hasTag } };
+    const options = { ...(hasTag && { references: () => ['users'] }), ...more };
+    const cache = createCache({ ttl: TTL_MS / 1_000, storage }).define('load', options, loader);
+    return (key) => cache.load(key);
+  };
+
+/** Keeps the Promises themselves, so a TTL begins before its load, and there are no stale values. */
+async function byPromises() {
+  const cache = await lruOf();
+  return (key) => {
+    let loading = cache.get(key);
+    if (loading === undefined) {
+      cache.set(key, (loading = load(key)));
+      loading.catch(() => cache.delete(key));
+    }
+    return loading;
+  };
+}
+
+const byDataLoader = (loadInOrder) => async () => {
+  const { default: DataLoader } = await import('dataloader');
+  const loader = new DataLoader(loadInOrder, {
+    cacheMap: await lruOf(),
+    // In pages it would wait for a timer.
+    batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
+  });
+  return async (keys) => (await loader.loadMany(keys))[0];
+};
+
+const job = (ours, ofLru, ofDedupe = ofLru) => ({
+  [OURS]: ours,
+  'lru-cache': byLru(ofLru),
+  'async-cache-dedupe': byDedupe(ofDedupe),
+});
+
+const WINDOWS = { staleWhileRevalidate: '10m', staleIfError: '1h' };
+const STALE_LRU = {
+  allowStale: true,
+  allowStaleOnFetchRejection: true,
+  noDeleteOnFetchRejection: true,
+};
+const ALL_STALE = 'every hit stale';
+export const MANY = 'getOrSetMany';
+
+/**
+ * The contestants of each job. Each takes Tidecache's module, and gives a function that resolves
+ * with the value of a key, or of the first of several keys.
+ */
+export const JOBS = {
+  getOrSet: { ...job(byGetOrSet()), '(Promises in a plain lru-cache)': byPromises },
+  withCache: job((ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' })),
+  'stale windows': job(byGetOrSet(WINDOWS), STALE_LRU, { stale: 600 }),
+  [ALL_STALE]: job(
+    byGetOrSet({ ...WINDOWS, defaultTtl: 1 }),
+    { ...STALE_LRU, ttl: 1, ttlResolution: 0 },
+    { stale: 600, ttl: () => 0 },
+  ),
+  timeout: job(
+    byGetOrSet({}, () => ({ timeout: '2s' })),
+    { loader: loadInTime },
+  ),
+  tags: job(
+    byGetOrSet({}, () => ({ tags: ['users'] })),
+    { hasTag: true },
+  ),
+  'TTL, timeout and tags': job(
+    byGetOrSet({}, () => ({ ttl: '1h', timeout: '2s', tags: ['users'] })),
+    { loader: loadInTime, hasTag: true },
+  ),
+  [MANY]: {
+    [OURS](ours) {
+      const cache = cacheOf(ours);
+      return async (keys) => (await cache.getOrSetMany(keys, loadAll)).get(keys[0]);
+    },
+    DataLoader: byDataLoader(async (keys) => {
+      const rows = await loadAll(keys);
+      return keys.map((key) => rows.get(key));
+    }),
+    '(DataLoader whose rows come in order)': byDataLoader(async (keys) =>
+      keys.map((key) => ({ key })),
+    ),
+  },
+};
+
+/** Whether a contestant does the same work as we do. One in parentheses does less. */
+export const isRival = (who) => who !== OURS && !who.startsWith('(');
+
+const CONCURRENT = 'concurrent misses';
+/** All workloads, in the order in which they run. */
+export const WORKLOADS = ['mixed', 'hits', 'misses', CONCURRENT];
+
+/** Returns the workloads of a job. */
+export const workloadsOf = (name) => (name === ALL_STALE ? ['hits'] : WORKLOADS);
+
+/** Asks for some keys, `step` in each call, and checks the first value of each. */
+async function ask(call, keys, from, to, step) {
+  for (let at = from; at < to; at += step) {
+    const { key } = await call(step === 1 ? keys[at] : keys.slice(at, at + step));
+    if (key !== keys[at]) throw new Error(`${keys[at]} has the value of ${key}`);
+  }
+}
+
+/** Resolves with a function that runs one slice of a workload, and gives the ns for a key. */
+export async function openLoads({ entry, job: name, who }, { cpu, turn }) {
+  const call = await JOBS[name][who](entry && (await import(entry)));
+  const random = seeded(20261228);
+  let unused = 3 * SIZE;
+  // Keys in a cycle are all stale again when their turn comes.
+  const hits = name === ALL_STALE ? () => unused++ % (0.8 * SIZE) : zipf(SIZE / 2, 0.9, random);
+  const draws = { mixed: zipf(3 * SIZE, 0.9, random), hits };
+  const step = name === MANY ? BATCH : 1;
+  return async (workload) => {
+    const draw = draws[workload] ?? (() => unused++);
+    const drawn = Array.from({ length: SLICE }, () => `user:${1e6 + 7_919 * draw()}`);
+    const keys = JSON.parse(JSON.stringify(drawn));
+    const callers = workload !== CONCURRENT ? 1 : name === MANY ? 10 : 100;
+    const share = SLICE / callers;
+    const start = cpu();
+    await Promise.all(
+      Array.from({ length: callers }, (_, at) =>
+        ask(call, keys, at * share, (at + 1) * share, step),
+      ),
+    );
+    await turn();
+    return (1e3 * (cpu() - start)) / SLICE;
+  };
+}

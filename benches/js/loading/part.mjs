@@ -1,0 +1,207 @@
+/** `getOrSet`, `withCache` and `getOrSetMany`, against the libraries that do the same job. */
+import { execFileSync, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+import { openChromium } from '../lib/chromium.mjs';
+import { isRival, JOBS, MANY, OURS, WORKLOADS, workloadsOf } from './load.mjs';
+import { versionsOf } from '../lib/machine.mjs';
+import { casesOf, figure, figureOf, printHead, printTable } from '../lib/report.mjs';
+import { chosen, NODE_24, runRounds } from '../lib/rounds.mjs';
+import { median } from '../lib/statistics.mjs';
+
+const ABOUT = `Awaited calls whose loader returns at once, in a cache of 5,000 entries with a TTL. CPU
+time; in Chromium elapsed time. In parentheses: the build that --before names.`;
+
+/** Our contestant with the other build. */
+const BEFORE = `${OURS} before`;
+/** The slices of a workload for each of `--rounds`. The first half of all slices warms up. */
+const SLICES = 8;
+/** A contestant whose slices of a workload add up to this many ns for a key has had enough. */
+const ENOUGH_NS = 200_000;
+
+const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
+
+/** Measures the loading calls in this Node, in Node 24 and, for the documents, in Chromium. */
+export async function runLoading(options) {
+  const { folder, before, rounds } = options;
+  printHead('loading', ABOUT);
+  const chromium = options.hasBrowser ? await openChromium(folder, before) : undefined;
+  const nodes = { [`Node ${parseInt(process.versions.node)}`]: process.execPath };
+  if (existsSync(NODE_24)) nodes['Node 24'] ??= NODE_24;
+  const builds = { [OURS]: folder, ...(before !== undefined && { [BEFORE]: before }) };
+  const entryOf = (who, runtime) =>
+    runtime in nodes
+      ? pathToFileURL(path.join(builds[who], 'index.js')).href
+      : `/${who === OURS ? 'package' : 'before'}/index.js`;
+  const open = ({ runtime, job }, who) => {
+    const cell = {
+      job,
+      ...(who in builds ? { who: OURS, entry: entryOf(who, runtime) } : { who }),
+    };
+    return runtime in nodes ? openNode(nodes[runtime], cell) : chromium.open(cell);
+  };
+  const contestantsOf = (job) => [...new Set([...Object.keys(builds), ...Object.keys(JOBS[job])])];
+  const cells = chosen(
+    [...Object.keys(nodes), ...(chromium ? ['Chromium'] : [])].flatMap((runtime) =>
+      Object.keys(JOBS).map((job) => ({
+        name: `${job}, ${runtime}`,
+        parameters: { runtime, job, slices: SLICES * rounds },
+        contestants: contestantsOf(job),
+      })),
+    ),
+    options,
+  );
+  const large = Object.keys(nodes).map((runtime) => ({
+    name: `100,000 keys, ${runtime}`,
+    parameters: { runtime, count: 100_000 },
+    contestants: Object.keys(builds),
+  }));
+  // The contestants of a cell run together, when the first of them is asked for.
+  const begun = {};
+  const measure = async ({ who, ...cell }) =>
+    (await (begun[JSON.stringify(cell)] ??= inTurns(cell, contestantsOf(cell.job), open)))[who];
+  const peakOf = ({ who, runtime, count }) => {
+    const cell = JSON.stringify({ entry: entryOf(who, runtime), count });
+    return JSON.parse(execFileSync(nodes[runtime], [script, cell]));
+  };
+  try {
+    if (cells.length === 0) return {};
+    const run = { ...options, part: 'loading', count: 1 };
+    const results = await runRounds({ ...run, cells, measure });
+    const peaks = await runRounds({ ...run, cells: large, measure: peakOf });
+    const other = before && JSON.parse(readFileSync(path.join(before, 'package.json'))).version;
+    const rows = cells.map(({ parameters }, at) => ({ ...parameters, times: results[at][0] }));
+    const [times, ratios, memory] = tablesOf(rows, large, peaks, before !== undefined);
+    return {
+      tables: [times, ratios],
+      details: [memory],
+      compared: rows.flatMap(comparisonsOf),
+      headline: headlineOf(rows),
+      cases: casesOf([...cells, ...large], [...results, ...peaks]),
+      versions: {
+        ...versionsOf(['lru-cache', 'async-cache-dedupe', 'dataloader']),
+        ...(chromium && { Chromium: chromium.version }),
+        ...(other && { 'in parentheses Tidecache': other }),
+      },
+    };
+  } finally {
+    await chromium?.close();
+  }
+}
+
+/** Starts a contestant in a process of its own. `ask(workload)` runs one slice. */
+function openNode(execPath, cell) {
+  const child = fork(script, [JSON.stringify(cell)], { execPath });
+  const ended = new AbortController();
+  child.once('exit', () => ended.abort());
+  const answer = async () => (await once(child, 'message', { signal: ended.signal }))[0];
+  const ask = (workload) => (child.send(workload), answer());
+  return answer().then(() => ({ ask, close: () => child.kill() }));
+}
+
+/**
+ * Resolves with the ns for a key, by contestant and workload. The contestants take turns slice by
+ * slice, so that a change in the machine's speed reaches all of them.
+ */
+async function inTurns(cell, contestants, open) {
+  const runners = await Promise.all(contestants.map((who) => open(cell, who)));
+  const measured = Object.fromEntries(contestants.map((who) => [who, {}]));
+  try {
+    for (const workload of workloadsOf(cell.job)) {
+      const all = contestants.map(() => []);
+      for (let slice = 0; slice < cell.slices * (workload === 'hits' ? 2 : 1); slice++) {
+        for (const [at, times] of all.entries()) {
+          const isEnough = slice >= SLICES && times.reduce((sum, ns) => sum + ns) > ENOUGH_NS;
+          if (!isEnough) times.push(await runners[at].ask(workload));
+        }
+      }
+      for (const [at, times] of all.entries()) {
+        measured[contestants[at]][workload] = median(times.slice(times.length >> 1));
+      }
+    }
+    return measured;
+  } finally {
+    await Promise.all(runners.map((runner) => runner.close()));
+  }
+}
+
+/** Returns a time as the tables print it. */
+const rounded = (ns) => Number(ns.toPrecision(3));
+
+/** Returns the name of the fastest rival. */
+function rivalOf({ job, times }, workload) {
+  const rivals = Object.keys(JOBS[job]).filter(isRival);
+  return rivals.reduce((a, b) => (times[b][workload] < times[a][workload] ? b : a));
+}
+
+const bestOf = (row, workload) => row.times[rivalOf(row, workload)][workload];
+
+/** Returns the printed times of each workload of a job, for the summary. */
+const comparisonsOf = (row) =>
+  workloadsOf(row.job).map((workload) => ({
+    runtime: row.runtime,
+    job: row.job,
+    workload,
+    ours: figure(row.times[OURS][workload]),
+    theirs: figure(bestOf(row, workload)),
+    rival: rivalOf(row, workload),
+  }));
+
+const ratioOf = (row, workload, who = OURS) =>
+  rounded(bestOf(row, workload)) / rounded(row.times[who][workload]);
+
+const lowestOf = (row, who) =>
+  Math.min(...workloadsOf(row.job).map((workload) => ratioOf(row, workload, who)));
+
+/** Returns the README's sentence, on the call of its example. */
+function headlineOf([row]) {
+  if (row.job !== 'getOrSet') return undefined;
+  const [mixed, hits, misses] = WORKLOADS.map((workload) => ratioOf(row, workload).toFixed(1));
+  return (
+    `In ${row.runtime}, \`getOrSet\` is ${hits} times as fast as the faster of lru-cache's \`fetch\` ` +
+    `and async-cache-dedupe on hits, ${misses} times on misses and ${mixed} times on a mix.`
+  );
+}
+
+/** Prints and returns the times in the first runtime, the ratios in all, and the memory. */
+function tablesOf(rows, large, peaks, hasBefore) {
+  const both = (show) => (hasBefore ? `${show(OURS)} (${show(BEFORE)})` : show(OURS));
+  const [runtimes, jobs] = ['runtime', 'job'].map((name) => [
+    ...new Set(rows.map((row) => row[name])),
+  ]);
+  const timesOf = (row, workload) =>
+    workload in row.times[OURS]
+      ? `${both((who) => figure(row.times[who][workload]))} / ${figure(bestOf(row, workload))}`
+      : '';
+  const lowest = (job, runtime) => {
+    const row = rows.find((one) => one.job === job && one.runtime === runtime);
+    return row === undefined ? '' : both((who) => lowestOf(row, who).toFixed(2));
+  };
+  return [
+    [
+      [`ns per key in ${runtimes[0]}: Tidecache / fastest rival`, ...WORKLOADS],
+      ...rows
+        .filter(({ runtime }) => runtime === runtimes[0])
+        .flatMap((row) => [
+          [row.job, ...WORKLOADS.map((workload) => timesOf(row, workload))],
+          ...Object.keys(JOBS[row.job])
+            .filter((who) => who !== OURS && !isRival(who))
+            .map((who) => [who, ...WORKLOADS.map((workload) => figure(row.times[who][workload]))]),
+        ]),
+    ],
+    [
+      ['times as fast as the fastest rival, in the worst workload', ...runtimes],
+      ...jobs.map((job) => [job, ...runtimes.map((runtime) => lowest(job, runtime))]),
+    ],
+    [
+      [`one ${MANY} with signal and timeout`, 'peak of resident memory, MB more'],
+      ...large.map(({ name }, at) => [name, both((who) => figureOf(peaks[at], who, 'bytes', 1e6))]),
+    ],
+  ].map(([heads, ...lines]) => {
+    console.log();
+    return printTable(heads, lines);
+  });
+}

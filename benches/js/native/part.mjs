@@ -1,0 +1,166 @@
+/** The caches of the crate beside other crates. */
+import { buildNative, buildProgram, crateVersions } from '../lib/native-program.mjs';
+import {
+  figure,
+  printComparison,
+  printHead,
+  printTable,
+  printTotals,
+  quotient,
+} from '../lib/report.mjs';
+import { runRounds } from '../lib/rounds.mjs';
+import { geometricMean, median } from '../lib/statistics.mjs';
+import { short } from '../peers/cells.mjs';
+
+const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A figure is the
+median of the rounds; above 1 tidecache is faster. quick_cache has no TTL, also where the others have one.`;
+const WEIGHTS = `Hit ratios of sync::Cache with a weigher, on generated requests; in brackets the part of the
+requested weight that hit. The room is a part of the weight of all keys.`;
+const ONE_THREAD = `tidecache::Cache, keys and values of 8 bytes, CPU time of the thread. hit and mix: by Zipf's law,
+exponent 0.99; mix: get, and insert after a miss, over four times as many keys as fit. evict: insert
+of new keys into a full cache. Every crate with its own hasher, as its documentation makes it. Ours
+has a TTL in every cell, of the peers mini-moka and moka. 'ticking': ours with TickingClock, which is
+a millisecond late, or as its thread is; without that word ours asks the system for each operation.`;
+
+/** In the order in which the program prints their figures. */
+const CACHES = ['tidecache', 'quick_cache', 'moka'];
+const WITH_TTL = ['mini-moka', 'moka'];
+/** What the cache for one thread is compared with, by default and with `--full`. */
+const FEW = { policies: ['lru'], peers: ['lru', 'mini-moka'], sizes: [100_000] };
+const ALL = {
+  policies: [
+    'lru',
+    'lru ticking',
+    'sieve ticking',
+    'w-tinylfu ticking',
+    'adaptive',
+    'adaptive ticking',
+  ],
+  peers: ['lru', 'hashlink', 'schnellru', 'quick_cache', 'mini-moka', 'moka'],
+  sizes: [1_000, 100_000, 1_000_000],
+};
+
+/** Runs the native benchmarks and returns their tables. */
+export async function runNative(options) {
+  const { rounds, extent, pattern, onProgress } = options;
+  const program = await buildProgram(onProgress);
+  const parts = [];
+  if (pattern.test('shared')) parts.push(speeds(await program('shared', rounds)));
+  if (pattern.test('weights')) parts.push(hitRatios(await program('weights')));
+  const compared = extent === 'full' ? ALL : FEW;
+  const measure = await buildNative(onProgress);
+  parts.push(...(await runOneThread(options, compared, measure)));
+  if (extent === 'full') await runSweep(options, measure);
+  return {
+    tables: parts.flatMap(({ table }) => table ?? []),
+    details: parts.flatMap(({ detail }) => detail ?? []),
+    cases: { heads: ['case', 'unit', ...CACHES], rows: parts.flatMap(({ cases }) => cases) },
+    versions: await crateVersions([...new Set([...CACHES.slice(1), ...compared.peers])]),
+  };
+}
+
+function speeds(measured) {
+  const nameOf = ({ call, requests, key, threads, hasTtl }) =>
+    `${call}, ${requests}, ${key}, threads ${threads}${hasTtl ? ', TTL' : ''}`;
+  const millions = ({ rounds }) =>
+    CACHES.map((_, who) => figure(median(rounds.map((round) => round[who])) / 1e6));
+  const ratio = (one, peer) => Number(quotient(millions(one)[0], millions(one)[peer]));
+  printHead('native: shared', SHARED);
+  printTable(
+    ['million calls a second', ...CACHES, 'to quick_cache', 'to moka'],
+    measured.map((one) => [
+      nameOf(one),
+      ...millions(one),
+      ...[1, 2].map((peer) => ratio(one, peer).toFixed(2)),
+    ]),
+  );
+  const row = (name, some, sum) => {
+    const of = (peer, hasTtl) =>
+      sum(some.filter((one) => one.hasTtl === hasTtl).map((one) => ratio(one, peer)));
+    return [name, of(1, false).toFixed(2), of(1, true).toFixed(2), of(2, true).toFixed(1)];
+  };
+  const rows = [...groups(measured, 'call')].map(([call, some]) => row(call, some, geometricMean));
+  rows.push(row('all', measured, geometricMean));
+  rows.push(row('slowest case', measured, (ratios) => Math.min(...ratios)));
+  console.log();
+  const heads = ['times as fast as', 'quick_cache', 'quick_cache, despite a TTL', 'moka, with TTL'];
+  const cases = measured.map((one) => [nameOf(one), 'million calls a second', ...millions(one)]);
+  return { table: printTable(heads, rows), cases };
+}
+
+function hitRatios(measured) {
+  const nameOf = ({ requests, weights, percent }) => `${requests}, ${weights}, room ${percent} %`;
+  const percent = (ratio) => (100 * ratio).toFixed(1);
+  const means = (some) =>
+    CACHES.map((_, who) => {
+      const mean = (at) => some.reduce((sum, { ratios }) => sum + ratios[who][at], 0) / some.length;
+      return `${percent(mean(0))} (${percent(mean(1))})`;
+    });
+  printHead('native: weights', WEIGHTS);
+  const heads = ['hits in % (by weight)', ...CACHES];
+  printTable(
+    heads,
+    measured.map((one) => [nameOf(one), ...means([one])]),
+  );
+  console.log();
+  const rows = [...groups(measured, 'weights')].map(([name, some]) => [name, ...means(some)]);
+  const cases = measured.flatMap((one) =>
+    ['hits in %', 'weight that hit in %'].map((unit, at) => [
+      nameOf(one),
+      unit,
+      ...one.ratios.map((ratios) => percent(ratios[at])),
+    ]),
+  );
+  return { detail: printTable(heads, rows), cases };
+}
+
+function groups(all, field) {
+  const names = all.map((one) => one[field]);
+  return new Map(names.map((name) => [name, all.filter((one) => one[field] === name)]));
+}
+
+/** Returns one part, or none if there are no cells or too few rounds for a ratio. */
+async function runOneThread(options, { policies, peers, sizes }, measure) {
+  const ours = policies.map((name) => `tidecache:${name}`);
+  const cells = sizes
+    .flatMap((size) => ['hit', 'mix', 'evict'].map((op) => ({ op, size, ms: 150 })))
+    .map((parameters) => {
+      const name = `${parameters.op} ${short(parameters.size)}`;
+      return { name, parameters, contestants: [...ours, ...peers] };
+    })
+    .filter(({ name }) => options.pattern.test(name));
+  if (cells.length === 0) return [];
+  const count = options.rounds;
+  const results = await runRounds({ ...options, part: 'native', measure, cells, count });
+  printHead('native: one thread', ONE_THREAD);
+  const rows = cells.map(({ name }, at) => ({ name, rounds: results[at] }));
+  const reports = ours.flatMap((own) =>
+    peers.map((peer) => {
+      const about = `${WITH_TTL.includes(peer) ? 'with' : 'without'} a TTL`;
+      const title = `${own} and ${peer} ${about}`;
+      return printComparison({ ours: own, peer, title, about, rows, isBrief: true });
+    }),
+  );
+  printTotals(reports);
+  const shown = reports.slice(0, peers.length);
+  if (shown.some(({ total }) => total === undefined)) return [];
+  const heads = ['times as fast as', ...shown.map(({ peer }) => peer)];
+  const means = shown.map(({ total }) => total.geometricMean.toFixed(2));
+  return [{ detail: { heads, rows: [['`tidecache::Cache`', ...means]] }, cases: [] }];
+}
+
+/** One `advance` after the other while a million entries die. */
+async function runSweep(options, measure) {
+  const cell = { op: 'sweep', size: 1_000_000, ms: 1 };
+  const cells = [{ name: 'sweep 1M', parameters: cell, contestants: ['tidecache:lru'] }];
+  const run = { ...options, part: 'native', measure, cells, count: options.rounds };
+  const [rounds] = await runRounds(run);
+  console.log(
+    '\nmicroseconds of CPU time of one `advance` at 1M entries that live from 1 s to 30 days\n',
+  );
+  const rows = rounds.map((round, at) => {
+    const { p50, p99, p999, longest, left } = round['tidecache:lru'];
+    return [`round ${at + 1}`, ...[p50, p99, p999, longest].map((us) => us.toFixed(1)), `${left}`];
+  });
+  return printTable(['sweep 1M', 'p50', 'p99', 'p99.9', 'longest', 'left'], rows);
+}

@@ -1,0 +1,80 @@
+/**
+ * The drill of `cargo xtask soak outages`: the measurement of benches/js/outages/part.mjs with `ROUNDS` seeds from
+ * `SEED` on, and with node-redis too. It fails if Tidecache fails a request or gives a late
+ * outdated answer. That is a limit of one second, so the machine has to be quiet. It also drills a
+ * failover behind one address.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+
+import { ManagedRedis } from '../lib/servers/managed-redis.mjs';
+import { Postgres } from '../lib/servers/postgres.mjs';
+import { Shop } from '../lib/shop/shop.mjs';
+import { CONTESTANTS, measureShop, printShops, underLoad } from '../../benches/js/outages/part.mjs';
+import { installPeers } from '../../benches/js/shared/part.mjs';
+
+/** The load before a failover, the time in which answers may be outdated, and the load after it. */
+const [BEFORE_MS, RECOVERY_MS, AFTER_MS] = [3_000, 10_000, 5_000];
+/** How long a write may take to show in the other process. */
+const GRACE_MS = 1_000;
+
+const { SEED = 1, ROUNDS = 1 } = process.env;
+const folder = fileURLToPath(new URL('../../pkg', import.meta.url));
+const { project: peers } = await installPeers();
+const isOurs = (who) => who.startsWith('Tidecache');
+const shops = [
+  ...CONTESTANTS.map((who) => [who, { who }]),
+  ...CONTESTANTS.filter(isOurs).map((who) => [`${who}, node-redis`, { who, library: 'redis' }]),
+];
+
+/** Moves the address of a shop's Redis to the replica, under load, and checks the answers. */
+async function drillFailover(t, parameters) {
+  const [postgres, servers] = await Promise.all([Postgres.start(), ManagedRedis.start()]);
+  t.after(() => postgres.stop());
+  const shop = await Shop.start(postgres, { ...parameters, products: 1_000, servers });
+  try {
+    await shop.readAll();
+    let movedAt;
+    await underLoad(shop, async () => {
+      await pause(BEFORE_MS);
+      await servers.failOver();
+      movedAt = performance.now();
+      await pause(RECOVERY_MS + AFTER_MS);
+    });
+    // A lost delete may concern a row that no visitor has asked for since.
+    await shop.readAll();
+    assert.ifError(shop.answers.find(({ error }) => error)?.error);
+    const outdated = shop.answers.filter((answer) => shop.isOutdated(answer, GRACE_MS));
+    const lastMs = Math.round(Math.max(0, ...outdated.map(({ endedAt }) => endedAt - movedAt)));
+    const result = `${outdated.length} of ${shop.answers.length} answers are outdated`;
+    t.diagnostic(`${result}, none later than ${lastMs} ms after the failover`);
+    assert.ok(lastMs < RECOVERY_MS, `an answer is outdated ${lastMs} ms after the failover`);
+  } finally {
+    await shop.stop();
+  }
+}
+
+for (let seed = Number(SEED); seed < Number(SEED) + Number(ROUNDS); seed++) {
+  test(`SEED=${seed}: no request fails, and no answer is outdated after an outage`, async (t) => {
+    const postgres = await Postgres.start();
+    t.after(() => postgres.stop());
+    const results = {};
+    for (const [name, shop] of shops) {
+      results[name] = await measureShop(postgres, { ...shop, folder, peers, seed });
+    }
+    printShops(results);
+    for (const name of Object.keys(results).filter(isOurs)) {
+      for (const [phase, { failed, firstFailure, late }] of Object.entries(results[name])) {
+        assert.equal(failed, 0, `${name}, ${phase}: ${failed} failed, first ${firstFailure}`);
+        assert.equal(late, 0, `${name}, ${phase}: ${late} answers are outdated`);
+      }
+    }
+  });
+
+  for (const [name, shop] of shops.filter(([name]) => isOurs(name))) {
+    test(`SEED=${seed}, ${name}: a failover behind one address fails no request`, (t) =>
+      drillFailover(t, { ...shop, folder, peers, seed }));
+  }
+}
