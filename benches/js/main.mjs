@@ -23,8 +23,8 @@
  *                             also measure this build: a folder or a tarball, as in
  *                             packaging/releases; by default `TIDECACHE_BENCH_BEFORE`; not with --docs
  *
- * How it measures, and what it does not show, is in docs/benchmarks.md. The package is copied first,
- * so that a build meanwhile changes nothing.
+ * README.md lists the parts. How it measures, and what it does not show, is in docs/benchmarks.md.
+ * The package is copied first, so that a build meanwhile changes nothing.
  */
 import { execFileSync } from 'node:child_process';
 import { access, cp, mkdir, rm } from 'node:fs/promises';
@@ -34,34 +34,36 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 
 import { runApps } from './apps/part.mjs';
+import { runBrowser } from './browser/part.mjs';
 import { runBytes } from './bytes/part.mjs';
 import { runClientCost } from './client-cost/part.mjs';
 import { runCluster } from './cluster/part.mjs';
-import { documentedParts, writeDocs } from './lib/docs.mjs';
 import { runGrowth } from './growth/part.mjs';
 import { runHttp } from './http/part.mjs';
-import { runWorker } from './worker/part.mjs';
+import { documentedParts, writeDocs } from './lib/docs.mjs';
 import { Journal } from './lib/journal.mjs';
+import { describeMachine, printMachine } from './lib/machine.mjs';
+import { ROUNDS_MIN } from './lib/statistics.mjs';
 import { runLoading } from './loading/part.mjs';
 import { runLru } from './lru/part.mjs';
-import { describeMachine, printMachine } from './lib/machine.mjs';
 import { runMemory } from './memory/part.mjs';
 import { runNative } from './native/part.mjs';
 import { runServer } from './node/part.mjs';
 import { runOutages } from './outages/part.mjs';
+import { SYNC } from './peers/contestants.mjs';
 import { runPeers } from './peers/part.mjs';
 import { runPlayground } from './playground/part.mjs';
-import { runBrowser, runSync } from './sync/part.mjs';
 import { runPromise } from './promise/part.mjs';
 import { runRoutes } from './routes/part.mjs';
 import { runRustClient } from './rust-client/part.mjs';
-import { runShared, runSingle } from './shared/part.mjs';
+import { runShared } from './shared/part.mjs';
+import { runSingle } from './single/part.mjs';
 import { runSize } from './size/part.mjs';
 import { runSql } from './sql/part.mjs';
 import { runStampede } from './stampede/part.mjs';
 import { runStartup } from './startup/part.mjs';
-import { ROUNDS_MIN } from './lib/statistics.mjs';
-import { SYNC } from './peers/contestants.mjs';
+import { runSync } from './sync/part.mjs';
+import { runWorker } from './worker/part.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 

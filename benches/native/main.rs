@@ -1,8 +1,8 @@
 //! One cell of one contestant: `native WHO OPERATION ENTRIES MILLISECONDS`; prints a line of JSON.
 //!
 //! `cargo xtask bench --only native` runs it for every contestant, each in a process of its own,
-//! alternating and in rounds: benches/js/native/part.mjs. A harness that measures one contestant after
-//! the other, as Criterion does, compares different minutes of the machine.
+//! alternating and in rounds: benches/js/native/part.mjs. A harness that measures one contestant
+//! after the other, as Criterion does, compares different minutes of the machine.
 //!
 //! *hit*: reads of held keys; *mix*: reads of four times as many keys as fit, and an insert after
 //! a miss; both by Zipf's law, exponent 0.99. *evict*: inserts of new keys into a full cache.

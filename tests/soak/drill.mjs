@@ -15,14 +15,15 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
 import { WebSocket } from 'ws';
 
 import { DistributedCache } from '../../pkg/cluster.js';
 import { seeded } from '../lib/keys.mjs';
-import { buildServer } from '../../benches/js/lib/servers.mjs';
+import { buildServer } from '../lib/servers/release-build.mjs';
+import { letTimePass } from '../lib/wait.mjs';
 
 const IDS = ['a', 'b', 'c'];
 const CLIENTS = 16;
@@ -155,9 +156,9 @@ async function settled(clients) {
   const end = performance.now() + UP_MS_MAX;
   do {
     if (performance.now() > end) throw new Error(`a node is not up after ${UP_MS_MAX} ms`);
-    await pause(50);
+    await letTimePass(50);
   } while (!clients.every(isUp));
-  await pause(SETTLE_MS);
+  await letTimePass(SETTLE_MS);
 }
 
 /** Returns the faults by name. Each ends with all nodes running. */
@@ -173,12 +174,12 @@ function faults(nodes, clients) {
     },
     async 'SIGSTOP, SIGCONT'() {
       a.signal('SIGSTOP');
-      await pause(AWAY_MS);
+      await letTimePass(AWAY_MS);
       a.signal('SIGCONT');
     },
     async 'SIGKILL, restart'() {
       await b.end('SIGKILL');
-      await pause(AWAY_MS);
+      await letTimePass(AWAY_MS);
       await b.start();
     },
     async move() {
@@ -186,7 +187,7 @@ function faults(nodes, clients) {
       await c.start('127.0.0.1:0');
       for (const cache of clients) {
         await cache.reconfigure(addresses(nodes), 1);
-        await pause(AWAY_MS / CLIENTS);
+        await letTimePass(AWAY_MS / CLIENTS);
       }
     },
   };

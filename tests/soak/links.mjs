@@ -11,10 +11,10 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { Line } from '../../benches/js/links-line.mjs';
+import { letTimePass } from '../lib/wait.mjs';
 
 const [RECOVERY_GOAL_S, LOAD_GOAL, GROWTH_GOAL_MB] = [5, 0.9, 50];
 const [FAULT_MS, WATCH_MS, TIMEOUT_MS] = [12_000, 10_000, 1_000];
@@ -138,7 +138,7 @@ async function withLink([language, kind, scheme, behind], clients, work) {
     if (language === 'gateway') {
       gateway = await Native.start({ flags: ['--engine', urls] });
       stops.push(() => gateway.end());
-      while (!(await gateway.fetch('/healthz')).ok) await sleep(50);
+      while (!(await gateway.fetch('/healthz')).ok) await letTimePass(50);
       urls = gateway.ws;
     }
     const caller = await startCaller(language, kind, urls, clients, stops);
@@ -154,13 +154,13 @@ async function withLink([language, kind, scheme, behind], clients, work) {
 /** Resolves with the seconds from the end of a fault until calls succeed and no new one fails. */
 async function recovery(fault, { ticks, offer, lines, replace }) {
   offer(50);
-  await sleep(1_000);
+  await letTimePass(1_000);
   lines.forEach(FAULTS[fault]);
-  await sleep(FAULT_MS);
+  await letTimePass(FAULT_MS);
   if (fault === 'replaced') await Promise.all(lines.map(replace));
   for (const line of lines) line.mend();
   const [mendedAt, before] = [performance.now(), ticks.at(-1)];
-  await sleep(WATCH_MS);
+  await letTimePass(WATCH_MS);
   const firstSuccess = ticks.find(({ succeeded }) => succeeded > before.succeeded);
   const lastFailure = ticks.find(({ failed }) => failed === ticks.at(-1).failed);
   if (firstSuccess === undefined) return Infinity;
@@ -172,9 +172,9 @@ async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, m
   for (const line of lines) Object.assign(line, { delayMs, bytesPerMs });
   const rateAt = async (...offered) => {
     offer(...offered);
-    await sleep(SETTLE_MS);
+    await letTimePass(SETTLE_MS);
     const first = ticks.at(-1);
-    await sleep(LOAD_MS);
+    await letTimePass(LOAD_MS);
     const last = ticks.at(-1);
     return (1000 * (last.succeeded - first.succeeded)) / (last.time - first.time);
   };

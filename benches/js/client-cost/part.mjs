@@ -2,10 +2,11 @@
 import { fileURLToPath } from 'node:url';
 
 import { NatsServers } from '../../../tests/lib/servers/nats-servers.mjs';
+import { buildServer } from '../../../tests/lib/servers/release-build.mjs';
 import { versionsOf } from '../lib/machine.mjs';
-import { buildServer, Server } from '../lib/servers.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
 import { chosen, runRounds } from '../lib/rounds.mjs';
+import { Server } from '../lib/servers.mjs';
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
 

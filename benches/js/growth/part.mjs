@@ -2,9 +2,8 @@
 import { fileURLToPath } from 'node:url';
 
 import { buildNative } from '../lib/native-program.mjs';
-import { printHead, printTable } from '../lib/report.mjs';
+import { printHead, printTable, short } from '../lib/report.mjs';
 import { runNode } from '../lib/rounds.mjs';
-import { short } from '../peers/cells.mjs';
 import { median } from '../lib/statistics.mjs';
 
 const ABOUT = `Nanoseconds of CPU time of an operation of \`mix\` (fresh keys in Node; Zipf 0.99) by the number of

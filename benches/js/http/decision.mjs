@@ -12,8 +12,8 @@ import { createServer } from 'node:http';
 import CachePolicy from 'http-cache-semantics';
 import { Agent, fetch as undiciFetch, interceptors } from 'undici8';
 
-import { loadInsides, loadPackage } from './source.mjs';
 import { median } from '../lib/statistics.mjs';
+import { loadInsides, loadPackage } from './source.mjs';
 
 const DECISIONS = 100_000;
 const HITS = 3_000;

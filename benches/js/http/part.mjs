@@ -1,10 +1,10 @@
 /** The response cache in Node: what a hit and a decision cost, and how many bytes are hit. */
 import { fileURLToPath } from 'node:url';
 
-import { byteHitRatios } from './bytes.mjs';
 import { versionsOf } from '../lib/machine.mjs';
 import { figure, printHead, printTable } from '../lib/report.mjs';
 import { runNewNode } from '../lib/rounds.mjs';
+import { byteHitRatios } from './bytes.mjs';
 
 const ABOUT = `Microseconds of CPU time (decision.mjs), and the requested bytes that a cache of 3 % of all bytes
 had (bytes.mjs).`;

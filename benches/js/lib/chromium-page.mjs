@@ -1,7 +1,7 @@
 /** One program with one cache in a page, which calls `measureCell` or `openLoads`. */
-import { clocks } from './clocks.mjs';
 import { openLoads } from '../loading/load.mjs';
 import { runProgram } from '../sync/load.mjs';
+import { clocks } from './clocks.mjs';
 
 globalThis.measureCell = (cell) => runProgram(cell, clocks);
 globalThis.openLoads = (cell) => openLoads(cell, clocks);

@@ -18,6 +18,11 @@ export function printTable(heads, rows) {
 /** Returns a number as tables show it: with three significant digits. */
 export const figure = (value) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
 
+/** Returns `1k` for 1,000 and `4M` for 4,000,000. */
+export function short(size) {
+  return size >= 1_000_000 ? `${size / 1_000_000}M` : `${size / 1_000}k`;
+}
+
 /** Returns the number that a printed figure begins with. */
 export const numberIn = (text) => parseFloat(text.replaceAll(',', ''));
 

@@ -3,26 +3,14 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import net from 'node:net';
-import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 const bridge = fileURLToPath(new URL('bridge.mjs', import.meta.url));
 /** The kernel counts a process' time in these, whatever the machine. */
 const TICK_NS = 1e7;
-
-/** Returns the path of the release build of tidecache-node: `TIDECACHE_NODE`, or built here. */
-export async function buildServer(onProgress) {
-  if (process.env.TIDECACHE_NODE) return process.env.TIDECACHE_NODE;
-  onProgress('building tidecache-node');
-  const words = ['build', '--quiet', '--release', '--features', 'node', '--bin', 'tidecache-node'];
-  await run('cargo', words, { cwd: root });
-  const target = process.env.CARGO_TARGET_DIR ?? path.join(root, 'target');
-  return path.join(target, 'release/tidecache-node');
-}
 
 /** Returns the version of redis-server. */
 export async function redisVersion() {

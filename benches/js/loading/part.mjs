@@ -6,11 +6,11 @@ import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { openChromium } from '../lib/chromium.mjs';
-import { isRival, JOBS, MANY, OURS, WORKLOADS, workloadsOf } from './load.mjs';
 import { versionsOf } from '../lib/machine.mjs';
 import { casesOf, figure, figureOf, printHead, printTable } from '../lib/report.mjs';
 import { chosen, NODE_24, runRounds } from '../lib/rounds.mjs';
 import { median } from '../lib/statistics.mjs';
+import { isRival, JOBS, MANY, OURS, WORKLOADS, workloadsOf } from './load.mjs';
 
 const ABOUT = `Awaited calls whose loader returns at once, in a cache of 5,000 entries with a TTL. CPU
 time; in Chromium elapsed time. In parentheses: the build that --before names.`;

@@ -7,10 +7,10 @@ import {
   printTable,
   printTotals,
   quotient,
+  short,
 } from '../lib/report.mjs';
 import { runRounds } from '../lib/rounds.mjs';
 import { geometricMean, median } from '../lib/statistics.mjs';
-import { short } from '../peers/cells.mjs';
 
 const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A figure is the
 median of the rounds; above 1 tidecache is faster. quick_cache has no TTL, also where the others have one.`;

@@ -1,8 +1,9 @@
 /** The native server beside redis-server: what a command costs it, how late, and how much memory. */
+import { buildServer } from '../../../tests/lib/servers/release-build.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
 import { chosen, runRounds } from '../lib/rounds.mjs';
+import { redisVersion, Server } from '../lib/servers.mjs';
 import { benchmark, fill, readBySockets } from './load.mjs';
-import { buildServer, redisVersion, Server } from '../lib/servers.mjs';
 
 const ABOUT = `redis-benchmark with 50 connections, 100,000 keys, values of 64 bytes. Microseconds of the server's CPU
 time for a command, the kernel's for its sockets included. WebSocket: 20 connections, frames of 16 GETs,

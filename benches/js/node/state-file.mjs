@@ -12,9 +12,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 
-import { fill } from './load.mjs';
-import { buildServer } from '../lib/servers.mjs';
+import { buildServer } from '../../../tests/lib/servers/release-build.mjs';
 import { median, ROUNDS_MIN } from '../lib/statistics.mjs';
+import { fill } from './load.mjs';
 
 const ENTRIES = 1_000_000;
 

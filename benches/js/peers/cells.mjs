@@ -1,4 +1,5 @@
 /** Which synchronous cells there are, how many of them a run has, and who is in which. */
+import { short } from '../lib/report.mjs';
 
 const OPERATIONS = ['hit', 'mix', 'set-evict'];
 const KINDS = ['int', 'fresh'];
@@ -54,11 +55,6 @@ function cellsOf(op, size, skews) {
   // Keys that are never read again have no skew.
   const drawn = op === 'set-evict' ? [undefined] : skews;
   return KINDS.flatMap((kind) => drawn.map((skew) => ({ op, size, kind, skew })));
-}
-
-/** Returns `1k` for 1,000 and `4M` for 4,000,000. */
-export function short(size) {
-  return size >= 1_000_000 ? `${size / 1_000_000}M` : `${size / 1_000}k`;
 }
 
 function nameOf({ op, size, kind, skew }) {

@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url';
 
 import { printComparison, printHead, printTotals } from '../lib/report.mjs';
 import { runRounds } from '../lib/rounds.mjs';
-import { SYNC } from './contestants.mjs';
 import { syncCells } from './cells.mjs';
+import { SYNC } from './contestants.mjs';
 
 /** The cell by which the machine is held against itself: one contestant, twice. */
 const CONTROL = 'mix 1k fresh zipf 0.99';

@@ -6,9 +6,9 @@ import {
   listMillion,
 } from '../../../tests/lib/browsers/playground-million.mjs';
 import { startServer } from '../../../tests/lib/browsers/playground-server.mjs';
-import { trace } from './trace.mjs';
 import { printHead, printTable } from '../lib/report.mjs';
 import { median, spread } from '../lib/statistics.mjs';
+import { trace } from './trace.mjs';
 
 const ABOUT = `Milliseconds that the threads of Chromium ran, by its tracing, in pages that have nothing kept;
 the median of the rounds, and the least and greatest.`;

@@ -1,5 +1,5 @@
 /**
- * One contestant, one awaited operation, one process; prints a line of JSON as ../peers/cell.mjs does.
+ * One contestant, one awaited operation, one process; prints a line of JSON.
  */
 import { heldKeys, seeded } from '../../../tests/lib/keys.mjs';
 import { PROMISE } from './contestants.mjs';

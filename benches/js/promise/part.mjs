@@ -2,9 +2,9 @@
 import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';
-import { PROMISE } from './contestants.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
 import { chosen, runNewNode, runRounds } from '../lib/rounds.mjs';
+import { PROMISE } from './contestants.mjs';
 
 const CELLS = [
   { title: '`get`, one key', op: 'get', size: 1, isExtra: true },

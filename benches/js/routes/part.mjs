@@ -1,7 +1,9 @@
 /** What a request costs a server with `routeCache`, with apicache, and without a cache. */
-import { BROWSER, measure, Server, versionsOf } from '../apps/part.mjs';
+import { BROWSER, measure, Server, versionsOf } from '../lib/http-servers.mjs';
 import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
 import { chosen } from '../lib/rounds.mjs';
+
+const script = new URL('server.mjs', import.meta.url);
 
 const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.`;
 
@@ -43,7 +45,7 @@ export async function runRoutes(options) {
         who,
         folder: who === EARLIER ? options.before : options.folder,
       };
-      return new Server(who, process.execPath, parameters, 'routes/server.mjs');
+      return new Server(who, process.execPath, parameters, script);
     });
     const results = await measure(own, servers, options);
     cells.push(

@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { crateVersions } from '../lib/native-program.mjs';
-import { redisVersion, Server } from '../lib/servers.mjs';
 import { casesOf, figure, printHead, printTable } from '../lib/report.mjs';
 import { chosen, runNode, runRounds } from '../lib/rounds.mjs';
+import { redisVersion, Server } from '../lib/servers.mjs';
 import { median } from '../lib/statistics.mjs';
 
 const run = promisify(execFile);

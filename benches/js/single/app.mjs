@@ -1,5 +1,5 @@
 /**
- * One contestant of ../shared/part.mjs that makes one call at a time, as applications do. It stays alive
+ * One contestant of part.mjs that makes one call at a time, as applications do. It stays alive
  * and runs the short slices that its parent asks for, so that all contestants meet the same noise.
  */
 import assert from 'node:assert/strict';

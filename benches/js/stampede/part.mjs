@@ -3,12 +3,12 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
+import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
 import { Postgres } from '../../../tests/lib/servers/postgres.mjs';
 import { PROGRAMS, RedisServers } from '../../../tests/lib/servers/redis-servers.mjs';
 import { barChart } from '../lib/chart.mjs';
-import { redisVersion } from '../lib/servers.mjs';
 import { casesOf, figure, printHead, printTable } from '../lib/report.mjs';
-import { installPeers } from '../shared/part.mjs';
+import { redisVersion } from '../lib/servers.mjs';
 
 const script = fileURLToPath(new URL('app.mjs', import.meta.url));
 

@@ -2,8 +2,8 @@
  * The programs, for Node and for pages. Each reads keys and sets those that it misses. Keys are made
  * outside the timed parts, and the event loop turns between batches of them.
  */
-import { keysOf } from './keys.mjs';
 import { median } from '../lib/statistics.mjs';
+import { keysOf } from './keys.mjs';
 
 const TTL_MS = 300_000;
 const BATCH = 2_000;

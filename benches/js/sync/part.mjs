@@ -1,19 +1,17 @@
 /**
- * What programs do with a cache, against lru-cache with a TTL: the parts `sync` and `browser`.
+ * What programs do with a cache, against lru-cache with a TTL.
  * `--before` names another build, which then runs in the same rounds.
  */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-import { openChromium } from '../lib/chromium.mjs';
 import { versionsOf } from '../lib/machine.mjs';
-import { figure, printHead, printTable, quotient } from '../lib/report.mjs';
+import { figure, printHead, printTable, quotient, short } from '../lib/report.mjs';
 import { runNode, runRounds } from '../lib/rounds.mjs';
 import { geometricMean, median } from '../lib/statistics.mjs';
-import { short } from '../peers/cells.mjs';
 
-const ABOUT = `Reads with a set after each miss, by Zipf's law (0.9) over three times as many keys as fit. Keys are
+export const ABOUT = `Reads with a set after each miss, by Zipf's law (0.9) over three times as many keys as fit. Keys are
 new strings out of parsed input. A figure is the time of lru-cache with a TTL divided by Tidecache's,
 each the median of the rounds: above 1 Tidecache is faster.`;
 
@@ -38,7 +36,7 @@ const KEYS = {
 const one = (name, parameters) => [{ name, parameters }];
 
 /** The rows of the table, each with its cases. Pages run the first three. */
-const ROWS = {
+export const ROWS = {
   'one cache, seven kinds of keys': Object.entries(KEYS).flatMap(([kind, sizes]) =>
     sizes.flatMap((size) => one(`${kind} ${short(size)}`, { program: 'alone', kind, size })),
   ),
@@ -88,25 +86,8 @@ function start({ entry, policy, size }) {
   return Array.from({ length: 5 }, () => JSON.parse(run())).sort((a, b) => a.ns - b.ns)[2];
 }
 
-/** Runs the programs of the first three rows in pages of Chromium. */
-export async function runBrowser(options) {
-  printHead('browser', `${ABOUT} By the clock, in Chromium.`);
-  const chromium = await openChromium(options.folder, options.before);
-  try {
-    const report = await runRows(Object.entries(ROWS).slice(0, 3), {
-      ...options,
-      part: 'browser',
-      urlOf: (folder, file) => `/${folder === options.before ? 'before' : 'package'}/${file}`,
-      rival: '/lru-cache.js',
-      run: chromium.measure,
-    });
-    return { ...report, versions: { ...report.versions, Chromium: chromium.version } };
-  } finally {
-    await chromium.close();
-  }
-}
-
-async function runRows(allRows, { folder, before, pattern, urlOf, rival, run, ...options }) {
+/** Measures the cases of the rows with `run`, and returns the report. */
+export async function runRows(allRows, { folder, before, pattern, urlOf, rival, run, ...options }) {
   const caches = { [RIVAL]: { entry: rival } };
   for (const [name, [file, policy]] of Object.entries(OURS)) {
     if (before !== undefined) caches[`${name} before`] = { entry: urlOf(before, file), policy };

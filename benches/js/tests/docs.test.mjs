@@ -5,10 +5,10 @@ import os from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import { inRoot, write } from '../../../tests/lib/projects/project.mjs';
+import { loadInsides } from '../http/source.mjs';
 import { barChart } from '../lib/chart.mjs';
 import { documentedParts, writeDocs } from '../lib/docs.mjs';
-import { loadInsides } from '../http/source.mjs';
-import { inRoot, write } from '../../../tests/lib/projects/project.mjs';
 
 const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
 const pageOf = (machine, a, b) =>

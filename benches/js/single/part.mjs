@@ -1,0 +1,88 @@
+/** `getOrSet` on one Redis beside BentoCache, one call at a time. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+
+import { onRedis } from '../lib/on-redis.mjs';
+import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
+import { chosen } from '../lib/rounds.mjs';
+
+const app = fileURLToPath(new URL('app.mjs', import.meta.url));
+
+const ABOUT = `Microseconds of CPU time of the client's process, through ioredis,
+for one call at a time in a namespace.`;
+
+/** The cases of one call at a time, each with the `calls` of one slice. */
+const CASES = [
+  { name: 'hit, one row', rows: 1, calls: 300 },
+  { name: 'hit, 10 rows with a tag', rows: 10, hasTag: true, calls: 200 },
+  { name: 'hit, 200 rows', rows: 200, calls: 40 },
+  { name: 'miss, one row', rows: 1, isMiss: true, calls: 100 },
+];
+const DIRECT = ['GET by hand', 'Tidecache', 'BentoCache'];
+const TUNED = [
+  'Tidecache, msgpackr',
+  'Tidecache, jsonCodec',
+  'Tidecache, near',
+  'BentoCache, memory',
+];
+/** How many slices of each case warm the JIT up, and how many make a round. */
+const [WARM_SLICES, ROUND_SLICES] = [40, 8];
+
+/** Measures the single calls that `--cells` names, and returns the report. */
+export function runSingle(options) {
+  const others = options.before ? [...TUNED, 'before'] : TUNED;
+  const contestants = [...DIRECT, ...others];
+  const cases = chosen(CASES, options).map((one) => ({ ...one, contestants }));
+  return onRedis(options, async (where, msgpackr) => {
+    const results = await measureSingles(cases, contestants, where, options);
+    printHead('single', ABOUT);
+    const tables = [printSingles(cases, results, others)];
+    return { tables, cases: casesOf(cases, results), versions: { msgpackr } };
+  });
+}
+
+/** Starts the process of a contestant. `run(slice)` resolves with the CPU nanoseconds of a call. */
+async function startApp(who, where) {
+  const child = fork(app, [JSON.stringify({ ...where, who })]);
+  const ended = once(child, 'exit').then(() => Promise.reject(new Error(`${who} has ended`)));
+  const next = async () => (await Promise.race([once(child, 'message'), ended]))[0];
+  await next();
+  return { who, child, run: (slice) => (child.send(slice), next()) };
+}
+
+/** Resolves with the rounds of each case. The contestants take turns after each slice. */
+async function measureSingles(cases, contestants, where, { rounds, quick, onProgress }) {
+  const apps = await Promise.all(contestants.map((who) => startApp(who, where)));
+  try {
+    onProgress('one call at a time: warming up');
+    for (let left = quick ? WARM_SLICES / 4 : WARM_SLICES; left > 0; left--) {
+      for (const slice of cases) await Promise.all(apps.map(({ run }) => run(slice)));
+    }
+    const newRound = () => Object.fromEntries(contestants.map((who) => [who, { cpuNs: 0 }]));
+    const results = cases.map(() => Array.from({ length: rounds }, newRound));
+    for (let pass = 0; pass < rounds * ROUND_SLICES; pass++) {
+      const round = Math.floor(pass / ROUND_SLICES);
+      onProgress(`one call at a time: round ${round + 1} of ${rounds}`);
+      apps.push(apps.shift());
+      for (const [at, slice] of cases.entries()) {
+        for (const { who, run } of apps) {
+          results[at][round][who].cpuNs += (await run(slice)) / ROUND_SLICES;
+        }
+      }
+    }
+    return results;
+  } finally {
+    for (const { child } of apps) child.kill();
+  }
+}
+
+function printSingles(cases, results, others) {
+  const rows = cases.map(({ name }, at) => {
+    const of = (who) => figureOf(results[at], who, 'cpuNs', 1e3);
+    const ratio = quotient(of('Tidecache'), of('BentoCache'));
+    return [name, ...DIRECT.map(of), ratio, ...others.map(of)];
+  });
+  const heads = ['one call at a time, µs of CPU', ...DIRECT, 'Tidecache / BentoCache', ...others];
+  return printTable(heads, rows);
+}
