@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 import { inRoot, run } from '../../xtask/docs/tools.mjs';
 
-for (const parent of ['tests', 'examples']) {
+for (const parent of ['tests', 'examples', 'benches/js']) {
   test(`${parent}/README.md has a row for each folder`, async () => {
     const files = await run('git', ['ls-files'], { cwd: inRoot(parent) });
     const index = readFileSync(inRoot(parent, 'README.md'), 'utf8');

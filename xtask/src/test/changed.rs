@@ -57,15 +57,7 @@ mod tests {
     fn every_file_but_papers_breaks_a_step() {
         let files = Tool::new(&Project::locate(), "git").arg("ls-files").output();
         let files = files.expect("a checkout");
-        let papers = [
-            "LICENSE",
-            "fuzz/",
-            ".gitignore",
-            ".dockerignore",
-            "docs/screens/",
-            "bentocache/.npmrc",
-            "sql/.npmrc",
-        ];
+        let papers = ["LICENSE", "fuzz/", ".gitignore", ".dockerignore", "docs/screens/"];
         let is_paper = |file: &str| papers.iter().any(|paper| file.contains(paper));
         let idle = files.lines().filter(|file| !is_paper(file) && broken_by(file).is_empty());
         assert_eq!(idle.collect::<Vec<_>>(), Vec::<&str>::new());

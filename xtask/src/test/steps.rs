@@ -95,8 +95,8 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
         tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs"]],
-        commands: &["{node-test} {tests:tests/docs}"],
+        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js"]],
+        commands: &["{node-test} {tests:tests/docs} {tests:benches/js/tests}"],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
