@@ -7,10 +7,12 @@ import { pathToFileURL } from 'node:url';
 import * as ws from 'ws';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
-import { Cable, loseWorker, makeClusterSite } from '../lib/browsers/cluster-site.mjs';
+import { loseWorker, makeClusterSite } from '../lib/browsers/cluster-site.mjs';
 import { PACKAGE } from '../lib/browsers/site.mjs';
 import { serve } from '../lib/browsers/static-server.mjs';
+import { reservePorts } from '../lib/ports.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
 const TOKEN = 'open-sesame-said-the-page';
@@ -228,9 +230,10 @@ test('a near copy is dropped when another client writes, deletes and clears', ()
 
 test('a page whose links break says so, and uses them again when they are back', () =>
   withPage(async (page) => {
-    const cables = urls.map((url) => new Cable(Number(new URL(url).port)));
-    const ports = [];
-    for (const cable of cables) ports.push(await cable.plug());
+    const ports = await reservePorts(urls.length);
+    const proxies = await Promise.all(
+      urls.map((url, at) => TcpProxy.start(Number(new URL(url).port), ports[at])),
+    );
     const addresses = ports.map((port, at) => ({
       id: new URL(urls[at]).host,
       address: `ws://127.0.0.1:${port}`,
@@ -246,24 +249,24 @@ test('a page whose links break says so, and uses them again when they are back',
       await call(page, 'set', 'link', 'held');
       await allAre('up');
 
-      await cables[0].cut();
+      await proxies[0].close();
       assert.deepEqual(await call(page, 'get', 'link'), { value: 'held' });
       assert.deepEqual(await call(page, 'set', 'link', 'newer'), { value: true });
       await page.waitForFunction(() => globalThis.cache.nodes[0].state === 'down');
       assert.deepEqual((await states()).slice(1), ['up', 'up']);
 
-      await cables[1].cut();
-      await cables[2].cut();
+      await proxies[1].close();
+      await proxies[2].close();
       await allAre('down');
       const { code, states: causes } = await call(page, 'get', 'link', 0, { timeout: 500 });
       assert.deepEqual([code, new Set(causes)], ['ERR_CACHE_QUORUM', new Set(['open'])]);
 
-      for (const cable of cables) await cable.plug();
+      for (const proxy of proxies) await proxy.listen();
       await allAre('up');
       assert.deepEqual(await call(page, 'get', 'link'), { value: 'newer' });
       assert.deepEqual(await call(page, 'set', 'link', 'newest'), { value: true });
     } finally {
       await page.evaluate(() => globalThis.cache.close());
-      for (const cable of cables) await cable.cut();
+      for (const proxy of proxies) await proxy.close();
     }
   }));

@@ -8,7 +8,7 @@ import { letTimePass, until } from '../lib/wait.mjs';
 const HOUR_MS = 3_600_000;
 const HELLO = ['TC.HELLO', '1', '1'];
 
-/** Nodes behind proxies, of which `cut` closes the way to some for a time. */
+/** Nodes behind proxies, of which `without` closes the way to some for a time. */
 async function divided(world) {
   const proxies = {};
   for (const id of world.nodes.keys()) proxies[id] = await world.proxy(id);
@@ -16,13 +16,13 @@ async function divided(world) {
     nodes: world.addresses(proxies),
     /** Does work of a client while nothing gets to some nodes. */
     async without(ids, work) {
-      ids.forEach((id) => proxies[id].toNode.cut());
+      ids.forEach((id) => proxies[id].hold('up'));
       try {
         return await work();
       } finally {
         // What was sent meanwhile is lost with its connections.
-        for (const id of ids) proxies[id].sever(true);
-        ids.forEach((id) => proxies[id].toNode.heal());
+        for (const id of ids) proxies[id].disconnect({ withReset: true });
+        ids.forEach((id) => proxies[id].release());
       }
     },
   };

@@ -88,13 +88,13 @@ e2e('a read goes to another replica when one is silent for long', {}, async (wor
   assert.fail('no read has asked a silent node');
 });
 
-for (const way of ['toNode', 'toClient']) {
+for (const [way, direction] of Object.entries({ toNode: 'up', toClient: 'down' })) {
   e2e(`nothing gets through ${way}`, {}, async (world, t) => {
     const proxy = await world.proxy('b');
     await survive(world, t, `partition-${way}`, {
       plan: { nodes: world.addresses({ b: proxy }) },
-      fault: () => proxy[way].cut(),
-      heal: () => proxy[way].heal(),
+      fault: () => proxy.hold(direction),
+      heal: () => proxy.release(),
     });
     await assertConverged(world);
   });

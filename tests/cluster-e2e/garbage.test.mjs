@@ -105,21 +105,24 @@ e2e('garbage on the line costs the connection, which is replaced', {}, async (wo
   await use(cache, 'before');
   for (const to of ['client', 'node']) {
     for (const kind of ['bytes', 'frame', 'huge']) {
-      const before = proxy.count;
+      const before = proxy.connections.length;
       const bytes = {
         bytes: () => noise(random, 500).map((byte, at) => (at === 0 ? 0xff : byte)),
         frame: () => frame(Buffer.from('!garbage\r\n*-7\r\n'), to === 'node'),
         // The length of 2⁶² bytes.
         huge: () => Uint8Array.of(0x82, to === 'node' ? 0xff : 0x7f, 0x40, ...Array(11).fill(0)),
       };
-      proxy.inject(to, bytes[kind]());
+      const garbage = bytes[kind]();
+      const side = to === 'node' ? 'server' : 'client';
+      for (const connection of proxy.openConnections) connection[side].write(garbage);
       await use(cache, `${to}:${kind}`, 5);
-      await until(`it is replaced after ${kind} to the ${to}`, () => proxy.count > before);
+      const isReplaced = () => proxy.connections.length > before;
+      await until(`it is replaced after ${kind} to the ${to}`, isReplaced);
       const isUp = () => cache.nodes.every(({ state }) => state === 'up');
       await until(`it is up after ${kind} to the ${to}`, isUp);
     }
   }
-  t.diagnostic(`${proxy.count} connections`);
+  t.diagnostic(`${proxy.connections.length} connections`);
 });
 
 /** Resolves with the status that a node answers a body with, 0 if it hangs up. */

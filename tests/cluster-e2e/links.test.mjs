@@ -23,30 +23,31 @@ e2e('connections that are lost are replaced, one by one and all', {}, async (wor
   for (let round = 0; round < 6; round++) {
     // One of three is lost while much is under way: nobody is told.
     const proxy = proxies[IDS[round % 3]];
-    const before = proxy.count;
+    const before = proxy.connections.length;
     const keys = Array.from({ length: 40 }, (_, at) => `${round}:${at}`);
     const writes = keys.map((key) => cache.set(key, `value of ${key}`));
-    proxy.sever(random.happens(0.5));
+    proxy.disconnect({ withReset: random.happens(0.5) });
     await Promise.all(writes);
     const reads = keys.map((key) => cache.get(key));
-    proxy.sever(random.happens(0.5));
+    proxy.disconnect({ withReset: random.happens(0.5) });
     assert.deepEqual(
       await Promise.all(reads),
       keys.map((key) => `value of ${key}`),
     );
-    await until('the link is replaced', () => proxy.count > before && proxy.open > 0 && isUp());
+    const isReopened = () => proxy.connections.length > before && proxy.openConnections.length > 0;
+    await until('the link is replaced', () => isReopened() && isUp());
   }
   const held = await cache.getEntry('5:1');
-  const counts = IDS.map((id) => proxies[id].count);
-  for (const proxy of Object.values(proxies)) proxy.sever();
-  const isReplaced = (id, at) => proxies[id].count > counts[at];
+  const counts = IDS.map((id) => proxies[id].connections.length);
+  for (const proxy of Object.values(proxies)) proxy.disconnect();
+  const isReplaced = (id, at) => proxies[id].connections.length > counts[at];
   await until('all links are replaced', () => IDS.every(isReplaced) && isUp());
   assert.deepEqual(await cache.getEntry('5:1'), held, 'the nodes have forgotten nothing');
   // Old connections are let go: one for each node is left.
   await until('one connection to each is left', () =>
-    Object.values(proxies).every(({ open }) => open === 1),
+    Object.values(proxies).every(({ openConnections }) => openConnections.length === 1),
   );
-  t.diagnostic(`${Object.values(proxies).map(({ count }) => count)} connections`);
+  t.diagnostic(`${IDS.map((id) => proxies[id].connections.length)} connections`);
 });
 
 e2e('each answer belongs to its key, whatever its size and delay', {}, async (world) => {
@@ -63,8 +64,8 @@ e2e('each answer belongs to its key, whatever its size and delay', {}, async (wo
   const keys = [...values.keys()];
   for (let round = 0; round < 12; round++) {
     for (const proxy of Object.values(proxies)) {
-      proxy.toClient.delayMs = random.below(30);
-      proxy.toNode.delayMs = random.below(30);
+      proxy.down.delayMs = random.below(30);
+      proxy.up.delayMs = random.below(30);
     }
     const asked = Array.from({ length: 60 }, () => random.pick(keys));
     const kinds = asked.map(() => random.pick(['one', 'quorum', 'quorum', 'all']));
@@ -75,7 +76,7 @@ e2e('each answer belongs to its key, whatever its size and delay', {}, async (wo
     const write = cache.set(name, name);
     if (round % 4 === 3) {
       // Those of 'all' fail, the others do not, and no answer is another's.
-      proxies[random.pick(IDS)].sever();
+      proxies[random.pick(IDS)].disconnect();
     }
     for (const [at, result] of (await Promise.allSettled(reads)).entries()) {
       if (result.status === 'fulfilled') {

@@ -23,11 +23,11 @@ e2e(
       const load = await Load.start(world, `slow-${hedge ? 'hedged' : 'plain'}`, plan);
       await load.calls(hedge ? HEDGING_CALLS : 10);
       const [since, before] = [now(), await readsByNode(world)];
-      proxy.toClient.delayMs = DELAY_MS;
+      proxy.down.delayMs = DELAY_MS;
       await load.calls(20);
       const end = now();
       const [a, b, c] = (await readsByNode(world)).map((count, at) => count - before[at]);
-      proxy.toClient.delayMs = 0;
+      proxy.down.delayMs = 0;
       const all = await load.stop();
       const reads = all.calls.filter(
         ({ begun, line }) => begun > since && begun < end && / get \S+ quorum /.test(line),

@@ -14,13 +14,12 @@ import { WebSocket } from 'ws';
 import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { Proxy } from '../cluster-e2e/lib/proxy.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache, newRedisNode, untilReadsFail } from './lib/caches.mjs';
-import { Line } from './lib/nats-line.mjs';
 import { startTwemproxy } from './lib/proxies.mjs';
 
 const host = '127.0.0.1';
@@ -123,10 +122,10 @@ const FAULTS = {
     return () => server.child.kill('SIGCONT');
   },
   'a reset'({ line }) {
-    line.toNode.cut();
+    line.hold('up');
     return () => {
-      line.sever();
-      line.toNode.heal();
+      line.disconnect();
+      line.release();
     };
   },
   async 'a restart'({ server, programs }) {
@@ -139,8 +138,8 @@ const FAULTS = {
 
 async function compareOnRedis(t, kind, fault) {
   const servers = await RedisServers.start(PROGRAMS[kind]);
-  const line = await Proxy.start(servers.port);
-  const port = fault === 'a reset' ? Number(new URL(line.url).port) : servers.port;
+  const line = await TcpProxy.start(servers.port);
+  const port = fault === 'a reset' ? line.port : servers.port;
   const programs = [];
   for (const [name, connect] of Object.entries(CLIENTS)) {
     const [alone, client] = [await connect(t, port), await connect(t, port)];
@@ -224,26 +223,26 @@ describe('a silent connection', { concurrency: true }, () => {
   const { 'the oldest node-redis': connectOldest, ...others } = CLIENTS;
 
   test('is kept if the library does not show whether bytes arrive', async (t) => {
-    const line = await Line.to(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     const client = await connectOldest(t, line.port);
     const cache = open(t, { engine: redisEngine({ client }) });
     await cache.connect();
-    const release = line.hold();
+    line.holdExisting('down');
     const echoed = client.echo('own');
     await assert.rejects(cache.get('k', undefined, BRIEF), FAILED);
     await letTimePass(FAULT_MS);
-    release();
+    line.release();
     assert.equal(await echoed, 'own');
   });
 
   for (const [name, connect] of Object.entries(others)) {
     test(`of ${name} is replaced, and subscriptions go on`, async (t) => {
-      const line = await Line.to(t, redis.port);
+      const line = await TcpProxy.forTest(t, redis.port);
       const client = await connect(t, line.port, { isPlain: !name.includes('node-redis') });
       const cache = open(t, { engine: redisEngine({ client }) });
       const program = new Program(client, name, cache);
       await program.prepare();
-      line.hold();
+      line.holdExisting('down');
       await until('a write succeeds', () => cache.set('k', 1, BRIEF).catch(() => false));
       await client.publish(name, 'after');
       await client.ping();
@@ -271,8 +270,8 @@ for (const [name, connect] of Object.entries(CLIENTS)) {
 
   test(`${name}: twemproxy is refused, and the client keeps its connection`, async (t) => {
     const warn = t.mock.method(console, 'warn', () => undefined);
-    const line = await Proxy.start(await startTwemproxy(t, redis.port));
-    const client = await connect(t, Number(new URL(line.url).port), { isPlain: true });
+    const line = await TcpProxy.start(await startTwemproxy(t, redis.port));
+    const client = await connect(t, line.port, { isPlain: true });
     t.after(() => line.close());
     const cache = open(t, { engine: redisEngine({ client }) });
     for (let call = 1; call <= 5; call++) {
@@ -282,7 +281,7 @@ for (const [name, connect] of Object.entries(CLIENTS)) {
     }
     assert.equal(await cache.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
     // The client's connection, and two of the check.
-    assert.equal(line.count, 3);
+    assert.equal(line.connections.length, 3);
     assert.equal(warn.mock.calls.filter((call) => /twemproxy/.test(call.arguments[0])).length, 1);
   });
 }

@@ -1,15 +1,13 @@
 /** The links of `redisEngine` and `natsEngine` when they go silent, or get more calls than fit. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
-import net from 'node:net';
 import { after, before, describe, test } from 'node:test';
 
 import { createCluster, createSentinel } from 'redis';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
-import { reservePorts } from '../lib/ports.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
@@ -33,34 +31,16 @@ before(async () => {
 });
 after(() => Promise.all([redis, cluster, watched, nats].map((servers) => servers.stop())));
 
-/** Resolves with a proxy before a port. `sent` is all that it has passed on to the server. */
-async function lineTo(t, to) {
-  const [port] = await reservePorts(1);
-  const pairs = [];
-  const line = {
-    port,
-    sent: '',
-    /** The connections that exist, or the first ones, carry nothing any more and stay open. */
-    silence: (count) => pairs.slice(0, count).forEach((pair) => (pair.isSilent = true)),
-    /** Holds the answers back, or lets them pass again. */
-    hold: (isHeld) => pairs.forEach(({ far }) => (isHeld ? far.pause() : far.resume())),
-    /** Lets one byte of the first connection's held answers pass. */
-    drip: () => pairs[0].far.read(1),
+/** Resolves with a proxy before a port. `sent` is all that clients have sent through it. */
+async function recordingProxy(t, port) {
+  const proxy = await TcpProxy.forTest(t, port);
+  proxy.forwardsClose = false;
+  proxy.sent = '';
+  proxy.up.rewrite = (text) => {
+    proxy.sent += text;
+    return text;
   };
-  const server = net.createServer((near) => {
-    const far = net.connect(to, host);
-    const pair = { near, far, isSilent: false };
-    pairs.push(pair);
-    near.on('data', (bytes) => pair.isSilent || ((line.sent += bytes), far.write(bytes)));
-    far.on('data', (bytes) => pair.isSilent || near.write(bytes));
-    for (const socket of [near, far]) socket.on('error', () => undefined);
-  });
-  await once(server.listen(port, host), 'listening');
-  t.after(() => {
-    server.close();
-    for (const { near, far } of pairs) [near, far].forEach((socket) => socket.destroy());
-  });
-  return line;
+  return proxy;
 }
 
 let places = 0;
@@ -115,7 +95,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
 
 async function open(t, name) {
   const [ports, cacheOn] = LINKS[name];
-  const lines = await Promise.all(ports().map((port) => lineTo(t, port)));
+  const lines = await Promise.all(ports().map((port) => recordingProxy(t, port)));
   const cache = cacheOn(t, lines);
   await cache.connect();
   return { cache, lines };
@@ -129,7 +109,7 @@ describe(
       test(name, async (t) => {
         const { cache, lines } = await open(t, name);
         await cache.set('k', 'before');
-        lines.forEach((line) => line.silence());
+        lines.forEach((line) => line.silenceExisting('up', 'down'));
         await assert.rejects(cache.set('k', 'failed', BRIEF), { code: 'ERR_CACHE_CONNECTION' });
         const read = () => cache.get('k', undefined, BRIEF).catch(() => undefined);
         assert.equal(await until('a read succeeds', read), 'before');
@@ -142,12 +122,15 @@ test('a connection that carries a slow answer for the program is kept', async (t
   const check = async (name) => {
     const { cache, lines } = await open(t, name);
     const [[line], text] = [lines, 'x'.repeat(10_000)];
-    line.hold(true);
+    line.holdExisting('down');
     const echoed = clients.get(cache).echo(text);
     await assert.rejects(cache.get('k', undefined, BRIEF));
     const end = performance.now() + 2500;
-    await until('a silent one would be replaced', () => (line.drip(), performance.now() > end));
-    line.hold(false);
+    await until('a silent one would be replaced', () => {
+      line.connections[0].down.releaseOneByte();
+      return performance.now() > end;
+    });
+    line.release();
     assert.equal(await echoed, text);
     assert.equal(line.sent.split(text).length, 2);
   };
@@ -158,7 +141,7 @@ test("the program's subscriptions under Sentinel outlast a silent connection", a
   const { cache, lines } = await open(t, 'node-redis under Sentinel');
   const heard = [];
   await clients.get(cache).subscribe('news', (message) => heard.push(message));
-  lines[0].silence(1);
+  lines[0].connections[0].silence('up', 'down');
   await until('a write succeeds', () => cache.set('k', 1, BRIEF).catch(() => false));
   await clients.get(cache).publish('news', 'after');
   await until('the message is heard', () => heard.includes('after'));
@@ -167,12 +150,12 @@ test("the program's subscriptions under Sentinel outlast a silent connection", a
 test('a burst is sent at once; calls that find no room wait in their order', async (t) => {
   const { cache, lines } = await open(t, 'ioredis');
   const [line] = lines;
-  line.hold(true);
+  line.holdExisting('down');
   const burst = Array.from({ length: 1000 }, (_, at) => cache.set(`burst${at}`, at));
   await until('its last call is sent', () => line.sent.includes('burst999'));
   burst.push(...Array.from({ length: 1000 }, (_, at) => cache.set('k', at)));
   await assert.rejects(cache.set('late', 1, BRIEF), /too busy .* it was not sent/);
-  line.hold(false);
+  line.release();
   await Promise.all(burst);
   assert.equal(await cache.get('k'), 999);
   assert.doesNotMatch(line.sent, /late/);

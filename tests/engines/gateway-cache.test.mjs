@@ -5,10 +5,10 @@ import { after, before, describe, test } from 'node:test';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reservePorts } from '../lib/ports.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { PATIENCE, of, startGateway } from '../lib/servers/gateway.mjs';
 import { withNative } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
@@ -51,7 +51,7 @@ test('twenty thousand calls at once are answered', async (t) => {
 /** Resolves with a cache that reaches the gateway over several lines, of which it uses the first. */
 async function overLines(t, scheme, count, prefix) {
   const to = Number(new URL(gateway.http).port);
-  const lines = await Promise.all(Array.from({ length: count }, () => Line.before(to)));
+  const lines = await Promise.all(Array.from({ length: count }, () => TcpProxy.start(to)));
   const cache = open(t, { url: lines.map(({ port }) => `${scheme}://127.0.0.1:${port}`), prefix });
   t.after(() => lines.forEach((line) => line.close()));
   await cache.set('k', 1);
@@ -78,8 +78,7 @@ describe('a link that fails', { concurrency: true }, () => {
 
   test('a silent WebSocket is replaced, and no call overtakes its writes', async (t) => {
     const { cache, first } = await overLines(t, 'ws', 1, 'replaced:');
-    first.silence('up');
-    first.mend();
+    first.silenceExisting('up');
     cache.set('k', 2).catch(() => undefined);
     const isServed = () => cache.set('other', 1, { timeout: 500 }).catch(() => false);
     await until('another key is written', isServed);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
 
-import { Line } from '../../benches/js/links-line.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { of } from '../lib/servers/gateway.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
@@ -35,12 +35,11 @@ describe('a gateway', { concurrency: true }, () => {
     nats: () => NatsServers.start(),
   })) {
     test(`replaces a silent connection to ${scheme}, and repeats only reads`, async (t) => {
-      const line = await Line.before((await own(t, start())).servers[0].port);
+      const line = await TcpProxy.start((await own(t, start())).servers[0].port);
       const { client } = await connected(t, of(scheme, [line.port]));
       t.after(() => line.close());
       assert.equal(await one(client, 'SET', 'a', 'before'), 'OK');
-      line.silence('up', 'down');
-      line.mend();
+      line.silenceExisting('up', 'down');
       const [read, written] = await all(client, ['GET', 'a'], ['SET', 'b', 'lost']);
       assert.equal(read, 'before');
       // On a busy machine the connection may be replaced before the write arrives.
@@ -51,7 +50,7 @@ describe('a gateway', { concurrency: true }, () => {
   }
 
   test('repeats reads that have spent half of max_timeout on a silent connection', async (t) => {
-    const line = await Line.before((await own(t, RedisServers.start(PROGRAMS.redis))).port);
+    const line = await TcpProxy.start((await own(t, RedisServers.start(PROGRAMS.redis))).port);
     const native = await gateway(t, of('redis', [line.port]), { flags: ['--max-timeout', '24s'] });
     t.after(() => line.close());
     await reached(native);

@@ -7,9 +7,9 @@ import { after, describe, test } from 'node:test';
 
 import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway } from './lib/gateway-client.mjs';
-import { Line } from './lib/nats-line.mjs';
 import { NatsNetwork } from './lib/nats-network.mjs';
 import { readFrom } from './lib/stores.mjs';
 
@@ -178,24 +178,28 @@ const RULES = {
   },
 
   async 'a read whose reply is late is not sent again'(t, open, bucket, port) {
-    const line = await Line.to(t, network.hub[port]);
+    const line = await TcpProxy.forTest(t, network.hub[port]);
     const store = await open({ [port]: line.port });
     await store.put('k', new Uint8Array(900_000));
     const asked = await overheard(t, `$JS.API.STREAM.MSG.GET.KV_${bucket}`);
-    const release = line.hold();
+    line.holdExisting('down');
     const reading = store.read('k');
     await until('a second request is sent', () => asked.length >= 2);
-    release();
+    line.release();
     assert.equal((await reading).bytes.length, 900_000);
     assert.equal(asked.filter((body) => body.includes(`.${tokenOf('k')}"`)).length, 1);
   },
 
   async 'a read whose reply is lost is sent again'(t, open, bucket, port) {
-    const line = await Line.to(t, network.hub[port]);
+    const line = await TcpProxy.forTest(t, network.hub[port]);
     const store = await open({ [port]: line.port });
     await store.put('k', Uint8Array.of(1));
     let replies = 0;
-    line.passes = (chunk) => !chunk.includes('stream_msg_get_response') || ++replies > 2;
+    line.down.rewrite = (text) => {
+      if (!text.includes('stream_msg_get_response')) return text;
+      replies++;
+      return replies > 2 ? text : '';
+    };
     assert.equal((await store.read('k')).bytes[0], 1);
     assert.ok(replies > 2);
   },

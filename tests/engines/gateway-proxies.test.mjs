@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { WebSocket } from 'ws';
 
 import { redisEngine } from '../../pkg/redis.js';
-import { Proxy } from '../cluster-e2e/lib/proxy.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { of, PATIENCE, startGateway } from '../lib/servers/gateway.mjs';
 import { Native } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
@@ -80,16 +80,15 @@ for (const [kind, server] of Object.entries({ node, gateway })) {
 }
 
 test('a single gateway by HTTP gets a read again on a new connection, but no write', async (t) => {
-  const line = await Proxy.start(new URL(gateway.http).port);
-  t.after(() => line.close());
-  const cache = open(t, 'gateway', line.url.replace('ws', 'http'));
+  const line = await TcpProxy.forTest(t, Number(new URL(gateway.http).port));
+  const cache = open(t, 'gateway', line.url('http'));
   const reset = async (call) => {
-    const { bytes } = line.toNode;
-    line.toNode.cut();
+    const { bytes } = line.up;
+    line.hold('up');
     const result = call();
-    await until('it is sent', () => line.toNode.bytes > bytes);
-    line.sever();
-    line.toNode.heal();
+    await until('it is sent', () => line.up.bytes > bytes);
+    line.disconnect();
+    line.release();
     return result;
   };
   await cache.set('once', 1);
@@ -111,11 +110,11 @@ test('a gateway works without the right to INFO', async (t) => {
 });
 
 test('a gateway says that twemproxy cannot serve it, and does not connect for each call', async (t) => {
-  const line = await Proxy.start(await startTwemproxy(t, redis.port));
-  const refused = await startGateway(line.url.replace('ws', 'redis'));
+  const line = await TcpProxy.start(await startTwemproxy(t, redis.port));
+  const refused = await startGateway(line.url('redis'));
   t.after(() => refused.end().then(() => line.close()));
   const cache = open(t, 'gateway', refused.http);
   for (let call = 0; call < 20; call++) await assert.rejects(cache.get('k'), /twemproxy/);
   // The first call and the check of the health may each have found it out.
-  assert.ok(line.count < 20, `${line.count} connections`);
+  assert.ok(line.connections.length < 20, `${line.connections.length} connections`);
 });

@@ -4,12 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 import { gateway, one, open, reached, url } from './lib/gateway-client.mjs';
-import { RewritingProxy } from './lib/rewriting-proxy.mjs';
 
 let redis;
 before(async () => {
@@ -92,11 +92,10 @@ test('a write that NATS keeps refusing as a conflict or for room is retried with
     return `${head}${reply.length}\r\n${reply}\r\n`;
   };
   const conflicts = /(MSG \S+ \d+ )\d+\r\n[^\r]*wrong last sequence[^\r]*\r\n/g;
-  const proxy = await RewritingProxy.before(nats.servers[0].port, {
-    // The server refuses a write with a wrong condition, and the proxy gives the reason.
-    up: (text) => (error ? text.replace(/(Subject-Sequence: )\d/g, '$19') : text),
-    down: (text) => (error ? text.replace(conflicts, refuse) : text),
-  });
+  const proxy = await TcpProxy.forTest(t, nats.servers[0].port);
+  // The server refuses a write with a wrong condition, and the proxy gives the reason.
+  proxy.up.rewrite = (text) => (error ? text.replace(/(Subject-Sequence: )\d/g, '$19') : text);
+  proxy.down.rewrite = (text) => (error ? text.replace(conflicts, refuse) : text);
   const native = await gateway(t, `nats://127.0.0.1:${proxy.port}/paced?max_bytes=1000000`);
   await reached(native);
   const client = await open(t, native);

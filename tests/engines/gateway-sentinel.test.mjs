@@ -4,12 +4,11 @@ import { once } from 'node:events';
 import net from 'node:net';
 import { describe, test } from 'node:test';
 
-import { Line } from '../../benches/js/links-line.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { of } from '../lib/servers/gateway.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway, one, open, reached } from './lib/gateway-client.mjs';
-import { RewritingProxy } from './lib/rewriting-proxy.mjs';
 
 /** Resolves with a server that ends with the test. */
 async function redis(t, ...lines) {
@@ -40,8 +39,16 @@ async function holding(t, value) {
   return server;
 }
 
+/** Resolves with a proxy before a server, with `up` and `down` as its `rewrite` hooks. */
+async function rewriting(t, server, { up, down }) {
+  const proxy = await TcpProxy.forTest(t, server.port);
+  proxy.up.rewrite = up;
+  proxy.down.rewrite = down;
+  return proxy;
+}
+
 /** Resolves with a proxy before a server, which counts its clients' connections and requests. */
-async function counted(server, command) {
+async function counted(t, server, command) {
   const counts = { connections: 0, requests: 0 };
   const up = (text) => {
     // The gateway's library sends its name once on each connection.
@@ -49,7 +56,7 @@ async function counted(server, command) {
     counts.requests += Number(text.includes(command));
     return text;
   };
-  const { port } = await RewritingProxy.before(server.port, { up });
+  const { port } = await rewriting(t, server, { up });
   return { port, counts };
 }
 
@@ -72,7 +79,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
         if (text.includes('GET-MASTER-ADDR-BY-NAME')) note();
         return text;
       };
-      return RewritingProxy.before((await sentinelOf(t, server)).port, { up });
+      return rewriting(t, await sentinelOf(t, server), { up });
     };
     const outdated = await noting(old, () => (askedInARow = 0));
     const current = await noting(master, () => askedInARow++);
@@ -93,7 +100,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
       return text;
     };
     const sentinel = await sentinelOf(t, silent.address());
-    const { native } = await behind(t, await RewritingProxy.before(sentinel.port, { up }));
+    const { native } = await behind(t, await rewriting(t, sentinel, { up }));
     await until('it has asked three times during one attempt', async () => {
       // A scan begins with a lookup of the master.
       (await open(t, native)).send('SCAN', '0');
@@ -106,7 +113,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     const master = await holding(t, 'v');
     let refusal;
     const down = (text) => (refusal && text.includes('\r\nmaster\r\n') ? `-${refusal}\r\n` : text);
-    const sentinel = await sentinelOf(t, await RewritingProxy.before(master.port, { down }));
+    const sentinel = await sentinelOf(t, await rewriting(t, master, { down }));
     for (const code of ['LOADING', 'BUSY', 'MASTERDOWN']) {
       refusal = `${code} not now`;
       const { client } = await behind(t, sentinel);
@@ -134,7 +141,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
   test('connects to a replica that a sentinel names at most once a second', async (t) => {
     const replica = await redis(t);
     await demote(replica);
-    const proxy = await counted(replica, 'ROLE');
+    const proxy = await counted(t, replica, 'ROLE');
     const start = performance.now();
     const { client } = await behind(t, await sentinelOf(t, proxy));
     for (let count = 0; count < 100; count++) {
@@ -158,7 +165,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
 
   test('keeps its connection to a sentinel, and replaces one that is closed', async (t) => {
     const sentinel = await sentinelOf(t, await redis(t));
-    const { port, counts } = await counted(sentinel, 'GET-MASTER-ADDR-BY-NAME');
+    const { port, counts } = await counted(t, sentinel, 'GET-MASTER-ADDR-BY-NAME');
     await behind(t, { port });
     await until('it has reused a connection', () => counts.requests >= counts.connections + 2);
     const before = { ...counts };
@@ -169,13 +176,11 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
 
   test('replaces a connection to a sentinel that no longer answers', async (t) => {
     const [old, master] = await Promise.all([holding(t, 'old'), holding(t, 'new')]);
-    const line = await Line.before((await sentinelOf(t, old)).port);
-    t.after(() => line.close());
+    const line = await TcpProxy.forTest(t, (await sentinelOf(t, old)).port);
     const { native, client } = await behind(t, line);
     await reached(native);
-    line.to = (await sentinelOf(t, master)).port;
-    line.silence('up', 'down');
-    line.mend();
+    line.target = (await sentinelOf(t, master)).port;
+    line.silenceExisting('up', 'down');
     await until('it follows', async () => (await one(client, 'GET', 'k')) === 'new');
   });
 });

@@ -6,11 +6,11 @@ import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
 import { natsEngine } from '../../pkg/nats.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { forSeeds } from '../lib/random.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { assertUnreachable, newCache } from './lib/caches.mjs';
-import { Line } from './lib/nats-line.mjs';
 
 let servers;
 before(async () => {
@@ -91,16 +91,16 @@ test('writes that wait for a delete keep their order, also with further deletes'
 });
 
 test('a call waits for a delete only within its timeout, and is then never sent', async (t) => {
-  const line = await Line.to(t, Number(new URL(servers.urls[0]).port));
+  const line = await TcpProxy.forTest(t, Number(new URL(servers.urls[0]).port));
   const cache = newCache({
     engine: natsEngine({ servers: `ws://127.0.0.1:${line.port}`, bucket: 'late', client }),
   });
   t.after(() => cache.close());
   await cache.set('k', 'old');
-  const release = line.hold();
+  line.holdExisting('down');
   const deleting = cache.delete('k');
   await assert.rejects(cache.set('k', 'new', { timeout: 50 }), { code: 'ERR_CACHE_CONNECTION' });
-  release();
+  line.release();
   assert.equal(await deleting, true);
   assert.equal(await cache.has('k'), false);
 });

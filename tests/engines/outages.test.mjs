@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { packageFile } from '../lib/package.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { longer, seeds } from '../lib/random.mjs';
 import { Postgres } from '../lib/servers/postgres.mjs';
 import { OUTAGES, Shop } from '../lib/shop/shop.mjs';
@@ -50,7 +50,7 @@ const POSTGRES_OUTAGES = {
 for (const seed of longer([], seeds(1))) {
   test(`postgresEngine, SEED=${seed}: outages fail no request and lose no write`, async (t) => {
     const server = await Postgres.start();
-    const line = await Line.before(server.port);
+    const line = await TcpProxy.start(server.port);
     const stop = () => server.stop().then(() => line.close());
     const app = { who: 'Tidecache', library: 'postgres', folder, seed, products: 20 };
     const shop = await Shop.start(postgres, {

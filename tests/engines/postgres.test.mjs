@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { checkDriver } from '../../pkg/engine.js';
 import { postgresEngine } from '../../pkg/postgres.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { longer } from '../lib/random.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../lib/servers/postgres.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
@@ -58,8 +58,7 @@ testSqlRules(newPlace);
 
 test('the driver passes checkDriver', async (t) => {
   t.mock.method(console, 'warn', () => {});
-  const line = await Line.before(server.port);
-  t.after(() => line.close());
+  const line = await TcpProxy.forTest(t, server.port);
   const ports = [line.port, server.port];
   const open = () => postgresDriver({ pool: poolOf(t, {}, ports.shift()) });
   const { passed } = await checkDriver(open, { disconnect: () => line.reset() });
@@ -272,12 +271,10 @@ test('a write that times out behind a lock does not undo its pending delete', as
 });
 
 test('unresponsive connections are replaced', async (t) => {
-  const line = await Line.before(server.port);
-  t.after(() => line.close());
+  const line = await TcpProxy.forTest(t, server.port);
   const cache = cacheOn(t, newPlace(t).engine({ pool: poolOf(t, {}, line.port) }));
   await cache.setMany(range(8).map((at) => [`k${at}`, at]));
-  line.silence('up', 'down');
-  line.mend();
+  line.silenceExisting('up', 'down');
   const read = () => cache.get('k7', undefined, { timeout: 100 }).catch(() => false);
   assert.equal(await until('a new connection answers', read), 7);
 });

@@ -9,8 +9,8 @@ import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { createCluster, createSentinel } from 'redis';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
@@ -64,12 +64,6 @@ function makeDeliveryEndless(t) {
   );
 }
 
-async function lineTo(t, port) {
-  const line = await Line.before(port);
-  t.after(() => line.close());
-  return line;
-}
-
 /** Starts a cluster of one master, which clients reach through a line. */
 async function startCluster(t) {
   const servers = await RedisServers.start(PROGRAMS.redis, [
@@ -80,7 +74,7 @@ async function startCluster(t) {
   const [master] = servers.servers;
   await master.ask('CLUSTER', 'ADDSLOTSRANGE', '0', '16383');
   await master.says('CLUSTER INFO', (text) => text.includes('cluster_state:ok'));
-  const line = await lineTo(t, servers.port);
+  const line = await TcpProxy.forTest(t, servers.port);
   return { line, addresses: { [`${host}:${servers.port}`]: { host, port: line.port } } };
 }
 
@@ -91,7 +85,7 @@ async function startSentinel(t) {
     `sentinel down-after-milliseconds main ${ENDLESS_TIMEOUT_MS}`,
   ]);
   t.after(() => servers.stop());
-  const line = await lineTo(t, servers.port);
+  const line = await TcpProxy.forTest(t, servers.port);
   await servers.servers[0].says('SENTINEL MASTER main', (text) => !text.includes('disconnected'));
   return line;
 }
@@ -176,7 +170,7 @@ describe('in an outage the cache connects a client once', { concurrency: true },
 
   for (const [name, create] of Object.entries(CLIENTS)) {
     test(`${name}, and names a login that the probes find refused`, async (t) => {
-      const line = await lineTo(t, redis.port);
+      const line = await TcpProxy.forTest(t, redis.port);
       const client = create(line.port, undefined, { username: 'app', password: 'wrong' });
       const { cache } = open(t, client, { whenUnavailable: 'fail' });
       line.reset();
@@ -216,7 +210,7 @@ test("the application's first connect gets the cache's attempt; its second rejec
 });
 
 test("a callback of ioredis' connect gets the error of the cache's attempt", async (t) => {
-  const line = await lineTo(t, redis.port);
+  const line = await TcpProxy.forTest(t, redis.port);
   line.reset();
   const client = ioredis(line.port, null, { lazyConnect: true });
   const reading = open(t, client).cache.get('k');
@@ -231,7 +225,7 @@ for (const [name, retryStrategy, options] of [
   ['does not resend', () => 20, { autoResendUnfulfilledCommands: false }],
 ]) {
   test(`the cache starts although ioredis loses its first command and ${name}`, async (t) => {
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     const client = ioredis(line.port, retryStrategy, options);
     await once(client, 'ready');
     const { cache } = open(t, client);
@@ -246,7 +240,7 @@ for (const [name, retryStrategy, options] of [
 
 for (const method of ['close', 'quit']) {
   test(`${method} of node-redis ends while the cache's attempt is failing`, async (t) => {
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     line.reset();
     const client = nodeRedis(line.port, () => 20);
     const reading = open(t, client).cache.get('k');
@@ -306,7 +300,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
   });
 
   test(`${name}: a spy stays a spy, and its call closes a client that has given up`, async (t) => {
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     // With an option, a client of node-redis is a view of the object that has its state.
     const client = create(line.port, undefined, { name: 'app' });
     t.mock.method(client, 'disconnect');
@@ -325,7 +319,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
 
   test(`${name}: close and waitUntil do not wait for a closed client`, async (t) => {
     makeDeliveryEndless(t);
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     const client = create(line.port, () => 20);
     const background = [];
     const { cache, logged } = open(t, client, { waitUntil: (work) => background.push(work) });
@@ -343,7 +337,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
 
   test(`${name}: close and waitUntil wait only while a quorum of nodes is open`, async (t) => {
     makeDeliveryEndless(t);
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     const clients = [0, 1, 2].map(() => create(line.port, () => 20));
     t.after(() => clients[2].disconnect());
     const background = [];
@@ -372,7 +366,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
   });
 
   test(`${name}: close ends under fake timers that nobody advances`, async (t) => {
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     const { cache, logged } = open(t, create(line.port));
     await cache.set('k', 1);
     line.reset();
@@ -405,7 +399,7 @@ test('a spy on the class of ioredis shows on the client, also if it is set later
 
 for (const timers of ['sinon', 'node:test']) {
   test(`close ends under fake timers of ${timers} from before the import`, async (t) => {
-    const line = await lineTo(t, redis.port);
+    const line = await TcpProxy.forTest(t, redis.port);
     line.reset();
     const program = fileURLToPath(new URL('lib/early-fake-timers.mjs', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, [program, timers, line.port]);

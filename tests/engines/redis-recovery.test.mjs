@@ -8,9 +8,9 @@ import OldestIoValkey from 'iovalkey-oldest';
 import { createCluster } from 'redis';
 import { createClient as createOldestClient } from 'redis-oldest';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { ManagedRedis } from '../lib/servers/managed-redis.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
@@ -62,7 +62,7 @@ function open(t, client, options) {
 
 /** The same, with the entry `k`, behind a line that can fail. */
 async function openBehindLine(t, create, options) {
-  const line = await Line.before(redis.port);
+  const line = await TcpProxy.start(redis.port);
   const opened = open(t, create(line.port), options);
   t.after(() => line.close());
   await until('k is stored', () => opened.cache.set('k', 'old'));
@@ -239,8 +239,7 @@ test('close replaces a dead connection to send a pending delete', async (t) => {
   const deliver = async (name) => {
     const create = (port) => LIBRARIES[name].single(port).client;
     const { cache, line, isHeld } = await openBehindLine(t, create, BRIEF);
-    line.silence('up', 'down');
-    line.mend();
+    line.silenceExisting('up', 'down');
     assert.equal(await cache.delete('k'), false);
     await cache.close();
     assert.equal(await isHeld(), false);
@@ -292,7 +291,7 @@ describe('with slow replies, the timeout of retries grows', { concurrency: true 
       const create = (port) => LIBRARIES.ioredis.single(port).client;
       const { cache, line } = await openBehindLine(t, create, BRIEF);
       await untilSent(cache);
-      line.delayMs = BRIEF.timeout * 0.75;
+      line.delay(BRIEF.timeout * 0.75);
       await until('it is pending', async () => (await change(cache), cache.getStats().debts));
       await untilSent(cache);
     });

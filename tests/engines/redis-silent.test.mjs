@@ -1,11 +1,10 @@
 /** A connection that listens and is dead without an end: it is noticed, and near copies go. */
 import assert from 'node:assert/strict';
-import net from 'node:net';
-import { once } from 'node:events';
 import { after, before, test } from 'node:test';
 
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
@@ -21,52 +20,21 @@ before(async () => {
 });
 after(() => servers.stop());
 
-/** Passes bytes on, until connections that have asked to be told of changes are cut off in silence. */
-class Muffler {
-  #server = net.createServer((socket) => this.#connect(socket));
-  #sockets = new Set();
-
-  async start() {
-    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
-    this.port = this.#server.address().port;
-  }
-
-  #connect(socket) {
-    const there = net.connect(servers.port, '127.0.0.1');
-    const pair = { sockets: [socket, there], isEar: false, isMute: false, pongs: 0 };
-    this.#sockets.add(pair);
-    socket.on('data', (bytes) => {
-      pair.isEar ||= bytes.includes('TRACKING');
-      if (!pair.isMute) there.write(bytes);
-    });
-    there.on('data', (bytes) => {
-      if (!pair.isMute) socket.write(bytes);
-      if (/pong/i.test(bytes)) pair.pongs++;
-    });
-    for (const one of pair.sockets) {
-      one.on('error', () => undefined);
-      one.on('close', () => {
-        pair.sockets.forEach((each) => each.destroy());
-        this.#sockets.delete(pair);
-      });
-    }
-  }
-
-  ears() {
-    return [...this.#sockets].filter(({ isEar, isMute }) => isEar && !isMute);
-  }
-
-  /** Neither end hears of the other any more, nor of its end. */
-  muteEars() {
-    this.ears().forEach((pair) => {
-      pair.isMute = true;
-    });
-  }
-
-  stop() {
-    this.#server.close();
-    for (const { sockets } of this.#sockets) sockets.forEach((one) => one.destroy());
-  }
+/** Resolves with a proxy that knows which connections have asked to be told of changes. */
+async function startProxy() {
+  const proxy = await TcpProxy.start(servers.port);
+  const tracking = new Set();
+  const ponged = new Set();
+  proxy.up.rewrite = (text, connection) => {
+    if (text.includes('TRACKING')) tracking.add(connection);
+    return text;
+  };
+  proxy.down.rewrite = (text, connection) => {
+    if (/pong/i.test(text)) ponged.add(connection);
+    return text;
+  };
+  const isListening = (connection) => tracking.has(connection) && !connection.down.isSilent;
+  return { proxy, ponged, listeners: () => proxy.openConnections.filter(isListening) };
 }
 
 const readNear = (cache, options) => cache.get('k', undefined, { consistency: 'one', ...options });
@@ -109,9 +77,8 @@ function holdTimers(t) {
 for (const [name, library] of Object.entries(LIBRARIES)) {
   test(`${name}: copies go when the connection that listens is dead, and are told of again`, async (t) => {
     const fire = holdTimers(t);
-    const muffler = new Muffler();
-    await muffler.start();
-    const made = [muffler.port, servers.port].map((port) => library.single(port));
+    const { proxy, ponged, listeners } = await startProxy();
+    const made = [proxy.port, servers.port].map((port) => library.single(port));
     const [cache, other] = made.map(({ client }, at) => {
       const engine = redisEngine({ client, prefix: `silent-${name}:` });
       const near = at === 0 ? { near: new TTLCache({ defaultTtl: '10m', maxSize: 100 }) } : {};
@@ -120,19 +87,19 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
     t.after(async () => {
       await Promise.all([cache.close(), other.close()]);
       made.forEach(({ end }) => end());
-      muffler.stop();
+      await proxy.close();
     });
     await other.set('k', 'old');
     await cache.connect();
     await until('there is a copy', () => hasCopy(cache));
-    assert.equal(muffler.ears().length, 1);
-    muffler.muteEars();
+    assert.equal(listeners().length, 1);
+    listeners()[0].silence('up', 'down');
     await other.set('k', 'new');
     fire(PING_MS);
     assert.equal(await readNear(cache), 'old');
     fire(PONG_MS);
     assert.equal(await readNear(cache), 'new');
-    await until('it is listened to again', () => muffler.ears().length === 1);
+    await until('it is listened to again', () => listeners().length === 1);
     const isTold = async (value) => {
       await until('there are copies again', () => hasCopy(cache));
       await other.set('k', value);
@@ -140,14 +107,14 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
     };
     await isTold('newer');
     // Nothing is given up that is alive. The change comes behind the answer to the ping.
-    const [ear] = muffler.ears();
+    const [listener] = listeners();
     fire(PING_MS);
-    await until('the ping is answered', () => ear.pongs > 0);
+    await until('the ping is answered', () => ponged.has(listener));
     await isTold('after the ping');
     await until('there is a copy', () => hasCopy(cache));
     fire(PONG_MS);
     assert.equal(await hasCopy(cache), true);
-    assert.deepEqual(muffler.ears(), [ear]);
+    assert.deepEqual(listeners(), [listener]);
   });
 }
 

@@ -4,12 +4,12 @@ import { after, before, describe, test } from 'node:test';
 
 import { createCluster, createSentinel } from 'redis';
 
-import { Line } from '../../benches/js/links-line.mjs';
 import { CacheConnectionError } from '../../pkg/cluster.js';
 import { TTLCache } from '../../pkg/index.js';
 import { natsEngine } from '../../pkg/nats.js';
 import { redisNode } from '../../pkg/redis-node.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { longer } from '../lib/random.mjs';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { of, PATIENCE, startGateway } from '../lib/servers/gateway.mjs';
@@ -81,7 +81,7 @@ for (const [name, fault] of Object.entries(FAULTS)) {
     for (const backend of backends.filter(recovers)) {
       test(backend.name, async (t) => {
         const { ports, open } = await backend.place(t);
-        const lines = await Promise.all(ports.map((port) => Line.before(port)));
+        const lines = await Promise.all(ports.map((port) => TcpProxy.start(port)));
         const near = backend.hasNear && { near: new TTLCache(), consistency: 'one' };
         const cache = open({ ...HASTY, ...near }, (port) => lines[ports.indexOf(port)].port);
         const other = open({}, (port) => port);

@@ -6,8 +6,9 @@
  * - Late (`delay`, `bytesPerMs`, `hold`): they wait in the proxy and then arrive in order.
  * - Lost (`silence`): they never arrive, and neither does anything after them.
  *
- * When one side closes or resets its socket, the other side gets a FIN after the last byte. That FIN
- * is late or lost like a byte. The proxy always reads, so a sender feels no back-pressure, and it
+ * When one side closes or resets its socket, the other side gets a FIN after the last byte. That
+ * FIN is late or lost like a byte. Half-closed sockets are not kept: the proxy answers a FIN with
+ * its own, even on a silent connection. It always reads, so a sender feels no back-pressure, and it
  * turns Nagle's algorithm off, so it adds no delay of its own.
  */
 import { once } from 'node:events';
@@ -45,7 +46,7 @@ export class TcpProxy {
     return proxy;
   }
 
-  /** Starts a proxy that closes after the test `t`. Its port is reserved: clients may outlive it. */
+  /** Starts a proxy that closes after the test `t`, on a reserved port: clients may outlive it. */
   static async forTest(t, target) {
     const [port] = await reservePorts(1);
     const proxy = await TcpProxy.start(target, port);

@@ -1,12 +1,11 @@
 /** What may be between a client and its nodes: networks that go silent, and load balancers. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import net from 'node:net';
 
 import * as ws from 'ws';
 
 import { withCluster } from '../../lib/cluster/in-process.mjs';
 import { load } from '../../lib/package.mjs';
+import { TcpProxy } from '../../lib/proxy.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
 
@@ -19,31 +18,11 @@ async function startNode(t) {
   return Number(new URL((await node.listen({ ws })).url).port);
 }
 
-/** Starts a TCP relay, which leads each connection to the port that `next` returns. */
-async function startRelay(t, next) {
-  const relay = { pairs: [], delayMs: 0, lost: [] };
-  const server = net.createServer({ noDelay: true }, (near) => {
-    const far = net.connect({ port: next(), host: '127.0.0.1', noDelay: true });
-    const pair = { near, far, lost: relay.lost };
-    relay.pairs.push(pair);
-    for (const [from, to, way] of [
-      [near, far, 'up'],
-      [far, near, 'down'],
-    ]) {
-      const pass = (act) => {
-        if (pair.lost.includes(way)) return;
-        if (relay.delayMs > 0) setTimeout(act, relay.delayMs);
-        else act();
-      };
-      from.on('data', (bytes) => pass(() => to.write(bytes))).on('error', () => {});
-    }
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  relay.url = (protocol) => `${protocol}://127.0.0.1:${server.address().port}`;
-  /** The connections that exist lose what goes these ways, for good, and nobody closes them. */
-  relay.silence = (ways) => relay.pairs.forEach((pair) => (pair.lost = ways));
-  relay.reset = () => relay.pairs.forEach(({ near, far }) => near.destroy() && far.destroy());
-  t.after(() => (relay.reset(), server.close()));
+/** Starts a proxy that tells neither side when the other closes a connection. */
+async function startRelay(t, target) {
+  const relay = await TcpProxy.start(target);
+  relay.forwardsClose = false;
+  t.after(() => relay.close());
   return relay;
 }
 
@@ -67,14 +46,14 @@ for (const protocol of ['ws', 'http']) {
     test(`a silent link is replaced within 5 s (${protocol}, timeout ${timeout} ms)`, async (t) => {
       const port = await startNode(t);
       for (const ways of [BOTH, ['up'], ['down']]) {
-        const relay = await startRelay(t, () => port);
+        const relay = await startRelay(t, port);
         await withClient({ nodes: [relay.url(protocol)], timeout }, async (cache) => {
           await cache.connect();
           // `fetch` keeps the connections of these requests.
           const ask = async () => (await fetch(`${relay.url('http')}/v1/frames`, PING)).text();
           await Promise.all([ask(), ask(), ask(), ask()]);
           await elapse(1);
-          relay.silence(ways);
+          relay.silenceExisting(...ways);
           const ms = await timeOf(() => until('it works again', () => works(cache)));
           assert.ok(ms > 0 && ms <= 5_000, `${ways}: ${ms} ms`);
         });
@@ -84,12 +63,12 @@ for (const protocol of ['ws', 'http']) {
 
   test(`a call outlasts a connection that is silent from its start (${protocol})`, async (t) => {
     const port = await startNode(t);
-    const relay = await startRelay(t, () => port);
-    relay.lost = BOTH;
+    const relay = await startRelay(t, port);
+    relay.silence(...BOTH);
     await withClient({ nodes: [relay.url(protocol)], timeout: '60s' }, async (cache) => {
       const stored = cache.set('k', 1);
       await elapse(10_100);
-      relay.lost = [];
+      relay.mend();
       assert.ok((await timeOf(() => stored)) <= 5_000);
     });
   });
@@ -97,7 +76,7 @@ for (const protocol of ['ws', 'http']) {
   test(`addresses that lead to one node count once (${protocol})`, async (t) => {
     const warn = t.mock.method(console, 'warn', () => {});
     const [one, other] = [await startNode(t), await startNode(t)];
-    const relays = await Promise.all([one, one, one, other].map((to) => startRelay(t, () => to)));
+    const relays = await Promise.all([one, one, one, other].map((to) => startRelay(t, to)));
     const urls = relays.map((relay) => relay.url(protocol));
     await withClient({ nodes: urls.slice(0, 3) }, async (cache) => {
       await assert.rejects(cache.set('k', 1), /does not count: its address leads to the same node/);
@@ -116,7 +95,7 @@ for (const protocol of ['ws', 'http']) {
     const relay = await startRelay(t, () => ports[0]);
     const change = async () => {
       ports.reverse();
-      relay.reset();
+      relay.disconnect();
       await elapse(200);
     };
     await withClient({ nodes: [relay.url(protocol)] }, async (cache) => {
@@ -132,15 +111,14 @@ for (const protocol of ['ws', 'http']) {
 
 test('a link that is only slow is kept', async (t) => {
   const port = await startNode(t);
-  const relay = await startRelay(t, () => port);
+  const relay = await startRelay(t, port);
   await withClient({ nodes: [relay.url('ws')], timeout: '60s' }, async (cache) => {
     await cache.set('k', 1);
-    relay.delayMs = 6_000;
+    relay.delay(6_000);
     assert.deepEqual([await cache.get('k'), await cache.get('k')], [1, 1]);
-    relay.delayMs = 0;
-    assert.equal(relay.pairs[0].near.destroyed, false);
-    const open = () => relay.pairs.filter(({ near }) => !near.destroyed);
-    await until('the checks are closed', () => open().length === 1);
+    relay.delay(0);
+    assert.equal(relay.connections[0].client.destroyed, false);
+    await until('the checks are closed', () => relay.openConnections.length === 1);
   });
 });
 

@@ -1,8 +1,4 @@
 /** Clusters for pages: the project that they are served from, and what runs in them. */
-import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
-
-import { reservePorts } from '../ports.mjs';
 import { makeProject } from '../projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../wait.mjs';
 import { PACKAGE } from './site.mjs';
@@ -76,48 +72,4 @@ export async function loseWorker({ from, timeout }) {
   await cache.close();
   for (const worker of workers) worker.terminate();
   return { ...seen, states };
-}
-
-/** A way to a port of this machine that can be cut. */
-export class Cable {
-  #server = createServer((socket) => this.#join(socket));
-  #sockets = new Set();
-  #to;
-  #port;
-
-  constructor(to) {
-    this.#to = to;
-  }
-
-  /** Resolves with the port to use instead. */
-  async plug() {
-    this.#port ??= (await reservePorts(1))[0];
-    this.#server.listen(this.#port, '127.0.0.1');
-    await once(this.#server, 'listening');
-    return this.#port;
-  }
-
-  /** Breaks all connections, and lets none in until it is plugged again. */
-  async cut() {
-    const closed = once(this.#server, 'close');
-    this.#server.close();
-    for (const socket of this.#sockets) socket.destroy();
-    await closed;
-  }
-
-  #join(near) {
-    const far = connect(this.#to, '127.0.0.1');
-    for (const [one, other] of [
-      [near, far],
-      [far, near],
-    ]) {
-      this.#sockets.add(one);
-      one.on('error', () => one.destroy());
-      one.on('close', () => {
-        this.#sockets.delete(one);
-        other.destroy();
-      });
-      one.pipe(other);
-    }
-  }
 }

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 
 import { WebSocket } from 'ws';
 
-import { Proxy } from '../../cluster-e2e/lib/proxy.mjs';
 import { load, project } from '../package.mjs';
 import { reservePorts } from '../ports.mjs';
+import { TcpProxy } from '../proxy.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../wait.mjs';
 import { Client, FRAMES_TYPE } from './node-clients.mjs';
 import { commands } from './resp.mjs';
@@ -103,12 +103,12 @@ export class World {
 
   /** Returns the addresses of nodes for clients; `proxies` are in the place of some. */
   addresses(proxies = {}, ids = [...this.nodes.keys()]) {
-    return ids.map((id) => ({ id, address: (proxies[id] ?? this.nodes.get(id)).url }));
+    return ids.map((id) => ({ id, address: proxies[id]?.url('ws') ?? this.nodes.get(id).url }));
   }
 
   /** Puts a proxy before a node. */
   async proxy(id) {
-    const proxy = await Proxy.start(this.nodes.get(id).port);
+    const proxy = await TcpProxy.start(this.nodes.get(id).port);
     this.ends(() => proxy.close());
     return proxy;
   }

@@ -1,5 +1,5 @@
 /** A master and its replica behind one address, as a managed Redis has them. */
-import { Line } from '../../../benches/js/links-line.mjs';
+import { TcpProxy } from '../proxy.mjs';
 import { PROGRAMS, RedisServers } from './redis-servers.mjs';
 
 const isOk = (text) => text.startsWith('+OK');
@@ -14,7 +14,7 @@ export class ManagedRedis {
     const managed = new ManagedRedis();
     managed.#all = await Promise.all([0, 1].map(() => RedisServers.start(PROGRAMS.redis, more)));
     managed.servers = managed.#all.map(({ servers }) => servers[0]);
-    managed.#line = await Line.before(managed.servers[0].port);
+    managed.#line = await TcpProxy.start(managed.servers[0].port);
     await managed.#replicate();
     return managed;
   }
@@ -37,7 +37,7 @@ export class ManagedRedis {
 
   /** New connections lead to the master. */
   moveAddress() {
-    this.#line.to = this.servers[0].port;
+    this.#line.target = this.servers[0].port;
   }
 
   async stop() {

@@ -17,11 +17,9 @@ fn connections(peer: &mut Peer) -> u64 {
     rest.lines().next().unwrap().trim().parse().unwrap()
 }
 
-/// Puts a `RewritingProxy` with these options before the server, and returns its address.
-fn proxy(peer: &mut Peer, options: &str) -> String {
-    let start =
-        format!("peer.proxy = await peer.RewritingProxy.before(peer.server.port, {options})");
-    format!("redis://127.0.0.1:{}", peer.run(&format!("{start}; return peer.proxy.port")))
+/// Puts `peer.proxy` before the server, and returns its address.
+fn proxy(peer: &mut Peer) -> String {
+    format!("redis://127.0.0.1:{}", peer.run("return peer.startProxy()"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -87,13 +85,13 @@ async fn an_address_that_leads_to_a_replica_gets_one_new_connection_a_second() {
 async fn after_a_failover_behind_one_address_writes_and_near_copies_follow_the_new_master() {
     let (mut old, new) = (Peer::start("redis", &[]), Peer::start("redis", &[]));
     let options = old.builder().near_cache(10).consistency(Consistency::One);
-    let cache = options.engine(proxy(&mut old, "{}")).build().unwrap();
+    let cache = options.engine(proxy(&mut old)).build().unwrap();
     cache.set("k", "before").await.unwrap();
     copy_becomes(&cache, "k", "before").await;
     // The old master keeps its connections, and replicates nothing.
     let port = new.url.rsplit(':').next().unwrap();
     old.run(&format!(
-        "peer.proxy.to = {port};
+        "peer.proxy.target = {port};
          await peer.server.ask('REPLICAOF', '127.0.0.1', `${{peer.server.port}}`)"
     ));
     cache.set("k", "moved").await.unwrap();
@@ -115,9 +113,9 @@ async fn get_with_uses_the_entries_that_a_plain_get_misses_on_a_lagging_replica(
     direct.with_tags(["kept"]).set("valid", &1).await.unwrap();
     direct.with_tags(["dropped"]).set("invalid", &1).await.unwrap();
     direct.invalidate_tag("dropped").await.unwrap();
+    let url = proxy(&mut peer);
     // Each `GET` asks for a key that does not exist.
-    let lagging = r"{ up: (text) => text.replace(/(\nGET\r\n\$\d+\r\n)t/g, '$1T') }";
-    let url = proxy(&mut peer, lagging);
+    peer.run(r"peer.proxy.up.rewrite = (text) => text.replace(/(\nGET\r\n\$\d+\r\n)t/g, '$1T')");
     let client = || peer.builder().engine(&url).build().unwrap();
     let cache = client();
     assert_eq!(text(&cache, "menu").await, None);
@@ -139,11 +137,12 @@ async fn get_with_loads_on_a_server_that_forbids_scripts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_for_near_copies_that_is_always_closed_is_reopened_after_pauses() {
     let mut peer = Peer::start("redis", &[]);
-    let url = proxy(&mut peer, "{ closesAfter: 'TRACKING' }");
+    let url = proxy(&mut peer);
+    peer.run("peer.closeAfter('TRACKING')");
     let (start, cache) =
         (Instant::now(), peer.builder().engine(url).near_cache(10).build().unwrap());
     cache.set("k", "v").await.unwrap();
-    let mut closed = || peer.run("return peer.proxy.closed").as_u64().unwrap();
+    let mut closed = || peer.run("return peer.closed").as_u64().unwrap();
     until("it has tried five times", async || closed() >= 5).await;
     assert!(start.elapsed().as_millis() >= 4 * 250, "{:?}", start.elapsed());
 }

@@ -60,11 +60,11 @@ async fn calls_follow_the_master_that_sentinel_names() {
 async fn a_silent_connection_is_replaced() {
     let silenced = |kind: &str| {
         let mut peer = Peer::start(kind, &[]);
-        let port = peer.run("return (peer.line = await peer.Line.before(peer.server.port)).port");
+        let port = peer.run("return peer.startProxy()");
         let cache = peer.builder().engine(format!("{kind}://127.0.0.1:{port}")).build().unwrap();
         async move {
             cache.set("k", "v").await.unwrap();
-            peer.run("peer.line.silence('down'); peer.line.mend()");
+            peer.run("peer.proxy.silenceExisting('down')");
             let short = cache.with_timeout(SHORT);
             until("a read", async || short.get::<String>("k").await.is_ok()).await;
         }

@@ -10,10 +10,9 @@ import path from 'node:path';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 
-import { Line } from '../../../../benches/js/links-line.mjs';
 import { DistributedCache } from '../../../../pkg/cluster.js';
-import { RewritingProxy } from '../../../engines/lib/rewriting-proxy.mjs';
 import { reservePorts } from '../../../lib/ports.mjs';
+import { TcpProxy } from '../../../lib/proxy.mjs';
 import { freeze } from '../../../lib/servers/freeze.mjs';
 import { NatsServers } from '../../../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../../lib/servers/redis-servers.mjs';
@@ -23,8 +22,6 @@ const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join('
 
 const peer = {
   freeze,
-  Line,
-  RewritingProxy,
 
   /** Starts an engine, and returns its address. `more` are lines of its configuration. */
   async start(kind, more = []) {
@@ -97,12 +94,34 @@ const peer = {
     return cache;
   },
 
+  /** Puts `peer.proxy` before the server, and returns its port. */
+  async startProxy() {
+    this.proxy = await TcpProxy.start(this.server.port);
+    return this.proxy.port;
+  },
+
+  /** Closes a connection after the reply to `command`, and counts it in `peer.closed`. */
+  closeAfter(command) {
+    const closing = new Set();
+    this.closed = 0;
+    this.proxy.up.rewrite = (text, connection) => {
+      if (text.includes(command)) closing.add(connection);
+      return text;
+    };
+    this.proxy.down.rewrite = (text, connection) => {
+      if (!closing.has(connection)) return text;
+      connection.client.end(text, 'latin1');
+      this.closed++;
+      return '';
+    };
+  },
+
   /**
    * Puts lines before the servers at `ports`, and returns the ports of the lines. The members of a
    * cluster announce them.
    */
   async openLines(ports) {
-    this.lines = await Promise.all(ports.map((port) => Line.before(port)));
+    this.lines = await Promise.all(ports.map((port) => TcpProxy.start(port)));
     const own = this.lines.map(({ port }) => port);
     for (const [at, server] of (this.kind === 'cluster' ? this.all.servers : []).entries()) {
       await server.ask('CONFIG', 'SET', 'cluster-announce-port', `${own[at]}`);
