@@ -8,7 +8,8 @@
  *   the launcher passes on.
  * - `npx` and `npm run` pass on a Ctrl-C that the launcher has got already. Requests to stop within
  *   `REPEAT_MS` of each other count as one.
- * - SIGKILL cannot be passed on. A watchdog kills the server if the launcher dies first.
+ * - SIGKILL cannot be passed on. A watchdog kills the server if the launcher dies first. It needs
+ *   the server's process id, so a SIGKILL between the two starts leaves the server running.
  */
 'use strict';
 

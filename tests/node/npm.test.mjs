@@ -161,6 +161,8 @@ test('a later signal ends the drain', async (t) => {
 for (const signal of ['SIGHUP', 'SIGKILL']) {
   test(`${signal} ends the launcher and the server`, async (t) => {
     const { launcher, wire, ended } = await startBusy(t);
+    // On a busy machine the server can answer before the launcher has got that far.
+    await until('the launcher has started its watchdog', () => isIdle(launcher.pid));
     launcher.kill(signal);
     assert.deepEqual(await ended, [null, signal]);
     await wire.closed;
