@@ -1,7 +1,7 @@
 /**
  * Every link with every fault: `cargo xtask soak links [--only PATTERN]`.
  *
- * A caller with default options reaches its peer over a line (benches/js/links-line.mjs). For a fault the
+ * A caller with default options reaches its peer over a line (a `TcpProxy`). For a fault the
  * table has the seconds from its end until calls succeed and no new one fails. For a load it has
  * the calls that succeed a second. It ends with an error if a goal is missed.
  *
@@ -13,7 +13,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-import { Line } from '../../benches/js/links-line.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { letTimePass } from '../lib/wait.mjs';
 
 const [RECOVERY_GOAL_S, LOAD_GOAL, GROWTH_GOAL_MB] = [5, 0.9, 50];
@@ -79,7 +79,7 @@ const FAULTS = {
   silent: (line) => line.silence('up', 'down'),
   'silent up': (line) => line.silence('up'),
   'silent down': (line) => line.silence('down'),
-  slow: (line) => (line.delayMs = 2_000),
+  slow: (line) => line.delay(2_000),
   reset: (line) => line.reset(),
   replaced: (line) => line.silence('up', 'down'),
 };
@@ -127,11 +127,17 @@ async function retainedBy(child) {
   return (heapUsed + external) / 2 ** 20;
 }
 
+/** New connections lead to another peer, which resets the old ones when it hears of them. */
+function leadTo(line, port) {
+  line.target = port;
+  for (const { client } of line.openConnections) client.on('data', () => client.resetAndDestroy());
+}
+
 /** Runs `work` with a caller, its lines and its peers, all its own. */
 async function withLink([language, kind, scheme, behind], clients, work) {
   const stops = [];
   try {
-    const lines = await Promise.all(behind.map(async (peer) => Line.before(await peer(stops))));
+    const lines = await Promise.all(behind.map(async (peer) => TcpProxy.start(await peer(stops))));
     stops.push(() => lines.forEach((line) => line.close()));
     let urls = lines.map(({ port }) => at(scheme, port)).join();
     let gateway;
@@ -144,7 +150,7 @@ async function withLink([language, kind, scheme, behind], clients, work) {
     const caller = await startCaller(language, kind, urls, clients, stops);
     const { child } = gateway ?? caller;
     const megabytes = () => (language === 'js' ? retainedBy(child) : residentOf(child));
-    const replace = (line, index) => behind[index](stops).then((port) => line.leadTo(port));
+    const replace = (line, index) => behind[index](stops).then((port) => leadTo(line, port));
     return await work({ ...caller, lines, megabytes, replace });
   } finally {
     for (const stop of stops.reverse()) await stop();
@@ -158,7 +164,10 @@ async function recovery(fault, { ticks, offer, lines, replace }) {
   lines.forEach(FAULTS[fault]);
   await letTimePass(FAULT_MS);
   if (fault === 'replaced') await Promise.all(lines.map(replace));
-  for (const line of lines) line.mend();
+  for (const line of lines) {
+    line.mend();
+    line.delay(0);
+  }
   const [mendedAt, before] = [performance.now(), ticks.at(-1)];
   await letTimePass(WATCH_MS);
   const firstSuccess = ticks.find(({ succeeded }) => succeeded > before.succeeded);
@@ -169,7 +178,10 @@ async function recovery(fault, { ticks, offer, lines, replace }) {
 
 /** Resolves with the rate that fits a narrow line, those at 1, 3 and 10 times it, and growth. */
 async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, megabytes }) {
-  for (const line of lines) Object.assign(line, { delayMs, bytesPerMs });
+  for (const { up, down } of lines) {
+    Object.assign(up, { delayMs, bytesPerMs });
+    Object.assign(down, { delayMs, bytesPerMs });
+  }
   const rateAt = async (...offered) => {
     offer(...offered);
     await letTimePass(SETTLE_MS);
