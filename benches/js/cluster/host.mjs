@@ -12,7 +12,7 @@ import { Worker } from 'node:worker_threads';
 const SETTLE_MS = 600;
 
 const NODE = new URL('node.mjs', import.meta.url);
-const PROXY = new URL('../cluster-proxy.mjs', import.meta.url);
+const PROXY = new URL('proxy.mjs', import.meta.url);
 
 /** Returns the classes of the package as it was copied when the benchmark began. */
 export const { DistributedCache } = await import(process.env.TIDECACHE_BENCH_CLUSTER);

@@ -5,7 +5,7 @@
  * Takes the ports of the nodes as arguments and sends `{ ports }`, its own in the same order; takes
  * `{ late: [ms, ...] }`, how much later the answers of each node arrive from now on.
  */
-import { TcpProxy } from '../../tests/lib/proxy.mjs';
+import { TcpProxy } from '../../../tests/lib/proxy.mjs';
 
 const nodes = process.argv.slice(2).map(Number);
 const proxies = await Promise.all(nodes.map((port) => TcpProxy.start(port)));
