@@ -86,10 +86,22 @@ mod tests {
             ("tests/cluster/wire.rs", "clippy-features"),
             ("tests/package/git-features.test.mjs", "git-features"),
             ("packaging/releases/SHA256SUMS", "installs"),
+            ("tests/package/lib/install.mjs", "installs"),
             (".github/workflows/ci.yml", "workflows"),
         ] {
             assert!(broken_by(file).contains(&step), "{file} does not choose {step}");
         }
+    }
+
+    #[test]
+    fn shared_helper_breaks_the_steps_of_every_folder_and_a_private_one_only_its_own() {
+        let by_shared = broken_by("tests/lib/browsers/site.mjs");
+        for step in ["js", "browser", "webkit", "offline-site", "engines", "released"] {
+            assert!(by_shared.contains(&step), "{step}");
+        }
+        let by_private = broken_by("tests/engines/lib/backends.mjs");
+        assert!(by_private.contains(&"engines"));
+        assert!(!by_private.contains(&"js"));
     }
 
     #[test]

@@ -42,8 +42,7 @@ pub(super) const JS_TESTS: &[&str] =
 /// The packages that users install, and the pages that say how.
 pub(super) const INSTALL: &[&str] = &["packaging/releases", "README.md", "docs/start.md"];
 
-/// What every step depends on: how steps are run, and the helpers of the tests, which import
-/// one another.
+/// What every step depends on: how steps are run, and the helpers that the tests share.
 pub(super) const SHARED: &[&str] = &[
     ".cargo",
     ".ci",

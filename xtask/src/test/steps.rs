@@ -489,7 +489,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "installs", about: "the README's install by pnpm, Yarn and Bun, without Rust",
         tier: Matrix, counting: NodeTest, needs: &[NPM],
-        from: &[INSTALL, &["tests/package/install-others.test.mjs"]],
+        from: &[INSTALL, &["tests/package/install-others.test.mjs", "tests/package/lib"]],
         commands: &["{node-test} {tests:tests/package/install-others}"],
     },
     Step {
