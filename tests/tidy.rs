@@ -15,6 +15,8 @@ mod layers;
 mod rules;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/support.rs"]
+mod support;
 #[path = "tidy/typescript.rs"]
 mod typescript;
 
@@ -39,6 +41,11 @@ fn modules_import_only_modules_of_lower_layers() {
 fn no_files_import_one_another_in_a_circle() {
     let complaints = typescript::circles(&read(Path::new("src/ts")));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+#[test]
+fn tests_and_benchmarks_share_code_only_through_tests_lib() {
+    enforce(&[support::shared_code_is_in_lib]);
 }
 
 #[test]
