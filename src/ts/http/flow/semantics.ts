@@ -64,22 +64,18 @@ async function find(exchange: Exchange): Promise<Found | undefined> {
 
 /** Resolves with a response if the network is not needed, else with `undefined`. */
 async function fromCache(exchange: Exchange): Promise<Response | undefined> {
-  const { cache } = exchange.request;
-  const isCacheOnly =
-    cache === 'only-if-cached' ||
-    /only-if-cached/i.test(fieldOf(exchange.head.headers, 'cache-control') ?? '');
+  const isCacheOnly = forbidsNetwork(exchange);
   if (isCacheOnly) {
     exchange.storageWaitMs = Infinity;
   }
   const found = await find(exchange);
-  const isForced = cache === 'force-cache' && found !== undefined && !variesUnseen(found.record);
-  if (found !== undefined && (isForced || cache === 'only-if-cached')) {
-    return serveFound(exchange, found);
-  }
   if (found === undefined) {
     return isCacheOnly
       ? gatewayTimeout(exchange, 'only-if-cached, and it is not stored')
       : undefined;
+  }
+  if (acceptsAnyAge(exchange.request, found.record)) {
+    return serveFound(exchange, found);
   }
   const { plan } = found;
   if (plan.verdict === 'only-if-cached') {
@@ -96,6 +92,19 @@ async function fromCache(exchange: Exchange): Promise<Response | undefined> {
     refresh(exchange, () => revalidate(exchange, found));
   }
   return served;
+}
+
+/** Whether the request says `only-if-cached`, in its cache mode or in `Cache-Control`. */
+function forbidsNetwork({ request, head }: Exchange): boolean {
+  return (
+    request.cache === 'only-if-cached' ||
+    /only-if-cached/i.test(fieldOf(head.headers, 'cache-control') ?? '')
+  );
+}
+
+/** Whether the request's cache mode takes this stored response, fresh or not. */
+function acceptsAnyAge({ cache }: Request, record: StoredRecord): boolean {
+  return cache === 'only-if-cached' || (cache === 'force-cache' && !variesUnseen(record));
 }
 
 function serveFound(exchange: Exchange, { record, plan }: Found): Promise<Response | undefined> {
@@ -127,8 +136,8 @@ async function fromOrigin(exchange: Exchange): Promise<Response> {
   const mayServeStale = found?.plan.mayServeDisconnected === true && !isReload;
   // Another request may have used up the time and still be in progress.
   const isOverdue = exchange.turn?.hasWaited === true && exchange.timeLeftMs() === 0;
-  const early = mayServeStale && isOverdue && (await serveStale(exchange, found));
-  if (early) {
+  const early = mayServeStale && isOverdue ? await serveStale(exchange, found) : undefined;
+  if (early !== undefined) {
     return early;
   }
   const asking = exchange.ask(conditional, mayServeStale && exchange.timeoutMs !== Infinity);
@@ -136,14 +145,7 @@ async function fromOrigin(exchange: Exchange): Promise<Response> {
   try {
     answer = await within(mayServeStale ? exchange.timeLeftMs() : Infinity, asking);
   } catch (error) {
-    // The storage may have been late or have failed before.
-    const held = found ?? (await find(exchange));
-    const mayServe = held?.plan.mayServeDisconnected || held?.plan.verdict === 'fresh';
-    const stale = mayServe && (await serveStale(exchange, held));
-    if (!stale || exchange.request.signal.aborted) {
-      throw error;
-    }
-    return stale;
+    return serveOrThrow(exchange, found, error);
   }
   if (answer === undefined) {
     const stale = await unlessAnswered(exchange, asking, () => serveStale(exchange, found!));
@@ -154,6 +156,22 @@ async function fromOrigin(exchange: Exchange): Promise<Response> {
     exchange.endTurn();
   }
   return conclude(exchange, found, fwd, answer ?? (await asking));
+}
+
+/** Serves a stored response in place of the network's `error` if that is allowed, or throws it. */
+async function serveOrThrow(
+  exchange: Exchange,
+  found: Found | undefined,
+  error: unknown,
+): Promise<Response> {
+  // The storage may have been late or have failed before.
+  const held = found ?? (await find(exchange));
+  const mayServe = held?.plan.mayServeDisconnected || held?.plan.verdict === 'fresh';
+  const stale = mayServe ? await serveStale(exchange, held) : undefined;
+  if (stale === undefined || exchange.request.signal.aborted) {
+    throw error;
+  }
+  return stale;
 }
 
 /** Returns the response to the client after the origin has answered. */

@@ -83,16 +83,16 @@ async function respond(
   const bare = without(fields, ...OF_THE_BODY);
   const hasBody = request.method !== 'HEAD' && !NULL_BODY.includes(record.status);
   const isValid = rules.validates(head, record);
-  if ((isValid || !hasBody) && (await bucket.isDeleted())) {
+  // Only a read of the body notices by itself that the storage was deleted.
+  const skipsBody = isValid || !hasBody;
+  if (skipsBody && (await bucket.isDeleted())) {
     return undefined;
   }
   if (isValid) {
     return make(304, null, bare);
   }
   const { status, statusText } = record;
-  // A stored partial response is served unchanged if the request has the same `Range`.
-  const isAsIs = record.part !== undefined && record.part.asked === request.headers.get('range');
-  const range: RangePlan = isAsIs ? { kind: 'whole' } : rules.range(head, record, record.bytes);
+  const range = rangeToServe(exchange, record);
   if (range.kind === 'unsatisfiable') {
     return make(416, null, `${bare}content-range:${range.contentRange}\n`);
   }
@@ -108,12 +108,21 @@ async function respond(
   }
   const body = await bucket.read(record);
   exchange.servedBytes = record.bytes;
-  // Serves the browser's original response. Browsers reject the type `cors` in non-CORS modes.
+  return usableOriginal(body, request) ?? (body && make(status, body, fields, statusText));
+}
+
+/** Returns which bytes of a stored response answer the request's `Range`. */
+function rangeToServe({ rules, head, request }: Exchange, record: StoredRecord): RangePlan {
+  // A stored partial response is served unchanged if the request has the same `Range`.
+  const isAsIs = record.part !== undefined && record.part.asked === request.headers.get('range');
+  return isAsIs ? { kind: 'whole' } : rules.range(head, record, record.bytes);
+}
+
+/** Returns the browser's original response, if that is stored and may answer the request. */
+function usableOriginal(body: StoredBody | undefined, request: Request): Response | undefined {
   const isOriginal = isWorker() && body instanceof Response && body.url !== '';
-  if (isOriginal && (body.type !== 'cors' || /cors/.test(request.mode))) {
-    return body;
-  }
-  return body && make(status, body, fields, statusText);
+  // Browsers reject the type `cors` in non-CORS modes.
+  return isOriginal && (body.type !== 'cors' || /cors/.test(request.mode)) ? body : undefined;
 }
 
 /**

@@ -35,37 +35,57 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
   if (exchange.request.method === 'HEAD') {
     return passOn(exchange, answer, fwd);
   }
-  const { bucket, key } = exchange;
   const reason = refusal(exchange, answer);
   // Requests to an app do not wait for a response that each of them would have to revalidate.
   const isUseful =
     reason === '' && (!isOfApp(answer) || isReusable(exchange, headOf(exchange, answer)));
-  exchange.state.noteStorable(key, isUseful);
+  exchange.state.noteStorable(exchange.key, isUseful);
   if (reason !== '') {
-    const removing = refuse(exchange, answer, reason);
-    if (!bucket.isReady || bucket.records.has(key) || bucket.changes.has(key)) {
-      bucket.changes.add(key, removing);
-    }
-    exchange.background(removing);
-    exchange.endTurn();
+    refuseInBackground(exchange, answer, reason);
     return passOn(exchange, answer, fwd);
   }
-  const { response, status } = answer;
-  if (status === 0 || answer.body === null || NULL_BODY.includes(status)) {
-    // The body of an opaque response is hidden, so a clone is stored.
-    const writing = write(exchange, answer, status === 0 ? response.clone() : null);
-    // An opaque body may still be downloading, and its end cannot be seen.
-    if (status !== 0) {
-      bucket.changes.add(key, writing);
-    }
-    exchange.turn?.limit();
-    exchange.background(writing.finally(exchange.turn?.leave));
+  const { status } = answer;
+  const hasNothingToRead = status === 0 || answer.body === null || NULL_BODY.includes(status);
+  if (hasNothingToRead) {
+    storeWithoutReading(exchange, answer);
     return passOn(exchange, answer, fwd, answer);
   }
+  return passOn(exchange, answer, fwd, { body: storeWhileRead(exchange, answer) });
+}
+
+/** Starts {@link refuse} and ends the turn. If the key may have a response, lookups wait. */
+function refuseInBackground(exchange: Exchange, answer: Answer, reason: string): void {
+  const { bucket, key } = exchange;
+  const removing = refuse(exchange, answer, reason);
+  const mayHaveResponse = !bucket.isReady || bucket.records.has(key) || bucket.changes.has(key);
+  if (mayHaveResponse) {
+    bucket.changes.add(key, removing);
+  }
+  exchange.background(removing);
+  exchange.endTurn();
+}
+
+/** Starts to store a response that has no body, or that is opaque. */
+function storeWithoutReading(exchange: Exchange, answer: Answer): void {
+  const isOpaque = answer.status === 0;
+  // The body of an opaque response is hidden, so a clone is stored.
+  const writing = write(exchange, answer, isOpaque ? answer.response.clone() : null);
+  // An opaque body may still be downloading, and its end cannot be seen.
+  if (!isOpaque) {
+    exchange.bucket.changes.add(exchange.key, writing);
+  }
+  exchange.turn?.limit();
+  exchange.background(writing.finally(exchange.turn?.leave));
+}
+
+/** Starts to store a response with a visible body, and returns the body for the caller. */
+function storeWhileRead(exchange: Exchange, answer: Answer): Answer['body'] {
+  const { bucket, key } = exchange;
+  const { response, status } = answer;
   const isPassedOn = mustNotCopy(response);
   // Only the browser's own response keeps its URL and type, in the store and for the page.
   const original = isPassedOn && status !== 206 ? response.clone() : undefined;
-  const body = new SplitBody(isPassedOn ? response.clone().body! : answer.body, !isPassedOn);
+  const body = new SplitBody(isPassedOn ? response.clone().body! : answer.body!, !isPassedOn);
   const turn = share(exchange, answer, body);
   const { storing, isClosing } = exchange.state;
   storing.add(body);
@@ -79,7 +99,7 @@ export function store(exchange: Exchange, answer: Answer, fwd: ForwardReason): R
     bucket.changes.add(key, work);
   });
   exchange.background(work);
-  return passOn(exchange, answer, fwd, { body: body.caller });
+  return body.caller;
 }
 
 /**
@@ -211,7 +231,7 @@ export function reportRefusal(exchange: Decider, reason: string, endsWaiting: bo
 export function appRefusal(exchange: Decider, { headers }: ResponseHead): string {
   const { state, config, head, isPartitioned } = exchange;
   const { shared, permissive, targets } = state.config;
-  // With a named strategy the program has chosen how long responses are used.
+  // With a named strategy the application has chosen how long responses are used.
   const hasHeuristic = !config.isSemantic || Boolean(config.rules.heuristicFraction);
   const hasDefaultTtl = !config.isSemantic || config.rules.defaultTtlMs !== undefined;
   return HAS_STANDARD && shared && !permissive
@@ -221,7 +241,7 @@ export function appRefusal(exchange: Decider, { headers }: ResponseHead): string
 
 /** Returns why a response is not stored, or `''`. */
 function refusal(exchange: Exchange, answer: Answer): string {
-  const { head, rules, config, state } = exchange;
+  const { config, state } = exchange;
   const { status, headers, response } = answer;
   if (state.isClosed) {
     return 'the cache is closed';
@@ -245,31 +265,45 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (length > exchange.bucket.records.maxBytes) {
     return TOO_LONG;
   }
-  if (HAS_STANDARD && config.isSemantic) {
-    const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
-    if (mayChange(exchange)) {
-      // Plugins may remove the fields of one user, so this is checked again after them.
-      return storable || isOfUser ? '' : reason;
-    }
-    if (!storable) {
-      return reason;
-    }
-    return isOfApp(answer) ? appRefusal(exchange, answer) : '';
+  return HAS_STANDARD && config.isSemantic
+    ? standardRefusal(exchange, answer)
+    : namedStrategyRefusal(exchange, answer);
+}
+
+/** Returns why `HttpSemantics`, which follows RFC 9111, does not store a response, or `''`. */
+function standardRefusal(exchange: Exchange, answer: Answer): string {
+  const { head, rules } = exchange;
+  const { storable, isOfUser, reason } = rules.storable(head, answer, exchange.now());
+  if (mayChange(exchange)) {
+    // Plugins may remove the fields of one user, so this is checked again after them.
+    return storable || isOfUser ? '' : reason;
   }
+  if (!storable) {
+    return reason;
+  }
+  return isOfApp(answer) ? appRefusal(exchange, answer) : '';
+}
+
+/** Returns why a named strategy, such as `CacheFirst`, does not store a response, or `''`. */
+function namedStrategyRefusal(exchange: Exchange, answer: Answer): string {
+  const { status } = answer;
   // Plugins may allow other statuses, but not parts and 304.
   const isWhole = status !== 206 && status !== 304;
-  const isAsked = HAS_HOOKS && isWhole && mayChange(exchange);
-  if (status !== 200 && !isAsked) {
+  const pluginsDecide = HAS_HOOKS && isWhole && mayChange(exchange);
+  if (status !== 200 && !pluginsDecide) {
     return `status ${status}; this strategy stores 200`;
   }
   if (exchange.isListed) {
     // Precached files are stored whatever their `Cache-Control` says.
     return '';
   }
-  const userReason = !HAS_STANDARD || mayChange(exchange) ? '' : userRefusal(exchange, answer);
-  if (userReason !== '') {
-    return userReason;
-  }
+  // With plugins, `writeStream` checks this after them.
+  const userReason = HAS_STANDARD && !mayChange(exchange) ? userRefusal(exchange, answer) : '';
+  return userReason === '' ? directiveRefusal(exchange, answer) : userReason;
+}
+
+/** Returns why `no-store`, `private` or the request's `Authorization` forbids storing, or `''`. */
+function directiveRefusal({ head, state }: Exchange, { headers }: Answer): string {
   const control = ` ${fieldOf(headers, 'cache-control') ?? ''}`.toLowerCase();
   if (/[ ,]no-store\b/.test(control)) {
     return 'Cache-Control: no-store';
@@ -294,7 +328,7 @@ function mayChange(exchange: Exchange): boolean {
   return exchange.plugins('cacheWillUpdate').length > 0;
 }
 
-/** Returns why a shared cache may not give a response to other users, or `''`. */
+/** Returns why a shared cache may not serve a response to other users, or `''`. */
 export function userRefusal(
   exchange: Exchange,
   response: ResponseHead,
@@ -311,38 +345,71 @@ export function userRefusal(
   return isInApp ? appRefusal(exchange, response) : '';
 }
 
-/** Runs the plugins and stores the result. `body` is a response if that is opaque. */
-async function write(
+/** Stores a response that {@link refusal} has allowed. `body` is a response if that is opaque. */
+function write(
   exchange: Exchange,
-  given: Answer,
+  answer: Answer,
   body: ReadableStream<Uint8Array> | Response | null,
   turn?: Turn,
 ): Promise<void> {
-  const { bucket, config } = exchange;
-  const isOpaque = body instanceof Response;
-  const isInApp = isOfApp(given);
-  const plain = isOpaque ? given : { ...given, body };
-  const answer = HAS_HOOKS && !isOpaque ? await throughPlugins(exchange, plain) : plain;
+  return body instanceof Response
+    ? writeOpaque(exchange, answer, body)
+    : writeStream(exchange, { ...answer, body }, turn);
+}
+
+/** Stores an opaque response as it is, without `cacheWillUpdate`. */
+async function writeOpaque(exchange: Exchange, answer: Answer, response: Response): Promise<void> {
+  const key = exchange.isQuery ? exchange.key : await exchange.keyFor('write');
+  const record = recordOf(exchange, answer, { key, type: answer.response.type, isOpaque: true });
+  const reason = await exchange.bucket.put(record, response, exchange.config.opaque);
+  reportWrite(exchange, reason, isOfApp(answer));
+}
+
+/** Runs the plugins, and stores their result if it may be shared. */
+async function writeStream(exchange: Exchange, received: Answer, turn?: Turn): Promise<void> {
+  const isInApp = isOfApp(received);
+  const answer = HAS_HOOKS ? await throughPlugins(exchange, received) : received;
   if (answer === undefined) {
     reportRefusal(exchange, 'a plugin refused it', isInApp);
     return;
   }
   const userReason =
-    HAS_STANDARD && mayChange(exchange) && !isOpaque ? userRefusal(exchange, answer, isInApp) : '';
+    HAS_STANDARD && mayChange(exchange) ? userRefusal(exchange, answer, isInApp) : '';
   if (userReason !== '') {
     reportRefusal(exchange, userReason, isInApp);
     await answer.body?.cancel();
     return;
   }
   const key = exchange.isQuery ? exchange.key : await exchange.keyFor('write');
+  const record = recordOf(exchange, answer, { key, type: received.response.type });
+  const old = HAS_HOOKS ? findWhole(exchange, record) : undefined;
+  const reason = await putStream(exchange, record, answer, turn);
+  const next = old && findWhole(exchange, record);
+  if (HAS_HOOKS && next?.id === record.id) {
+    reportReplacement(exchange, old!, next);
+    return;
+  }
+  reportWrite(exchange, reason, isInApp);
+  // As in `refuse`, but without a lookup, which would wait for this write.
+  const outdated = reason === TOO_LONG && replaces(exchange, answer) && findWhole(exchange, record);
+  if (outdated) {
+    await exchange.bucket.remove([outdated]);
+  }
+}
+
+/** Returns the record for a response. `type` is the type that it had before the plugins. */
+function recordOf(
+  exchange: Exchange,
+  answer: Answer,
+  { key, type, isOpaque }: { key: string; type: ResponseType; isOpaque?: true },
+): StoredRecord {
   const head = headOf(exchange, answer, isOpaque ? '' : undefined);
-  const { type } = given.response;
   const contentRange = fieldOf(head.headers, 'content-range') ?? '';
   const range = fieldOf(exchange.head.headers, 'range') ?? '';
   // An opaque response hides its status.
   const isPart = isOpaque ? range !== '' : answer.status === 206;
   const isUnfollowed = isRedirect(answer.status) && exchange.redirect !== 'manual';
-  const record: StoredRecord = {
+  return {
     ...head,
     id: newId(key, answer.askedAt),
     [ORDER]: answer.order,
@@ -350,35 +417,36 @@ async function write(
     variant: head.requestHeaders,
     statusText: answer.response.statusText,
     bytes: 0,
-    tags: [...config.tags, ...members(fieldOf(answer.headers, 'cache-tag'))],
+    tags: [...exchange.config.tags, ...members(fieldOf(answer.headers, 'cache-tag'))],
     ...(isPart && { part: { is: contentRange, asked: range } }),
     ...(isUnfollowed && { [UNFOLLOWED]: true as const }),
     ...(type !== usualType(head.finalUrl ?? head.url) && { type }),
-    ...(isOpaque && { isOpaque: true as const }),
+    ...(isOpaque && { isOpaque }),
   };
-  const whole = (): StoredRecord | undefined =>
-    bucket.find(key, () => record.variant).find(({ part }) => !part);
-  const old = isOpaque || !HAS_HOOKS ? undefined : whole();
-  const reason = isOpaque
-    ? await bucket.put(record, body, config.opaque)
-    : await putStream(exchange, record, answer, turn);
-  const next = old && whole();
-  if (HAS_HOOKS && next?.id === record.id) {
-    const changed = hasChanged(old!, next);
-    const why = changed ? 'other content than before' : 'the same content again';
-    exchange.state.emit('stored', exchange.request.url, bucket.name, why, undefined, { changed });
-  } else if (reason === '') {
+}
+
+/** Returns the stored response for the key and variant of a record, unless it is only a part. */
+function findWhole({ bucket }: Exchange, record: StoredRecord): StoredRecord | undefined {
+  return bucket.find(record.key, () => record.variant).find(({ part }) => !part);
+}
+
+/** Reports the result of a write. `reason` says why it has stored nothing, or is `''`. */
+function reportWrite(exchange: Exchange, reason: string, isInApp: boolean): void {
+  if (reason === '') {
     exchange.emit('stored', reason);
   } else if (reason === OVERTAKEN) {
     exchange.emit('refused', reason);
   } else {
     reportRefusal(exchange, reason, isInApp);
-    // As in `refuse`, but without a lookup, which would wait for this write.
-    const outdated = reason === TOO_LONG && replaces(exchange, answer) && whole();
-    if (outdated) {
-      await bucket.remove([outdated]);
-    }
   }
+}
+
+/** Reports that a response has replaced a stored one, and whether the content has changed. */
+function reportReplacement(exchange: Exchange, old: StoredRecord, next: StoredRecord): void {
+  const { state, request, bucket } = exchange;
+  const changed = hasChanged(old, next);
+  const why = changed ? 'other content than before' : 'the same content again';
+  state.emit('stored', request.url, bucket.name, why, undefined, { changed });
 }
 
 /** Returns the length that a body has to have; NaN if it is unknown. */

@@ -452,36 +452,21 @@ export class Bucket {
 
   /** Writes and adds records. `isNew`: they are new responses, not new heads of stored ones. */
   async #admit(batch: Batch, isNew: boolean): Promise<Refusals> {
-    const refusals: Refusals = new Map();
+    const refusals = this.#refusalsBeforeWrite(batch, isNew);
     const gone: string[] = [];
-    for (const [record, [store]] of batch) {
-      if (store !== this.#store || (isNew && isRemoved(this.#removals, record, true))) {
-        refusals.set(record, store === this.#store ? REMOVED : UNWRITTEN);
-      }
-    }
     const wanted = [...batch.keys()].filter((record) => !refusals.has(record));
     const written = new Set(await this.#write(wanted, isNew, refusals));
     for (const [record, [, maxOpaque]] of batch) {
       if (isNew && isRequestedLater(this.records.current(record), record)) {
         refusals.set(record, OVERTAKEN);
         gone.push(record.id);
-        continue;
-      }
-      if (!written.has(record) || !this.#add(record, gone)) {
+      } else if (written.has(record) && this.#add(record, gone)) {
+        this.#trimAfter(record, maxOpaque, gone);
+      } else {
         const reason = written.has(record) ? 'the policy refused it, or it is too large' : REMOVED;
         refusals.set(record, refusals.get(record) ?? reason);
         this.records.delete(this.#has(record) ? [record] : []);
         gone.push(record.id);
-        continue;
-      }
-      const oldest = this.records.oldestBeyond(record.key, VARIANTS_MAX);
-      if (oldest !== undefined) {
-        this.records.delete([oldest]);
-        gone.push(...this.#evicted([oldest]));
-      }
-      if (record.isOpaque) {
-        const opaque = this.records.all().filter(({ isOpaque }) => isOpaque);
-        gone.push(...this.#forget(opaque.sort(newestFirst).slice(maxOpaque)));
       }
     }
     // A record may have been evicted for a later one.
@@ -489,6 +474,32 @@ export class Bucket {
     this.#noteUse();
     await this.#publish(gone, held);
     return refusals;
+  }
+
+  /** Finds the records whose body is in a store that is no longer used, or that were removed. */
+  #refusalsBeforeWrite(batch: Batch, isNew: boolean): Refusals {
+    const refusals: Refusals = new Map();
+    for (const [record, [store]] of batch) {
+      if (store !== this.#store) {
+        refusals.set(record, UNWRITTEN);
+      } else if (isNew && isRemoved(this.#removals, record, true)) {
+        refusals.set(record, REMOVED);
+      }
+    }
+    return refusals;
+  }
+
+  /** Keeps the limits on variants and on opaque responses. Appends the removed ids to `gone`. */
+  #trimAfter(added: StoredRecord, maxOpaque: number, gone: string[]): void {
+    const oldest = this.records.oldestBeyond(added.key, VARIANTS_MAX);
+    if (oldest !== undefined) {
+      this.records.delete([oldest]);
+      gone.push(...this.#evicted([oldest]));
+    }
+    if (added.isOpaque) {
+      const opaque = this.records.all().filter(({ isOpaque }) => isOpaque);
+      gone.push(...this.#forget(opaque.sort(newestFirst).slice(maxOpaque)));
+    }
   }
 
   /** Writes records. After an error it retries in smaller groups, to isolate a bad record. */

@@ -12,6 +12,7 @@ import {
   PAGE_START,
   STAMP,
   type Build,
+  type Manifest,
 } from './manifest.js';
 import { fs, path, urls, vm, zlib } from './node.js';
 import {
@@ -69,19 +70,7 @@ export async function writeServiceWorker(
   const { fileName, remove, register } = settings;
   const own = remove ? undefined : readSource(outDir, settings);
   const names = [...listFiles(outDir).keys()].filter(isPage);
-  const pages = remove ? {} : choosePages(build, names, settings);
-  const isNamed = (name: string): boolean => Object.values(pages).includes(name);
-  const isWanted = (name: string): boolean =>
-    settings.isWanted(name) && (!ERROR_PAGE.test(name) || isNamed(name));
-  const wanted = names.filter(isWanted);
-  if (wanted.length === 0 && !remove) {
-    build.warn('no page is precached, so the site cannot start offline; change include or exclude');
-  }
-  // The host may have more pages than the folder, so a single page answers only if the host fails.
-  const isSingle = names.every((name) => name === 'index.html' || ERROR_PAGE.test(name));
-  if (isSingle && settings.appShell === undefined) {
-    pages.offlinePage ??= wanted[0];
-  }
+  const { pages, isWanted } = selectPages(build, names, settings);
 
   for (const name of names) {
     setScript(path.resolve(outDir, name), script, register && base);
@@ -100,6 +89,32 @@ export async function writeServiceWorker(
     compressAgain(path.resolve(outDir, name));
   }
   return { files: entries.length, bytes };
+}
+
+/**
+ * Returns the shell and the offline page among the site's pages, and the test for the files to
+ * precache. Warns if no page passes that test.
+ */
+function selectPages(
+  build: Build,
+  names: string[],
+  settings: Settings,
+): Pick<Manifest, 'pages'> & Pick<Settings, 'isWanted'> {
+  const { remove } = settings;
+  const pages = remove ? {} : choosePages(build, names, settings);
+  const isNamed = (name: string): boolean => Object.values(pages).includes(name);
+  const isWanted = (name: string): boolean =>
+    settings.isWanted(name) && (!ERROR_PAGE.test(name) || isNamed(name));
+  const wanted = names.filter(isWanted);
+  if (wanted.length === 0 && !remove) {
+    build.warn('no page is precached, so the site cannot start offline; change include or exclude');
+  }
+  // The host may have more pages than the folder, so a single page answers only if the host fails.
+  const isSingle = names.every((name) => name === 'index.html' || ERROR_PAGE.test(name));
+  if (isSingle && settings.appShell === undefined) {
+    pages.offlinePage ??= wanted[0];
+  }
+  return { pages, isWanted };
 }
 
 /** Returns the site in a folder; throws if there is none. `script` is never hashed. */
