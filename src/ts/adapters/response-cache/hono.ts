@@ -248,7 +248,8 @@ function conclude(
   const { context, run } = handled;
   // Middleware may have responded without waiting for the handler, as on a timeout.
   const isOver = call !== undefined && call.request === undefined;
-  if (context.finalized === false || isOver || !canCopy(context.res)) {
+  const hasNoResponse = context.finalized === false || isOver;
+  if (hasNoResponse || !canCopy(context.res)) {
     skipStoring(run, 500);
   } else if (isReplaceable(run, context.res.status) || context.req.raw.method === 'HEAD') {
     return concludeEarly(handled);
@@ -259,18 +260,24 @@ function conclude(
     const finish = prepare(handled);
     return Promise.resolve(finish(context.res)).then(() => undefined);
   } else {
-    warnOnce(
-      'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
-        'response. Give it the outermost app before you use `app.fetch`; do not replace `req.raw`',
-    );
-    const control = context.res.headers.get('cache-control') ?? '';
-    if (run.repeat && /max-?age/i.test(control) && !/private|no-store/i.test(control)) {
-      run.repeat();
-    } else {
-      skipStoring(run);
-    }
+    concludeUnseen(handled);
   }
   return undefined;
+}
+
+/** Warns that the final response is unknown. If it looks storable, the handler runs again. */
+function concludeUnseen({ context, run }: Handled): void {
+  warnOnce(
+    'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
+      'response. Give it the outermost app before you use `app.fetch`; do not replace `req.raw`',
+  );
+  const control = context.res.headers.get('cache-control') ?? '';
+  const looksStorable = /max-?age/i.test(control) && !/private|no-store/i.test(control);
+  if (run.repeat && looksStorable) {
+    run.repeat();
+  } else {
+    skipStoring(run);
+  }
 }
 
 /** Passes a 304, an error or the response to HEAD to the cache, which may replace it. */

@@ -36,10 +36,10 @@ export function forCache(
   return new Response([204, 205, 304].includes(status) ? null : body, { status, headers });
 }
 
+/** Returns the fields that are stored, with a {@link Note} of what their values do not show. */
 function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
   const { status, headers, before } = made;
-  const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
-  const caching = isRefused ? FieldMap.ofNode({ 'cache-control': 'no-store' }) : last.headers;
+  const caching = cachingFieldsOf(made, last);
   const stored = new FieldMap();
   const changes: Change[] = [];
   const names = new Set([before, headers, caching].flatMap(({ values }) => [...values.keys()]));
@@ -47,15 +47,19 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
   for (const name of names) {
     const old = before.get(name);
     const value = headers.get(name);
-    const hasOld = value === old || (old !== null && value?.startsWith(`${old}, `) === true);
-    const isOwn = hasOld && !OF_THE_BODY.test(name);
-    const kept = OF_CACHING.test(name) ? caching.get(name) : isOwn ? null : value;
+    const isInherited = isFromMiddleware(name, old, value);
+    const ofHandler = isInherited ? null : value;
+    const kept = OF_CACHING.test(name) ? caching.get(name) : ofHandler;
     if (kept !== null) {
       stored.append(name, kept);
     }
-    if (isOwn && (kept !== null || value !== old)) {
-      changes.push([name, value?.slice(`${old}, `.length) ?? '', true]);
-    } else if (!isOwn && (kept !== value || value === null)) {
+    if (isInherited) {
+      // A hit starts from the value of its own request, and appends what the handler has appended.
+      if (kept !== null || value !== old) {
+        changes.push([name, value?.slice(`${old}, `.length) ?? '', true]);
+      }
+    } else if (kept !== value || value === null) {
+      // A hit gets the handler's value in place of the stored one, or loses the field.
       changes.push([name, value]);
     }
   }
@@ -64,6 +68,22 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
     stored.append(NOTE, JSON.stringify([made.kind ?? 'bytes', ...changes]));
   }
   return stored;
+}
+
+/** Returns the fields that say how a response is cached: those that are sent, or `no-store`. */
+function cachingFieldsOf(made: HandlerResponse, last: Head): FieldMap {
+  const { status } = made;
+  const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
+  return isRefused ? FieldMap.ofNode({ 'cache-control': 'no-store' }) : last.headers;
+}
+
+/**
+ * Whether a field belongs to the middleware of one request: the handler has left its `old` value
+ * or appended to it, and it does not describe the body.
+ */
+function isFromMiddleware(name: string, old: string | null, value: string | null): boolean {
+  const hasOld = value === old || (old !== null && value?.startsWith(`${old}, `) === true);
+  return hasOld && !OF_THE_BODY.test(name);
 }
 
 /**

@@ -114,19 +114,17 @@ export class PageCache<R extends object> {
    */
   async #find(passed: Passed, lookup: Lookup): Promise<CachedResponse | Run | undefined> {
     const entries = this.#entries;
-    const { method, headers, key } = lookup;
-    const mayStore = method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
+    const { headers, key } = lookup;
     let now = Date.now();
     const deadline = now + WAIT_MS;
-    let joinsLeft = mayStore ? JOINS_MAX : 0;
+    let joinsLeft = mayStore(lookup) ? JOINS_MAX : 0;
     let isLate = false;
     try {
       for (; ; now = Date.now()) {
-        const mayLoad = joinsLeft > 0 && now < deadline && !entries.uncacheable.isUnstored(lookup);
-        const isOverdue = mayLoad && entries.waits.isOverdue(lookup.key);
-        const step: Step = await (mayLoad && !isOverdue
-          ? new LoadAttempt(entries, lookup).start(deadline)
-          : this.#read(lookup, isLate || isOverdue));
+        const mayWait = joinsLeft > 0 && now < deadline;
+        const step: Step = await (mayWait
+          ? this.#load(lookup, deadline)
+          : this.#read(lookup, isLate));
         if (step instanceof Run) {
           passed.run = step;
           return step;
@@ -160,6 +158,16 @@ export class PageCache<R extends object> {
     }
   }
 
+  /** Starts or joins the load of a key. Only reads if the request would wait in vain. */
+  #load(lookup: Lookup, deadline: number): Promise<Step> {
+    const entries = this.#entries;
+    const isUnstored = entries.uncacheable.isUnstored(lookup);
+    const isOverdue = !isUnstored && entries.waits.isOverdue(lookup.key);
+    return isUnstored || isOverdue
+      ? this.#read(lookup, isOverdue)
+      : new LoadAttempt(entries, lookup).start(deadline);
+  }
+
   /** Looks a key up without a load. In place of a load that is late, a stale response will do. */
   async #read(lookup: Lookup, isLate: boolean): Promise<Step> {
     const entries = this.#entries;
@@ -176,4 +184,9 @@ export class PageCache<R extends object> {
     const isAnswer = !fits(cached, lookup) || (isLate && isWithin(cached, 'ifError'));
     return isAnswer ? cached : new Run(entries, lookup, cached);
   }
+}
+
+/** Whether a request allows its response to be stored. Other requests only read. */
+function mayStore({ method, headers }: Lookup): boolean {
+  return method === 'GET' && headers['cache-control']?.includes('no-store') !== true;
 }

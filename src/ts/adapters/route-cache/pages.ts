@@ -69,6 +69,9 @@ export interface Variant extends Pick<Terms, 'isForGuests'> {
 /** A field that the handler has set, removed (`null`), or added a value to. */
 type Change = readonly [name: string, value: string | null, isAppended?: true];
 
+/** The directives of `Cache-Control`, by their names in lower case. */
+type Directives = ReadonlyMap<string, string>;
+
 /** All of a cached response but its body. */
 export interface PageHead extends Terms, Variant {
   readonly status: number;
@@ -240,34 +243,60 @@ export function termsOf(
 ): Terms | undefined {
   const control = headers.get('cache-control');
   const isForGuests = control === null && headers.get('expires') === null;
-  if (isForGuests && (routeTtl === undefined || status !== 200 || identity !== 'anonymous')) {
+  const mayUseRouteTtl = routeTtl !== undefined && status === 200 && identity === 'anonymous';
+  if (isForGuests && !mayUseRouteTtl) {
     return undefined;
   }
   const directives = directivesOf(control ?? '');
-  const has = (...names: string[]): boolean => names.some((name) => directives.has(name));
-  const isRefused =
-    has('private', 'no-store', 'no-cache') ||
-    !STATUSES.includes(status) ||
-    isEventStream(headers) ||
-    Number(headers.get('content-length')) > BODY_BYTES_MAX ||
-    members(headers.get('vary') ?? '').includes('*') ||
-    (headers.cookies.length > 0 && !has('public')) ||
-    (request['authorization'] !== undefined && !isForAll(control ?? '')) ||
-    (!isForGuests && breaksAppRules(request, headers));
-  if (isRefused) {
+  if (isUnstorable(status, headers) || forbidsSharing(request, headers, directives)) {
+    return undefined;
+  }
+  if (!isForGuests && breaksAppRules(request, headers)) {
     return undefined;
   }
   const age = spanOf(headers.get('age'));
   const left = (isForGuests ? routeTtl! : lifetimeOf(directives, headers)) - age;
-  const mayBeStale = !has('s-maxage', 'must-revalidate', 'proxy-revalidate');
-  const windowOf = (name: string): number =>
-    mayBeStale ? Math.max(0, spanOf(directives.get(name)) + Math.min(0, left)) : 0;
-  const whileRevalidate = windowOf('stale-while-revalidate');
-  const ifError = windowOf('stale-if-error');
+  const whileRevalidate = staleWindowOf(directives, 'stale-while-revalidate', left);
+  const ifError = staleWindowOf(directives, 'stale-if-error', left);
   const isUseful =
-    left > 0 || (whileRevalidate + ifError > 0 && (has('public') || !hasCredentials(request)));
+    left > 0 || (whileRevalidate + ifError > 0 && mayStoreStale(request, directives));
   const ttl = Math.min(Math.max(0, left), YEAR_MS);
   return isUseful ? { age, ttl, whileRevalidate, ifError, isForGuests } : undefined;
+}
+
+/** Whether the status, type, size or `Vary` of a response rules it out, whoever has asked. */
+function isUnstorable(status: number, headers: FieldMap): boolean {
+  return (
+    !STATUSES.includes(status) ||
+    isEventStream(headers) ||
+    Number(headers.get('content-length')) > BODY_BYTES_MAX ||
+    members(headers.get('vary') ?? '').includes('*')
+  );
+}
+
+/** Whether a directive, `Set-Cookie` or `Authorization` keeps a response from other requests. */
+function forbidsSharing(
+  request: RequestFields,
+  headers: FieldMap,
+  directives: Directives,
+): boolean {
+  return (
+    ['private', 'no-store', 'no-cache'].some((name) => directives.has(name)) ||
+    (headers.cookies.length > 0 && !directives.has('public')) ||
+    (request['authorization'] !== undefined && !isForAll(headers.get('cache-control') ?? ''))
+  );
+}
+
+/** Whether a response that is stale from the start may be stored for its stale windows. */
+function mayStoreStale(request: RequestFields, directives: Directives): boolean {
+  return directives.has('public') || !hasCredentials(request);
+}
+
+/** Returns what remains of a stale window. `left` is negative if the response is stale already. */
+function staleWindowOf(directives: Directives, window: string, left: number): number {
+  const forbidding = ['s-maxage', 'must-revalidate', 'proxy-revalidate'];
+  const mayBeStale = !forbidding.some((name) => directives.has(name));
+  return mayBeStale ? Math.max(0, spanOf(directives.get(window)) + Math.min(0, left)) : 0;
 }
 
 /**
@@ -326,7 +355,7 @@ function breaksAppRules(request: RequestFields, response: FieldMap): boolean {
 }
 
 /** Returns the directives of `Cache-Control`. Of two with one name, the first counts. */
-function directivesOf(control: string): Map<string, string> {
+function directivesOf(control: string): Directives {
   const directives = new Map<string, string>();
   // `matchAll` would copy the expression for each response.
   for (let match; (match = DIRECTIVE.exec(control));) {
@@ -342,7 +371,7 @@ function spanOf(seconds: string | null | undefined): number {
 }
 
 /** RFC 9111, 4.2.1. */
-function lifetimeOf(directives: Map<string, string>, headers: FieldMap): number {
+function lifetimeOf(directives: Directives, headers: FieldMap): number {
   const seconds = directives.get('s-maxage') ?? directives.get('max-age');
   if (seconds !== undefined) {
     return spanOf(seconds);
