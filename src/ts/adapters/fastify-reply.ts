@@ -116,7 +116,7 @@ export function headOf(reply: FastifyReplyLike, payload?: unknown): Head {
   return { status: payload.status, headers };
 }
 
-/** Gives a reply this status and these fields. Those that it has already stay untouched. */
+/** Sets the status and the fields of a reply. Those that it has already stay untouched. */
 export function setHead(reply: FastifyReplyLike, status: number, headers: FieldMap): void {
   reply.code(status);
   const present = FieldMap.ofNode(reply.getHeaders());

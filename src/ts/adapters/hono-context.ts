@@ -49,7 +49,7 @@ export function canCopy({ status }: Response): boolean {
   return status >= 200 && status < 600;
 }
 
-/** Gives a context another response. */
+/** Replaces the response of a context. */
 export function replace(context: HonoContext, response: Response): void {
   // Otherwise Hono copies the fields of the old response over those of the new one.
   context.res = undefined as never;

@@ -248,8 +248,7 @@ function conclude(
   const { context, run } = handled;
   // Middleware may have responded without waiting for the handler, as on a timeout.
   const isOver = call !== undefined && call.request === undefined;
-  const hasNoResponse = context.finalized === false || isOver;
-  if (hasNoResponse || !canCopy(context.res)) {
+  if (context.finalized === false || isOver || !canCopy(context.res)) {
     skipStoring(run, 500);
   } else if (isReplaceable(run, context.res.status) || context.req.raw.method === 'HEAD') {
     return concludeEarly(handled);
@@ -269,11 +268,11 @@ function conclude(
 function concludeUnseen({ context, run }: Handled): void {
   warnOnce(
     'responseCache cannot see the end of a request, so it runs the handler again to store its ' +
-      'response. Give it the outermost app before you use `app.fetch`; do not replace `req.raw`',
+      'response. Pass the outermost app before you use `app.fetch`; do not replace `req.raw`',
   );
   const control = context.res.headers.get('cache-control') ?? '';
   const looksStorable = /max-?age/i.test(control) && !/private|no-store/i.test(control);
-  if (run.repeat && looksStorable) {
+  if (looksStorable && run.repeat) {
     run.repeat();
   } else {
     skipStoring(run);

@@ -1,7 +1,7 @@
 /**
  * An app as the origin of a response cache. The adapters of Fastify and Hono share these steps:
  *
- * 1. {@link lookUp} gives a stored response, or a {@link HandlerRun}: the handler has to run,
+ * 1. {@link lookUp} returns a stored response, or a {@link HandlerRun}: the handler has to run,
  *    within the client's own request.
  * 2. The client gets the response of the handler and its middleware. The cache gets a copy of the
  *    handler's response by {@link storeResponse}, when these layers have finished.

@@ -72,8 +72,7 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
 
 /** Returns the fields that say how a response is cached: those that are sent, or `no-store`. */
 function cachingFieldsOf(made: HandlerResponse, last: Head): FieldMap {
-  const { status } = made;
-  const isRefused = last.status !== status || isFailure(status) || hasNonce(made, last);
+  const isRefused = last.status !== made.status || isFailure(made.status) || hasNonce(made, last);
   return isRefused ? FieldMap.ofNode({ 'cache-control': 'no-store' }) : last.headers;
 }
 

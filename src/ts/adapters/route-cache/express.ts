@@ -344,7 +344,7 @@ function withGiven(fields: FieldMap, [, second, third]: unknown[]): FieldMap {
   return fields;
 }
 
-/** Gives a response this head. Of the fields that are `present`, equal ones stay untouched. */
+/** Sets the head of a response. Of the fields that are `present`, equal ones stay untouched. */
 function setHead(response: Response, { status, headers }: Head, present: FieldMap): void {
   response.statusCode = status;
   for (const name of present.values.keys()) {

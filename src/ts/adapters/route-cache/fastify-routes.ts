@@ -2,7 +2,7 @@
  * `routeCache` for Fastify; the shared logic is in `page-cache.ts`. It needs the last `preHandler`
  * hook of a route, so that all access checks apply to hits, and the first `onSend` hook, so that it
  * stores nothing of the others. Fastify has no public way to add either. So the hook that the
- * program is given adds them to the route at its first request.
+ * application registers adds them to the route at its first request.
  */
 
 import { warnOnce } from '../../base/warning.js';
@@ -145,7 +145,7 @@ function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): vo
   });
 }
 
-/** Gives a reply the head of a hit, and returns its payload. */
+/** Sets the head of a hit on a reply, and returns the payload. */
 function fill(reply: FastifyReplyLike, cached: CachedResponse, { status, headers }: Head): unknown {
   setHead(reply, status, headers);
   return status === 304 ? undefined : payloadOf(status, cached.body, cached.kind);

@@ -2,7 +2,7 @@
  * `routeCache` without a framework. A cached response is an ordinary entry that `getOrSet` loads,
  * so leases, tags and stale windows are those of the cache. docs/design.md traces a miss.
  *
- * {@link PageCache.find} gives a request a cached response, or a {@link Run}: its handler has to
+ * {@link PageCache.find} resolves with a cached response, or a {@link Run}: the handler has to
  * run. A loader never calls a handler. It lets its own request go on, and waits for the response.
  *
  * - The first variant of a URL is under the URL's key, and names the fields of `Vary`. The others

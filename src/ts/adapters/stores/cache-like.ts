@@ -21,8 +21,8 @@ export interface CacheLike<V> {
 
 /**
  * Stores a value with a framework's TTL in milliseconds. A negative TTL removes the key. No TTL, or
- * 0, means no deadline in a `TTLCache` that has a limit and was given no `defaultTtl`; in other
- * caches it means the default TTL.
+ * 0, means no deadline in a `TTLCache` that has a limit and no `defaultTtl`; in other caches it
+ * means the default TTL.
  */
 export async function put<V>(
   cache: CacheLike<V>,

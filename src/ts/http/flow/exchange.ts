@@ -249,7 +249,7 @@ export class Exchange {
     return fitting.find(isWhole) ?? fitting.find((record) => this.#isCovered(record));
   }
 
-  /** Whether the network could have given a stored response under the request's `redirect`. */
+  /** Whether the network could have sent a stored response under the request's `redirect`. */
   #fitsRedirectMode(record: StoredRecord): boolean {
     if (isRedirect(record.status)) {
       // A network such as the handler of an app returns its redirects in each mode.

@@ -392,7 +392,7 @@ export class HttpCache {
     });
   }
 
-  /** Throws if it is not a strategy, or if another one has given its bucket other limits. */
+  /** Throws if it is not a strategy, or if another one has set other limits for its bucket. */
   #register(strategy: Strategy): void {
     this.#state.register(planOf(strategy).config);
   }

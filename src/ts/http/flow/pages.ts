@@ -142,7 +142,7 @@ export class Pages {
     return isPage && !this.#options.except.some((matches) => matches(call));
   }
 
-  /** Resolves with the precached file that servers commonly give for the URL. */
+  /** Resolves with the precached file that servers commonly send for the URL. */
   async #similar({ request, url, event }: RouteCall): Promise<Response | undefined> {
     const listed =
       request.method === 'GET' ? this.#options.list.findSimilar(request)?.url : undefined;

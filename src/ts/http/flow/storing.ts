@@ -241,9 +241,8 @@ export function appRefusal(exchange: Decider, { headers }: ResponseHead): string
 
 /** Returns why a response is not stored, or `''`. */
 function refusal(exchange: Exchange, answer: Answer): string {
-  const { config, state } = exchange;
   const { status, headers, response } = answer;
-  if (state.isClosed) {
+  if (exchange.state.isClosed) {
     return 'the cache is closed';
   }
   if (response.type === 'opaque') {
@@ -265,7 +264,7 @@ function refusal(exchange: Exchange, answer: Answer): string {
   if (length > exchange.bucket.records.maxBytes) {
     return TOO_LONG;
   }
-  return HAS_STANDARD && config.isSemantic
+  return HAS_STANDARD && exchange.config.isSemantic
     ? standardRefusal(exchange, answer)
     : namedStrategyRefusal(exchange, answer);
 }

@@ -2,7 +2,7 @@
  * A class with the interface of npm's `http-cache-semantics` that uses this package's rules.
  *
  * docs/conformance.md has the main differences and the sections of the RFCs behind them. A test
- * gives both classes the same headers and lists every expected difference.
+ * passes the same headers to both classes and lists every expected difference.
  */
 
 import { headPairs } from './fields.js';

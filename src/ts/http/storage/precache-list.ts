@@ -50,7 +50,7 @@ export class PrecacheList {
   }
 
   /**
-   * Returns the file that servers commonly give for a request. The path of a page may lack `.html`
+   * Returns the file that servers commonly send for a request. The path of a page may lack `.html`
    * or the name of the index page. The query is ignored, except for `fetch` unless `isStatic`.
    */
   findSimilar({ url, mode, destination, headers }: Request): ListedFile | undefined {

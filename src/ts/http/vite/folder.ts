@@ -125,7 +125,7 @@ function readFolder(
 ): Build {
   const name = isA(folder, 'URL') ? urls.fileURLToPath(folder) : readString(folder, 'the folder');
   const outDir = path.resolve(name);
-  const remedy = "build the site first, and give the folder that you deploy, such as 'dist'";
+  const remedy = "build the site first, and pass the folder that you deploy, such as 'dist'";
   if (!fs.existsSync(name) || !fs.statSync(outDir, { throwIfNoEntry: false })?.isDirectory()) {
     throw wrongType(`there is no folder '${name && outDir}'; ${remedy}`);
   }
@@ -165,7 +165,7 @@ function readSource(outDir: string, settings: Settings): string | undefined {
   const text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined;
   if (source === undefined) {
     if (text?.includes(GENERATED) === false) {
-      throw wrongType(`${file} is another worker; give it as the option source, or delete it`);
+      throw wrongType(`${file} is another worker; pass it as the option source, or delete it`);
     }
     return undefined;
   }

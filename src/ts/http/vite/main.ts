@@ -121,7 +121,7 @@ function warnOfConfig(root: string, { warn }: Build): void {
   const names = fs.existsSync(root) ? fs.readdirSync(root) : [];
   const file = names.find((name) => /^sw\.config\.([cm]?[jt]s|json)$/.test(name));
   if (file !== undefined) {
-    warn(`the plugin does not read ${file}; import it, and give its options to serviceWorker()`);
+    warn(`the plugin does not read ${file}; import it, and pass its options to serviceWorker()`);
   }
 }
 

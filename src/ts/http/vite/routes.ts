@@ -61,7 +61,7 @@ export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
     ];
     if (limits('maxBytes').length > 1 || limits('maxEntries').length > 1) {
       throw outOfRange(
-        `two routes set different limits for '${config.cacheName}'; give each its own cacheName`,
+        `two routes set different limits for '${config.cacheName}'; change one cacheName`,
       );
     }
     checkOpaque(config, limits('maxBytes')[0] ?? MAX_BYTES);

@@ -70,7 +70,7 @@ function findSource({ root, publicDir }: ResolvedConfig, settings: Settings): st
     throw wrongType(`there is no service worker at ${files[0]!}; correct the option source`);
   }
   if (found === undefined && publicDir !== '' && fs.existsSync(path.resolve(publicDir, fileName))) {
-    throw wrongType(`${publicDir} has a ${fileName}; give it as the option source, or delete it`);
+    throw wrongType(`${publicDir} has a ${fileName}; pass it as the option source, or delete it`);
   }
   return found;
 }
