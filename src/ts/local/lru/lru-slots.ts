@@ -68,11 +68,6 @@ export class LruSlots extends SlotTable<unknown> {
     }
   }
 
-  /** Like `find`, but skips the search for the key of the last miss, which is often set next. */
-  findUnlessMissed(key: unknown): number | undefined {
-    return key !== undefined && key === this.missed ? undefined : this.find(key);
-  }
-
   /** Stores a new entry. Returns its slot, `undefined` if the policy does not admit it. */
   add(key: unknown, value: unknown, weight: number): number | undefined {
     this.missed = undefined;
