@@ -109,7 +109,7 @@ test('tokenFor must be a function, alone, and for nodes or a gateway', async () 
     (options) => redisEngine({ url, ...options }),
   ]) {
     assert.throws(() => make({ tokenFor: 's3cr3t' }), /^TypeError.*tokenFor is a string; pass/);
-    assert.throws(() => make({ tokenFor, token: 's3cr3t' }), /^TypeError.*are both given/);
+    assert.throws(() => make({ tokenFor, token: 's3cr3t' }), /^TypeError.*are both set/);
   }
   const engine = natsEngine({ servers: url, bucket: 'b' });
   assert.throws(() => new DistributedCache({ engine, tokenFor }), {

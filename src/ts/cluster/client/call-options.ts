@@ -240,7 +240,7 @@ export function ttlOfLoaded<V>(
     : ttlOf(settings, Math.max(1, ms));
 }
 
-/** Returns a TTL in milliseconds, the default one unless another is given. */
+/** Returns a TTL in milliseconds, the default one unless another is passed. */
 export function ttlOf(
   { defaultTtl, maxTtl }: CacheConfig<unknown>,
   ttl: Duration | Date | undefined,

@@ -259,7 +259,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /**
-   * Whether the near copy of a key is valid now, and has `version` if that is given. It counts as a
+   * Whether the near copy of a key is valid now, and has `version` if one is passed. It counts as a
    * call, because a near hit makes no request.
    */
   hasValidCopy(key: Uint8Array, version = NOTHING): boolean {
@@ -530,7 +530,7 @@ export interface NodeEntry extends FoundEntry {
 /** The entry that a replacement overwrites. */
 export type HeldEntry = Pick<NodeEntry, 'version' | 'readAt'>;
 
-/** The right to load a key, which no node gives to another client before it expires. */
+/** The right to load a key, which no node grants to another client before it expires. */
 export interface NodeLease extends Lease {
   readonly key: Uint8Array;
   readonly version: Uint8Array;

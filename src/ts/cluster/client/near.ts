@@ -61,8 +61,8 @@ export class NearCopies<V> {
     const release = reserve(store);
     if (release === undefined) {
       warnOnce(
-        'near is in use by another open DistributedCache, so this one keeps no copies; give each ' +
-          'its own TTLCache',
+        'near is in use by another open DistributedCache, so this one keeps no copies; pass each ' +
+          'cache its own TTLCache',
       );
       return undefined;
     }

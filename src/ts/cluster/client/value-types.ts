@@ -79,7 +79,7 @@ export class ValueTypes implements TypedCodec {
       try {
         return encodeStructured(value);
       } catch {
-        // The program has given the adapter an instance of a class.
+        // The application has passed an instance of a class to the adapter.
       }
     }
     const isBinary = ArrayBuffer.isView(value) || isA(value, 'ArrayBuffer');

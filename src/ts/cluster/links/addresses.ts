@@ -17,7 +17,7 @@ export type Endpoint =
 /** The checked options of a node. */
 export interface ClusterMember {
   readonly id: string;
-  /** The URL as it was given; empty for a port or transport. */
+  /** The URL as it was passed; empty for a port or transport. */
   readonly address: string;
   readonly weight: number;
   readonly zone: string;
@@ -154,7 +154,7 @@ function readUrl(
 }
 
 /**
- * Returns the URL for a WebSocket. It ends with a slash if its path was given so. A proxy may route
+ * Returns the URL for a WebSocket. It ends with a slash if the passed path does. A proxy may route
  * only one of `/cache/` and `/cache`, so links try such a URL without the slash if it fails.
  */
 export function socketUrl({ protocol, host, pathname }: URL): string {

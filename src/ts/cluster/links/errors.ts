@@ -191,7 +191,7 @@ function nodesMessage(reason: string): string {
   const how = reason.slice(NODES_DIFFER.length);
   return (
     `clients disagree about the nodes, and would read old data: ${how}. ` +
-    "Give every client the same ids, as in { address, id: 'a' }; other nodes need another epoch"
+    "Pass the same ids to every client, as in { address, id: 'a' }; other nodes need another epoch"
   );
 }
 

@@ -9,7 +9,7 @@
  *   a session, so a lost port is not used again: the next epoch brings new ports.
  * - **HTTP** and **the application's transports** have one response for each frame. A few frames
  *   are under way at a time, and requests made meanwhile go with the next. Such a session is up as
- *   soon as there is a token: if the node is down, the greeting fails. A function that gives the
+ *   soon as there is a token: if the node is down, the greeting fails. A function that returns the
  *   token is called again when the node rejects it. The server is not trusted, so a body is read
  *   only up to the longest valid response.
  */
@@ -223,7 +223,7 @@ export function maxTtlOf(bytes: Uint8Array): number {
   return Number(MAX_TTL.exec(new TextDecoder().decode(bytes.subarray(0, MAX_TTL_BYTES_MAX)))?.[1]);
 }
 
-/** Resolves with the token; rejects if the function that gives it fails or takes too long. */
+/** Resolves with the token; rejects if the function that returns it fails or takes too long. */
 async function askToken(
   { token }: SessionListener,
   target: TokenTarget,

@@ -7,10 +7,10 @@ import { HANDSHAKE_MS } from '../../wasm/numbers/timing.js';
 import { CacheConnectionError, NO_TOKEN } from './errors.js';
 import type { DistributedOptions, TokenTarget } from './types.js';
 
-/** A token, or a function that gives the token for a node or gateway. */
+/** A token, or a function that returns the token for a node or gateway. */
 export type Token = undefined | string | ((target: TokenTarget) => Promise<string>);
 
-/** Returns whichever of the two options is given. No message shows a value: it may be a secret. */
+/** Returns whichever of the two options is set. No message shows a value: it may be a secret. */
 export function tokenOption(
   options: Pick<DistributedOptions<unknown>, 'token' | 'tokenFor'>,
 ): Token {
@@ -23,7 +23,7 @@ export function tokenOption(
     throw wrongType(`tokenFor is ${kindOf(tokenFor)}; pass a function, or use the option token`);
   }
   if (token !== undefined) {
-    throw wrongType('token and tokenFor are both given; pass one of them');
+    throw wrongType('token and tokenFor are both set; pass one of them');
   }
   return async ({ id, address }) => {
     let text: string | undefined;

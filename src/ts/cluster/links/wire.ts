@@ -27,7 +27,7 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
-/** Joins all chunks that `next` gives; `undefined` if they have more than `bytesMax` bytes. */
+/** Joins all chunks that `next` returns; `undefined` if they have more than `bytesMax` bytes. */
 export async function joinChunks(
   next: () => Promise<Uint8Array | undefined>,
   bytesMax: number,

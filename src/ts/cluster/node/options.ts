@@ -163,7 +163,7 @@ function readPolicy(policy: EvictionPolicy): number {
 }
 
 function readTokens(tokens: readonly string[]): string[] {
-  // No message shows a token or a value that was given in its place.
+  // No message shows a token or a value that was passed in its place.
   const given: readonly unknown[] = Array.isArray(tokens) ? tokens : [undefined];
   // A token that was read from a file ends with a line end.
   const strings = given.filter((token) => typeof token === 'string').map((token) => token.trim());

@@ -59,7 +59,7 @@ const BUFFERED_MAX = 2 ** 26;
 /** The replies to `TC.WATCH` for a token without the right, and for an engine that refuses. */
 const WATCH_REFUSED = /^(?:NOPERM |ENGINE it does not report changes)/;
 const WATCH_REMEDY =
-  "give it a token that may read, and allow the gateway's CLIENT TRACKING in Redis or " +
+  "pass a token that may read, and allow the gateway's CLIENT TRACKING in Redis or " +
   'its consumers in NATS';
 
 const LOST = 'the connection to the gateway was lost';

@@ -184,7 +184,7 @@ function checkBucket(config: StreamConfig, { stream, all }: NatsSubjects, wanted
   ].filter((fault) => fault !== false);
   if (faults.length > 0) {
     throw unsuitable(
-      `the bucket ${stream} has unsuitable settings: ${faults.join('; ')}. Change them, or give ` +
+      `the bucket ${stream} has unsuitable settings: ${faults.join('; ')}. Change them, or pass ` +
         'the name of a new bucket',
     );
   }

@@ -141,7 +141,9 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
     names,
     open: async () => {
       if (WebSocket === undefined) {
-        throw wrongType("this runtime has no WebSocket; give that of 'ws' as the option WebSocket");
+        throw wrongType(
+          "this runtime has no WebSocket; pass the one of 'ws' as the option WebSocket",
+        );
       }
       const own = { ...Object.fromEntries(credentials), servers: addresses, wsFactory };
       try {
@@ -188,7 +190,7 @@ function nameOf(address: string): string {
   }
   if (!/^wss?:$/.test(protocol ?? '')) {
     throw wrongType(
-      'servers must be WebSocket addresses, such as wss://host; for plain NATS give a connection ' +
+      'servers must be WebSocket addresses, such as wss://host; for plain NATS pass a connection ' +
         'of @nats-io/transport-node as the option connection',
     );
   }
