@@ -9,7 +9,7 @@ import { MemoryDriver, MISTAKES } from './lib/memory-driver.mjs';
 const warn = mock.method(console, 'warn', () => {});
 const disconnect = (driver) => (driver.isCut = true);
 
-test('checkDriver warns first, leaves no row, and closes both drivers', async () => {
+virtualTest('checkDriver warns first, leaves no row, and closes both drivers', async () => {
   const rows = new Map();
   const drivers = [];
   const open = async () => {
@@ -25,22 +25,22 @@ test('checkDriver warns first, leaves no row, and closes both drivers', async ()
   );
 });
 
-test('checkDriver says which check it skips without disconnect', async () => {
+virtualTest('checkDriver says which check it skips without disconnect', async () => {
   const rows = new Map();
   const { passed, skipped } = await checkDriver(() => new MemoryDriver(rows));
   assert.deepEqual([passed.length, skipped, rows.size], [9, ['a failure is never a miss'], 0]);
 });
 
-describe('checkDriver rejects with the broken rule', { concurrency: true }, () => {
+describe('checkDriver rejects with the broken rule', () => {
   for (const [mistake, message] of Object.entries(MISTAKES)) {
-    test(mistake, async () => {
+    virtualTest(mistake, async () => {
       const rows = new Map();
       const checking = checkDriver(() => new MemoryDriver(rows, mistake), { disconnect });
       await assert.rejects(checking, { code: 'ERR_CACHE_DRIVER', message });
     });
   }
 
-  test('the two drivers share no storage', async () => {
+  virtualTest('the two drivers share no storage', async () => {
     const message = /the second driver does not find a row/;
     await assert.rejects(
       checkDriver(() => new MemoryDriver()),
