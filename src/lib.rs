@@ -94,7 +94,7 @@
 //! | `client` | no | `cluster::Client`: the distributed cache, on tokio and in browsers |
 //! | `redis`, `nats` | no | that client on Redis or Valkey, and on NATS; not in browsers |
 //! | `node` | no | the server `tidecache-node` |
-//! | `js-*`, `bare` | no | the modules of the npm package; no interface for programs |
+//! | `js-*`, `bare` | no | the modules of the npm package; not an API for applications |
 // Unit tests and examples run natively; WebAssembly has tests/wasm.rs.
 #![cfg(not(all(target_arch = "wasm32", any(test, doctest))))]
 #![cfg_attr(not(feature = "std"), no_std)]

@@ -1,5 +1,5 @@
-//! The distributed cache. **Programs use `Client`**, which the feature `client` adds, on tokio and
-//! in browsers.
+//! The distributed cache. **Applications use `Client`**, which the feature `client` adds, on tokio
+//! and in browsers.
 //!
 //! It reads and writes by quorum over up to about seven nodes that do not communicate with each
 //! other: there is no gossip, no leader and no rebalancing. **A read may miss, but never returns an
@@ -14,7 +14,7 @@
 //! 2. with 2R > N and blocking read repair, later quorum reads never return an older version;
 //! 3. a value whose write returned before an acknowledged delete began never comes back, and no
 //!    value is returned after its deadline plus the error of the clocks;
-//! 4. N − max(R, W) nodes that are down, unreachable or silent cause no errors.
+//! 4. N − max(R, W) nodes that are down, unreachable or unresponsive cause no errors.
 //!
 //! The cluster is not linearizable, so it provides no locks, counters or compare-and-set. A write
 //! that is pending or has failed may still take effect, even twice, and even over a later write.

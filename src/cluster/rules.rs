@@ -7,7 +7,7 @@
 /// A rule that can be turned off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
-    /// Repairs at or below a floor are refused, like every write.
+    /// Repairs at or below a floor are rejected, like every write.
     RepairBelowFloor,
     /// A read returns only versions that N − R + 1 replicas know.
     Knowers,

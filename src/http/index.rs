@@ -23,8 +23,8 @@ impl<T: Moment, const IS_FAST: bool> ByteIndex<T, IS_FAST> {
     }
 
     /// Adds an entry of `bytes` whose key has the hash `hash`. If `held` is not [`NO_SLOT`],
-    /// changes the weight of that entry instead. Returns the slot, or `None` if the entry was
-    /// refused; then `held` is free. [`ByteIndex::victims`] returns the evicted entries. Amortised
+    /// changes the weight of that entry instead. Returns the slot, or `None` if the entry was not
+    /// admitted; then `held` is free. [`ByteIndex::victims`] returns the evicted entries. Amortised
     /// O(1).
     pub fn put(&mut self, held: u32, hash: u32, bytes: u64) -> Option<u32> {
         self.slots.clear_removals();

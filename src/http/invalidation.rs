@@ -6,7 +6,7 @@ use super::fields::Fields;
 /// URLs and for the request's own URL are invalidated. Returns `None` if nothing is invalidated,
 /// because the method is safe or the request failed.
 ///
-/// The caller resolves the values against the request's URL and must ignore those of another
+/// The caller resolves the values against the request's URL and must ignore URLs of another
 /// origin; otherwise one site could empty the cache of another.
 pub fn invalidates<'a>(
     method: &str,

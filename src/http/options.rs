@@ -14,11 +14,11 @@ pub struct Options {
     pub is_permissive: bool,
     /// The heuristic lifetime, as a fraction of the time since the last modification.
     pub heuristic_fraction: f64,
-    /// The lifetime if the origin gives none and heuristics are allowed.
+    /// The lifetime if the origin sets none and heuristics are allowed.
     pub default_ttl_ms: i64,
-    /// The window for stale-while-revalidate if the origin gives none.
+    /// The window for stale-while-revalidate if the origin sets none.
     pub stale_while_revalidate_ms: i64,
-    /// The window for stale-if-error if the origin gives none.
+    /// The window for stale-if-error if the origin sets none.
     pub stale_if_error_ms: i64,
     /// Whether a response with both `pre-check` and `post-check` may be cached despite its other
     /// directives. Sites copy that header as boilerplate and do not intend to forbid caching.

@@ -9,8 +9,7 @@ use super::range::ContentRange;
 use super::reason::Reason;
 use super::update::sets_own_cookie;
 
-/// Returns [`Reason::Storable`], or why the response may not be stored. `url` is that of the
-/// request.
+/// Returns [`Reason::Storable`], or why the response may not be stored. `url` is the request's URL.
 pub fn storable(
     (method, url, request): (&str, &str, &str),
     (status, response): (u16, &str),

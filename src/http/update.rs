@@ -8,9 +8,9 @@ use super::fields::{Fields, argument, members, push_line, tokens};
 use super::message::ParsedHead;
 use super::options::Options;
 
-/// Returns the header fields of a response that may be stored. Excluded are those of the
-/// connection, those listed in `no-cache="…"` and, in a shared cache, in `private="…"`. A shared
-/// cache that is not permissive also excludes cookies, unless the response is `public`.
+/// Returns the header fields of a response that may be stored. Excluded are connection-specific
+/// fields, those listed in `no-cache="…"` and, in a shared cache, in `private="…"`. A shared cache
+/// that is not permissive also excludes cookies, unless the response is `public`.
 pub fn headers_to_store(headers: &str, options: &Options) -> String {
     let fields = Fields::new(headers);
     let is_excluded = excluded(fields, options);
@@ -24,7 +24,7 @@ pub fn headers_to_store(headers: &str, options: &Options) -> String {
     lines
 }
 
-/// Returns the stored fields, updated with those of a 304 or of the response to a HEAD (3.2).
+/// Returns the stored fields, updated with the fields of a 304 or of the response to a HEAD (3.2).
 /// Fields that describe the stored body stay. A shared cache that is not permissive ignores the
 /// cookies of the update.
 pub fn freshen(stored: &str, update: &str, options: &Options) -> String {

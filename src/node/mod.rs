@@ -2,7 +2,7 @@
 //! `WebSockets` and HTTP.
 //!
 //! [`cluster::session`](crate::cluster::session) parses and answers commands without I/O; this
-//! module gives it sockets, threads and a clock. [`parse`] reads the settings, [`run`] serves until
+//! module adds sockets, threads and a clock. [`parse`] reads the settings, [`run`] serves until
 //! a signal.
 //!
 //! # Folders
@@ -31,7 +31,7 @@
 //! # Gateway
 //!
 //! With an [`Address`] of an engine, entries live in Redis, Valkey or NATS. Commands on entries run
-//! as tasks of their own, and their replies are sent in the order of the commands.
+//! as separate tasks, and their replies are sent in the order of the commands.
 //!
 //! # Memory per connection
 //!

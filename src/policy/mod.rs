@@ -15,7 +15,7 @@
 //!
 //! # What they cost
 //!
-//! | policy | bytes per entry besides its record | more than LRU |
+//! | policy | bytes per entry, excluding its record | more than LRU |
 //! |---|---|---|
 //! | LRU, FIFO | 4 | 0 |
 //! | SIEVE | 8 | 4 |
@@ -77,11 +77,11 @@ pub enum PolicyKind {
     /// reinserted soon after their eviction, stay longer.
     S3Fifo,
     /// W-TinyLFU: an entry that leaves a small LRU window stays only if its key was used more often
-    /// than that of the entry it would displace. May refuse entries heavier than an eighth of the
-    /// weight limit.
+    /// than the key of the entry it would displace. May reject entries heavier than an eighth of
+    /// the weight limit.
     WTinyLfu,
     /// Estimates the future hits of entries from their use count and age, and evicts those with the
-    /// lowest estimate. May refuse entries heavier than an eighth of the weight limit.
+    /// lowest estimate. May reject entries heavier than an eighth of the weight limit.
     Adaptive,
 }
 
@@ -115,7 +115,7 @@ impl PolicyKind {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// Whether the policy needs the hashes of keys, and remembers those of evicted entries.
+    /// Whether the policy needs the hashes of keys, and remembers the hashes of evicted entries.
     pub const fn knows_hashes(self) -> bool {
         match self {
             Self::Lru | Self::Lfu | Self::Fifo | Self::Sieve => false,
@@ -147,7 +147,7 @@ impl PolicyKind {
 pub struct Capacity {
     /// The maximum number of entries.
     pub entries: u32,
-    /// The maximum total weight, [`u64::MAX`] for no limit. A heavier entry is refused.
+    /// The maximum total weight, [`u64::MAX`] for no limit. A heavier entry is rejected.
     pub weight: u64,
 }
 
@@ -193,7 +193,7 @@ pub trait Policy<T: Moment> {
     /// The entry in `slot` is about to be removed.
     fn on_release(&mut self, _slots: &mut Slab<T>, _slot: u32) {}
 
-    /// Returns the next victim other than `except`; `None` if there is none. `stamp` is that of the
+    /// Returns the next victim other than `except`; `None` if there is none. `stamp` belongs to the
     /// operation that needs the room. The owner has to evict the slot and call
     /// [`Policy::on_release`] before anything else. Amortised O(1).
     fn victim(&mut self, slots: &mut Slab<T>, except: u32, stamp: u32) -> Option<u32>;

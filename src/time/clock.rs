@@ -48,7 +48,7 @@ pub trait Clock {
     }
 }
 
-/// A clock that is advanced manually. Clones share the time: give one to a cache and keep one to
+/// A clock that is advanced manually. Clones share the time: pass one to a cache and keep one to
 /// advance it. On targets with 64-bit atomics, clones can be used from other threads.
 ///
 /// ```

@@ -42,7 +42,7 @@ impl ByteSlots {
     }
 
     /// Adds an entry, or changes the weight of the one in `held`. Returns its slot, or [`NO_SLOT`]
-    /// if the entry was refused. `VICTIM` returns the evicted slots.
+    /// if the entry was not admitted. `VICTIM` returns the evicted slots.
     pub fn put(&mut self, held: u32, hash: u32, bytes: f64) -> u32 {
         self.index.put(held, hash, bytes as u64).unwrap_or(NO_SLOT)
     }

@@ -22,7 +22,7 @@ const SINGLES: u8 = 89;
 const ONES: u64 = u64::MAX / 255;
 
 /// Decodes the first `length` characters of the buffer in place. Returns the address after the last
-/// byte; for a length of 0, that of the buffer.
+/// byte; for a length of 0, the address of the buffer.
 #[unsafe(no_mangle)]
 pub extern "C" fn read(length: usize) -> usize {
     let buffers = &raw mut BUFFERS;

@@ -128,7 +128,7 @@ impl LocalCore {
 
     /// Returns a slot for an entry of `weight` that expires at `deadline`. The board lists the
     /// entries that were removed for it. Returns [`NO_SLOT`], and changes nothing, if the entry is
-    /// heavier than the limit, or if the policy refuses it because of its weight. Only policies
+    /// heavier than the limit, or if the policy rejects it because of its weight. Only policies
     /// that [know hashes](PolicyKind::knows_hashes) use `hash`.
     pub fn insert(&mut self, hash: u32, stamp: u32, now: f64, deadline: f64, weight: f64) -> u32 {
         self.begin();

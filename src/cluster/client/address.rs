@@ -44,7 +44,7 @@ pub struct NodeAddress {
 pub struct TokenTarget {
     /// Its id, as in [`Client::nodes`](super::Client::nodes).
     pub id: String,
-    /// Its URL as it was given; `ws://HOST:PORT` for a host and port.
+    /// Its URL as it was passed; `ws://HOST:PORT` for a host and port.
     pub address: String,
 }
 
@@ -85,11 +85,11 @@ impl NodeAddress {
     }
 
     /// Returns the address of the node `id` behind a `MessagePort` or a `Worker`, whose other end
-    /// was given to `CacheNode.attach` of the npm package.
+    /// was passed to `CacheNode.attach` of the npm package.
     ///
-    /// Each client needs a port of its own, and its first call must be made on the port's thread.
-    /// A port serves one connection: give `reconfigure` a new one if it was closed, and for a new
-    /// epoch.
+    /// Each client needs its own port, and its first call must be made on the port's thread.
+    /// A port serves one connection: pass a new one to `reconfigure` if it was closed, and for a
+    /// new epoch.
     #[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
     pub fn port(id: &str, port: &EventTarget) -> Self {
         let endpoint = Ok(Endpoint::Port(Port::new(port)));

@@ -14,7 +14,8 @@ use super::{AnyBackend, Client};
 use crate::cluster::{Consistency, ReadRepair};
 use crate::local::future::MaybeSend;
 
-/// The options of a [`Client`]. Their defaults are those of `DistributedCache` in the npm package.
+/// The options of a [`Client`]. They have the same defaults as `DistributedCache` in the npm
+/// package.
 ///
 /// All clients of a cluster need the same nodes, epoch, replication factor and quorums.
 #[derive(Clone, Default)]
@@ -51,7 +52,7 @@ impl ClientBuilder {
     }
 
     /// Sets the password of the sentinels of an engine at `redis+sentinel://…`. The login in the
-    /// address is that of the master.
+    /// address is for the master.
     pub fn sentinel_password(mut self, password: impl Into<String>) -> Self {
         self.0.sentinel_password = Some(password.into());
         self
@@ -63,7 +64,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the number of this set of nodes; the default is 1. Nodes refuse clients of other
+    /// Sets the number of this set of nodes; the default is 1. Nodes reject clients of other
     /// epochs.
     pub const fn epoch(mut self, epoch: u64) -> Self {
         self.0.epoch = epoch;
@@ -139,7 +140,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Trusts these certificates in PEM, beside those of the system. Browsers ignore them.
+    /// Trusts these certificates in PEM, in addition to the system's. Browsers ignore them.
     pub fn root_certificates(mut self, pem: impl Into<Vec<u8>>) -> Self {
         self.0.root_certificates.push(pem.into());
         self
@@ -160,7 +161,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how values are stored. The default is that of the npm package.
+    /// Sets how values are stored. The default is the same as in the npm package.
     pub const fn codec(mut self, codec: Codec) -> Self {
         self.0.codec = codec;
         self

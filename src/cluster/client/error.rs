@@ -18,7 +18,7 @@ pub enum ClientError {
     /// The engine cannot be reached, did not answer in time, or returned an error. A write may have
     /// taken effect.
     Engine(String),
-    /// An option or an argument is invalid; the text says which, and what to give instead.
+    /// An option or an argument is invalid; the text says which, and what to pass instead.
     InvalidArgument(String),
     /// The key is too long. Nothing was sent.
     KeyTooLong {
@@ -88,7 +88,7 @@ pub struct NodeFailure {
     pub node: String,
     /// The kind of failure.
     pub cause: Cause,
-    /// The reason that the node or the connection gave, if any: a TLS error, the node's epoch.
+    /// The reason that the node or the connection reported, if any: a TLS error, the node's epoch.
     pub reason: Option<String>,
     /// How long the node was waited for.
     pub elapsed: Duration,
@@ -104,7 +104,7 @@ pub enum LoadError<E> {
 }
 
 impl ClientError {
-    /// Returns the code that the npm package gives the same error, such as `ERR_CACHE_QUORUM`.
+    /// Returns the code that the npm package uses for the same error, such as `ERR_CACHE_QUORUM`.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Quorum(failure) if failure.other_nodes().is_some() => "ERR_CACHE_NODES",

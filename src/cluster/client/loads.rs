@@ -47,12 +47,12 @@ impl Client {
     ///
     /// The timeout applies to each request, not to running or awaiting a loader. If the call that
     /// loads is dropped, another call loads. A value is returned but not stored if the key was
-    /// written or deleted during the load, or if the cache refuses it. `load` must not wait for its
+    /// written or deleted during the load, or if the cache rejects it. `load` must not wait for its
     /// own key, and runs only while this future is polled.
     ///
     /// Within [`stale_while_revalidate`](super::ClientBuilder::stale_while_revalidate), the call
-    /// that refreshes an entry waits for its `load`, and all others get the stale value at once.
-    /// With [`get_or_load`](Self::get_or_load) no call waits.
+    /// that refreshes an entry waits for its `load`, and all others get the stale value
+    /// immediately. With [`get_or_load`](Self::get_or_load) no call waits.
     ///
     /// A stored value that does not decode as `T`, as after a type change, is deleted and reloaded.
     ///
@@ -68,7 +68,7 @@ impl Client {
 
     /// As [`get_with`](Self::get_with), with a loader that may fail. Its error is not stored; the
     /// calls of this client that waited get it, too. Another client then loads, and after a second
-    /// failure all that waited load at once. Within a stale window, they get the stale value.
+    /// failure all that waited load concurrently. Within a stale window, they get the stale value.
     ///
     /// # Errors
     /// [`LoadError::Loader`] with the error of the loader, or [`LoadError::Client`].
@@ -86,7 +86,7 @@ impl Client {
 
     /// As [`get_with`](Self::get_with), with a loader that can outlive the call. Within
     /// [`stale_while_revalidate`](super::ClientBuilder::stale_while_revalidate) it returns the
-    /// stale value at once, and runs `load` in a task, for a minute at most.
+    /// stale value immediately, and runs `load` in a task, for a minute at most.
     ///
     /// If the call is dropped while other calls of this client wait for its `load`, that goes on in
     /// a task until the last of them is dropped, also for a minute at most. So a timeout around the

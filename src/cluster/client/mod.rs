@@ -337,7 +337,8 @@ impl Client {
     }
 
     /// Closes this client and its clones: calls in progress and later ones fail with
-    /// [`ClientError::Closed`]. It releases the leases of its loads, so other clients load at once.
+    /// [`ClientError::Closed`]. It releases the leases of its loads, so other clients can load
+    /// immediately.
     ///
     /// It waits up to a quarter of a second for messages that are on their way, such as a write to
     /// the last replica. Call it before the runtime ends, which would drop those.
@@ -479,7 +480,7 @@ pub struct ClientStats {
     pub hints: u64,
     /// Reads sent to another replica because one was slower than usual.
     pub hedges: u64,
-    /// Reads sent to another replica because one failed or was silent.
+    /// Reads sent to another replica because one failed or was unresponsive.
     pub failovers: u64,
 }
 

@@ -54,7 +54,7 @@ pub enum ReadRepair {
 pub struct Config {
     /// The nodes of this epoch.
     pub nodes: Vec<NodeConfig>,
-    /// The configuration epoch. Nodes refuse clients of another epoch.
+    /// The configuration epoch. Nodes reject clients of another epoch.
     pub epoch: u64,
     /// The numbers of replicas and answers.
     pub quorum: Quorum,

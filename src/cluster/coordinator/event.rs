@@ -14,7 +14,7 @@ pub enum Input {
     Reply {
         /// The node.
         node: u32,
-        /// The id that [`Output::Send`] gave the message.
+        /// The id that [`Output::Send`] assigned to the message.
         id: u64,
         /// Its answer.
         reply: Reply,
@@ -23,7 +23,7 @@ pub enum Input {
     Failed {
         /// The node it was for.
         node: u32,
-        /// The id that [`Output::Send`] gave the message.
+        /// The id that [`Output::Send`] assigned to the message.
         id: u64,
     },
     /// A node has pushed an invalidation for the near cache.
@@ -46,14 +46,14 @@ pub enum Input {
         /// The node.
         node: u32,
     },
-    /// As [`Down`](Self::Down), and the driver goes on trying to connect: at once for the nodes
+    /// As [`Down`](Self::Down), and the driver goes on trying to connect: immediately for the nodes
     /// that [`Coordinator::take_dials`](super::Coordinator::take_dials) names. It reports the
     /// result.
     Lost {
         /// The node.
         node: u32,
     },
-    /// A node refuses the client's token, so that there is no link. [`Down`](Self::Down) follows.
+    /// A node rejects the client's token, so that there is no link. [`Down`](Self::Down) follows.
     Stranger {
         /// The node.
         node: u32,
@@ -328,9 +328,9 @@ pub enum Cause {
     Busy,
     /// It has another configuration epoch.
     Epoch,
-    /// It refuses the client's token, or the token does not allow the request.
+    /// It rejects the client's token, or the token does not allow the request.
     Auth,
-    /// It refuses the request because of a limit or an unknown command.
+    /// It rejects the request because of a limit or an unknown command.
     Refused,
     /// Its clock is too far behind the version.
     Clock,
@@ -351,7 +351,7 @@ pub struct Stats {
     pub blocking_repairs: u64,
     /// Records sent to replicas with an older version.
     pub repairs: u64,
-    /// Reads sent to another replica because one failed or was silent.
+    /// Reads sent to another replica because one failed or was unresponsive.
     pub failovers: u64,
     /// Reads sent to another replica because one was slower than usual.
     pub hedges: u64,

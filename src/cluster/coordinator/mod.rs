@@ -202,7 +202,7 @@ impl Coordinator {
     }
 
     /// Returns when all connected nodes will accept every new version; `None` if they already do.
-    /// Just after its start a node refuses some versions, since it may have lost writes that it
+    /// Just after its start a node rejects some versions, since it may have lost writes that it
     /// acknowledged. Nodes whose clock is far off are ignored.
     pub fn warm_at(&self, now: Now) -> Option<Instant> {
         let Exchange { clock, nodes, limits, .. } = &self.exchange;
@@ -498,7 +498,7 @@ impl Coordinator {
     /// Returns the nodes whose links need a check, one bit each, and clears the list.
     ///
     /// A check is a second connection to the same address, with a `PING`. If that is answered while
-    /// the link [is silent](Self::is_silent), close both, report the loss, and connect again.
+    /// the link [is unresponsive](Self::is_silent), close both, report the loss, and connect again.
     pub fn take_checks(&mut self) -> u32 {
         mem::take(&mut self.exchange.checks)
     }

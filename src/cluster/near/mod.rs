@@ -7,7 +7,7 @@
 //! 3. after `life`, see [`NearCache::new`], since a disconnected node pushes nothing;
 //! 4. at its deadline, or when there are too many newer copies.
 //!
-//! A write can overtake the answer to a read:
+//! A write can invalidate the answer to a read while that answer is in flight:
 //! 1. a node answers a read with version 1;
 //! 2. version 2 is written, and its push arrives before the answer: there is no copy to drop yet;
 //! 3. the answer arrives. If it were kept, version 1 would be served until its `life` ends.
@@ -115,7 +115,7 @@ impl<V: Copy + Ord> NearCache<V> {
         }
     }
 
-    /// Sets whether overtaking writes and missing pushes are noticed, for mutation tests.
+    /// Sets whether writes during a read and missing pushes are noticed, for mutation tests.
     #[doc(hidden)]
     pub fn set_checks(&mut self, writes: bool, gaps: bool) {
         (self.checks_writes, self.checks_gaps) = (writes, gaps);
@@ -230,7 +230,7 @@ impl<V: Copy + Ord> NearCache<V> {
         self.forgotten = self.next_stamp();
     }
 
-    /// Returns the number of copies and that of remembered writes. O(1).
+    /// Returns the number of copies and the number of remembered writes. O(1).
     pub fn counts(&self) -> (usize, usize) {
         (self.copies.len(), self.writes.len())
     }

@@ -216,8 +216,8 @@ impl Replica {
         (version, refusal.unwrap_or_else(|| self.apply_at(wall_ms, found, key, write)))
     }
 
-    /// Returns the number of entries, and that of keys whose values are gone. O(1); O(keys) while
-    /// the records of a clear are being removed.
+    /// Returns the number of entries, and the number of keys whose values are gone. O(1); O(keys)
+    /// while the records of a clear are being removed.
     pub fn counts(&self) -> (usize, usize) {
         let usage = self.usage();
         (usage.held, usage.gone)
@@ -241,7 +241,7 @@ impl Replica {
         self.drain(0);
     }
 
-    /// Refuses the next value, as the policy may at any time.
+    /// Rejects the next value, as the policy may at any time.
     #[doc(hidden)]
     pub fn reject_next(&mut self) {
         self.table.rejects_next = true;

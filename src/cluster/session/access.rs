@@ -13,7 +13,7 @@ pub enum Trust {
     #[default]
     Stranger,
     /// A token without limits ([`Host::permits`](super::Host::permits)), or a client in the same
-    /// program.
+    /// process.
     Known,
     /// The token with this index, whose [scope](Scope) has limits.
     Scoped(u32),

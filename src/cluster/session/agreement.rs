@@ -33,7 +33,7 @@ struct ClientNodes {
 }
 
 impl Agreement {
-    /// Returns the agreement for the configured ids; without any, that of the first client applies.
+    /// Returns the agreement for the configured ids; without any, the first client's applies.
     pub fn of(ids: &mut [&[u8]]) -> Self {
         sort_few(ids, |id| *id);
         Self { configured: KnownNodes::join(ids.iter().copied()), current: None }

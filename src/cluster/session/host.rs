@@ -69,7 +69,7 @@ pub struct Host {
 impl Host {
     /// Returns a node that starts empty at `wall_ms`, in milliseconds since 1970.
     ///
-    /// In its first millisecond the node refuses standard writes, since a version above the floors
+    /// In its first millisecond the node rejects standard writes, since a version above the floors
     /// would be too far ahead of its clock. To avoid that, pass `wall_ms - 1` if no earlier process
     /// of this node can have answered in the current millisecond.
     ///
@@ -181,7 +181,7 @@ impl Host {
         }
     }
 
-    /// Returns the number of entries, and that of keys whose values are gone; see
+    /// Returns the number of entries, and the number of keys whose values are gone; see
     /// [`Replica::counts`].
     pub fn counts(&self) -> (usize, usize) {
         self.replica.counts()
@@ -366,9 +366,9 @@ pub struct HostStats {
     pub sessions: u64,
     /// Connections since the start.
     pub opened: u64,
-    /// Connections that were refused because there were too many.
+    /// Connections that were rejected because there were too many.
     pub turned_away: u64,
-    /// Commands, with those that were refused.
+    /// Commands, including rejected ones.
     pub commands: u64,
     /// Logins with a wrong token.
     pub wrong_logins: u64,

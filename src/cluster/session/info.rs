@@ -92,7 +92,7 @@ impl Host {
         wanted.fold(0, |bits, (at, _)| bits | 1 << at)
     }
 
-    /// Answers with these [sections](Self::sections). `totals` are those of the whole node.
+    /// Answers with these [sections](Self::sections). `totals` cover the whole node.
     pub fn info(&self, wall_ms: u64, totals: &HostTotals, sections: u8, out: &mut Encoder<'_>) {
         let HostTotals { held, gone, .. } = totals;
         let contents = [

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::host::Host;
 use crate::cluster::wire::{Command, Frame, Protocol};
 
-/// Answers some commands in place of the session, such as those of a gateway's engine.
+/// Answers some commands in place of the session, such as the commands for a gateway's engine.
 ///
 /// [`take`](Self::take) gets every allowed command in order, with the replies so far.
 pub trait CommandInterceptor {
@@ -17,7 +17,7 @@ pub trait CommandInterceptor {
         out: &mut Vec<u8>,
     ) -> Intercepted;
 
-    /// The session has refused a command, which [`take`](Self::take) did not get.
+    /// The session has rejected a command, which [`take`](Self::take) did not get.
     fn refused(&mut self) {}
 }
 
@@ -30,7 +30,7 @@ pub struct CommandContext<'a> {
     pub frame: Frame<'a>,
     /// The protocol of the reply.
     pub protocol: Protocol,
-    /// Whether the session has sent the node's epoch. Otherwise versioned commands are refused.
+    /// Whether the session has sent the node's epoch. Otherwise versioned commands are rejected.
     pub has_greeted: bool,
 }
 

@@ -15,7 +15,7 @@
 //!
 //! If the node has tokens, only `HELLO`, `AUTH`, `PING` and `QUIT` are allowed before the login;
 //! other commands get `NOAUTH`. Versioned commands need a `TC.HELLO` with the node's epoch, and are
-//! refused after a `TC.NODES` that differs from the [agreement](Agreement) of the clients. The
+//! rejected after a `TC.NODES` that differs from the [agreement](Agreement) of the clients. The
 //! standard commands need no epoch. They are for people and tools that use a single node, and get
 //! versions from the node's clock, so the clients of a cluster can read what they wrote.
 //!

@@ -14,8 +14,8 @@ pub struct ShardPlacement {
     pub at: usize,
     /// The number of hosts.
     pub hosts: usize,
-    /// The hash key that assigns keys to hosts. It must differ from that of the hosts' tables, in
-    /// which the keys of a host would otherwise be unevenly distributed.
+    /// The hash key that assigns keys to hosts. It must differ from the hash key of the hosts'
+    /// tables, in which the keys of a host would otherwise be unevenly distributed.
     pub hash_key: HashKey,
 }
 

@@ -128,7 +128,7 @@ impl<'a> Encoder<'a> {
         self.digits_or_bulk(b',', text.as_bytes());
     }
 
-    /// Writes an integer of any size, given as digits with an optional sign.
+    /// Writes an integer of any size, passed as digits with an optional sign.
     pub fn big_number(&mut self, digits: &[u8]) {
         debug_assert!(number::is_big(digits), "a big number is digits");
         self.digits_or_bulk(b'(', digits);

@@ -78,8 +78,8 @@ impl WireError {
 
 /// Why a message is not a valid command. Nothing was changed, and the connection stays usable.
 ///
-/// The texts are those of Redis where it has such an error. They never contain an argument, which
-/// might be a token.
+/// The texts are the same as in Redis where it has such an error. They never contain an argument,
+/// which might be a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CommandError {

@@ -69,7 +69,7 @@ pub enum Reply {
         max_op_ms: u64,
         /// How far the version of a write may be ahead of the node's clock.
         max_drift_ms: u64,
-        /// The node refuses new versions up to this time: it may have lost writes that it
+        /// The node rejects new versions up to this time: it may have lost writes that it
         /// acknowledged before its last start.
         floor_ms: u64,
     },
@@ -118,7 +118,7 @@ pub enum Reply {
         /// The configuration epoch of the node.
         epoch: u64,
     },
-    /// The node refuses the request because of a limit, missing rights or an unknown command.
+    /// The node rejects the request because of a limit, missing rights or an unknown command.
     /// Nothing was changed.
     Refused {
         /// The reason: a code and a message.

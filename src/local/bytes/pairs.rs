@@ -16,7 +16,7 @@ pub struct OutOfMemory;
 /// Keys and values as bytes.
 ///
 /// The *weight* of a pair is the length of its key and value plus [`PIECE_HEADER`].
-/// docs/details/local.md gives a bound on the memory for a given weight.
+/// docs/details/local.md states a bound on the memory for a given weight.
 #[derive(Debug)]
 pub struct BytePairs {
     chunks: Chunks,
@@ -96,7 +96,7 @@ impl BytePairs {
         Ok(())
     }
 
-    /// Writes the value of an opened pair. It must have the length given to [`BytePairs::open`].
+    /// Writes the value of an opened pair. It must have the length passed to [`BytePairs::open`].
     pub fn write(&mut self, slot: u32, value: &[u8]) {
         let Shape { key_length, value_length, .. } = self.chunks.shape(slot);
         debug_assert_eq!(value.len(), value_length);

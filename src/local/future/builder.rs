@@ -139,7 +139,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         CacheBuilder { entries: change(self.entries), options: self.options }
     }
 
-    /// For `window` after an entry expires, calls that load return its stale value at once and
+    /// For `window` after an entry expires, calls that load return its stale value immediately and
     /// reload it in the background. Requires a [`CacheBuilder::spawner`].
     ///
     /// Stale entries count towards the limits. Only calls that load and [`Cache::peek_stale`] see

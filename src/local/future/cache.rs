@@ -106,7 +106,7 @@ where
     ///
     /// Only the caller polls `load`, so `load` sees that task's locals, and a call that is kept but
     /// not polled delays the waiters. If the call is dropped, a waiter continues `load`. The load
-    /// is dropped only with the last waiter, so give it its own timeout if it may hang.
+    /// is dropped only with the last waiter, so wrap it in a timeout if it may hang.
     ///
     /// If the key is written or removed during the load, the loaded value is returned but not
     /// stored. If `load` panics, its own caller panics, and a waiter runs its own load.

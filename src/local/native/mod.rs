@@ -31,7 +31,7 @@ impl<K, V> Cache<K, V> {
 
 impl<K: Hash + Eq, V> Cache<K, V> {
     /// Returns an LRU cache for at most `entries` entries (at least one), with no default TTL.
-    /// Their memory is allocated at once.
+    /// Their memory is allocated up front.
     ///
     /// # Panics
     ///

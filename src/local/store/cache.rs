@@ -79,7 +79,7 @@ pub struct Cache<K, V, C, S = DefaultHashBuilder> {
 
 impl<K, V, S> CacheBuilder<K, V, S> {
     /// Builds a cache that reads the time from `clock`. Allocates nothing, unless a
-    /// [capacity](CacheBuilder::with_capacity) was given.
+    /// [capacity](CacheBuilder::with_capacity) was set.
     ///
     /// # Errors
     ///
@@ -114,14 +114,14 @@ impl<K, V, S> CacheBuilder<K, V, S> {
 
 impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Inserts `value` with the default TTL. Returns false if the entry exceeds the weight limit or
-    /// the policy does not admit it; the listener then gets it as refused. Any previous value is
-    /// removed as replaced in both cases. Amortised O(1).
+    /// the policy does not admit it; the listener then gets it with [`RemovalReason::Refused`]. Any
+    /// previous value is removed with [`RemovalReason::Replaced`] in both cases. Amortised O(1).
     pub fn insert(&mut self, key: K, value: V) -> bool {
         self.insert_with_ttl(key, value, self.default_ttl)
     }
 
-    /// Like [`Cache::insert`], with the given `ttl`. With a `ttl` of zero the entry expires at once
-    /// and evicts nothing; with [`Duration::MAX`] it never expires.
+    /// Like [`Cache::insert`], with the given `ttl`. With a `ttl` of zero the entry expires
+    /// immediately and evicts nothing; with [`Duration::MAX`] it never expires.
     pub fn insert_with_ttl(&mut self, key: K, value: V, ttl: Duration) -> bool {
         let stored = self.put(key, value, ttl).map_err(|refused| self.note_refused(refused));
         self.notify_listener();
@@ -326,7 +326,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
 
     /// Calls `change` on the value of `key`, reweighs the entry and returns the result of `change`.
     /// Marks the entry used and counts a hit or a miss. A heavier entry may evict others; one that
-    /// exceeds the weight limit on its own is removed as refused. Amortised O(1).
+    /// exceeds the weight limit on its own is removed with [`RemovalReason::Refused`]. Amortised
+    /// O(1).
     ///
     /// ```
     /// use tidecache::Cache;
@@ -355,8 +356,8 @@ impl<K: Hash + Eq, V, C: Clock, S: BuildHasher> Cache<K, V, C, S> {
     /// Returns the value of `key` and marks it used. On a miss, inserts the result of `make` with
     /// the default TTL and returns that. Counts a hit or a miss. Amortised O(1).
     ///
-    /// A value that the cache refuses ([`Cache::insert`]) is returned too. It is discarded by the
-    /// next operation that removes or inserts.
+    /// A value that the cache does not admit ([`Cache::insert`]) is returned too. It is discarded
+    /// by the next operation that removes or inserts.
     ///
     /// ```
     /// let mut cache = tidecache::Cache::with_capacity(1_000);

@@ -108,15 +108,15 @@ impl<'a, K, V> Iterator for Keys<'a, K, V> {
     }
 }
 
-/// The pair that [`Cache::try_insert`](super::Cache::try_insert) refused, because it exceeds the
+/// The pair that [`Cache::try_insert`](super::Cache::try_insert) rejected, because it exceeds the
 /// weight limit or the policy does not admit it. Any previous value of the key has been removed;
 /// nothing else has changed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TooHeavy<K, V> {
-    /// The refused key.
+    /// The rejected key.
     pub key: K,
-    /// The refused value.
+    /// The rejected value.
     pub value: V,
     /// The weight of the entry.
     pub weight: u64,
@@ -141,7 +141,7 @@ impl<K, V> fmt::Display for TooHeavy<K, V> {
 
 impl<K, V> core::error::Error for TooHeavy<K, V> {}
 
-/// Why an entry was removed or refused. JavaScript receives these numbers.
+/// Why an entry was removed or not admitted. JavaScript receives these numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 #[repr(u32)]

@@ -23,7 +23,7 @@ use super::expiry::{Expiry, SWEEP_SLOTS};
 
 /// Hot functions are compiled once for each policy, and a full cache has its own insert path.
 pub const FOR_SPEED: bool = true;
-/// All policies are called by dynamic dispatch, which gives smaller WebAssembly modules.
+/// All policies are called by dynamic dispatch, which makes WebAssembly modules smaller.
 pub const FOR_SIZE: bool = false;
 
 /// The slots of a cache with its eviction policy, compiled [`FOR_SPEED`] or [`FOR_SIZE`].

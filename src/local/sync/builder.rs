@@ -88,7 +88,7 @@ impl<K: Hash + Eq, V: Clone> Cache<K, V> {
         cache.unwrap_or_else(|error| unreachable!("{error}"))
     }
 
-    /// Like [`Cache::new`], but allocates the memory for all entries at once.
+    /// Like [`Cache::new`], but allocates the memory for all entries up front.
     pub fn with_capacity(max_entries: usize) -> Self {
         let cache = Self::builder().with_capacity(max_entries).build();
         cache.unwrap_or_else(|error| unreachable!("{error}"))

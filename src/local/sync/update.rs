@@ -16,8 +16,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
     /// or expired. The change is atomic, and the entry keeps its TTL and tags. O(1).
     ///
     /// It counts as a `get`, and as a write for the running loads and computes of the key. The
-    /// entry is weighed again: it may evict others, and is removed as refused if it exceeds the
-    /// weight limit on its own.
+    /// entry is weighed again: it may evict others, and is removed with [`RemovalReason::Refused`]
+    /// if it exceeds the weight limit on its own.
     ///
     /// `change` and the weigher run under a lock here and must not use the cache. If one of them
     /// panics, the value stays as `change` has left it, with its old weight.

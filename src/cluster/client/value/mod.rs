@@ -88,9 +88,9 @@ pub enum Codec {
     /// JSON with references, which also holds `Date`, `Map`, `Set`, `BigInt` and `NaN`.
     #[default]
     Structured,
-    /// Plain JSON, as `jsonCodec` of the npm package writes it, for programs in other languages.
-    /// It refuses to write `NaN`, infinities and integers beyond 2^53, and `Some(None)` is read
-    /// back as `None`.
+    /// Plain JSON, as `jsonCodec` of the npm package writes it, for applications in other
+    /// languages. Writing `NaN`, an infinity or an integer beyond 2^53 returns an error, and
+    /// `Some(None)` is read back as `None`.
     Json,
 }
 
