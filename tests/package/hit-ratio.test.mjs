@@ -97,8 +97,8 @@ test('a curve is written as a table and as a picture', () => {
 for (const [what, args, says] of [
   ['no folder', ['--traces', 'no-such-folder'], /cannot read no-such-folder.*--generate all/],
   ['an unknown policy', ['--generate', 'loop', '--policies', 'arc'], /no policy `arc`.*adaptive/],
-  ['a size of nothing', ['--generate', 'loop', '--sizes', '0'], /--sizes has `0`; give whole/],
-  ['nothing to replay', [], /nothing to replay: give --traces DIR/],
+  ['a size of nothing', ['--generate', 'loop', '--sizes', '0'], /--sizes has `0`; pass whole/],
+  ['nothing to replay', [], /nothing to replay: pass --traces DIR/],
 ]) {
   test(`${what} is refused with what to do, and exit code 2`, () => {
     const { status, stderr } = run(...args);

@@ -123,10 +123,10 @@ impl NodeAddress {
         let invalid = |what: &str| ClientError::invalid(format!("node {number} {what}"));
         let endpoint = self.endpoint.map_err(invalid)?;
         if !(1..=ID_BYTES_MAX).contains(&self.id.len()) {
-            return Err(invalid("has an id that is empty or too long; give 1 to 255 bytes"));
+            return Err(invalid("has an id that is empty or too long; use 1 to 255 bytes"));
         }
         if !(1..=u32::from(u16::MAX)).contains(&self.weight) {
-            return Err(invalid("has a weight that is out of range; give 1 to 65535"));
+            return Err(invalid("has a weight that is out of range; use 1 to 65535"));
         }
         Ok((
             NodeConfig { id: self.id.into(), weight: self.weight, zone: self.zone.into() },
@@ -181,10 +181,10 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
         _ => return Err("is not a ws, wss, http or https URL; for Redis or NATS use engine(url)"),
     };
     if rest.contains(['@', '?', '#']) {
-        return Err("has a user, a query or a fragment in its URL; give a secret as token");
+        return Err("has a user, a query or a fragment in its URL; pass a secret as token");
     }
     if rest.contains(',') {
-        return Err("has a comma in its URL; give each node by itself, as list.split(',') does");
+        return Err("has a comma in its URL; pass each node by itself, as list.split(',') does");
     }
     let parts = rest.find('/').and_then(|slash| rest.split_at_checked(slash));
     let (authority, path) = parts.unwrap_or((rest, ""));
@@ -193,9 +193,9 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
         _ => (authority, default_port),
     };
     let port = port.filter(|&port| port > 0);
-    let port = port.ok_or("has no port from 1 to 65535; give a URL such as ws://host:5000")?;
+    let port = port.ok_or("has no port from 1 to 65535; pass a URL such as ws://host:5000")?;
     let host = read_host(host).ok_or(
-        "has an invalid host; give a name in ASCII, four decimal numbers, or IPv6 in brackets",
+        "has an invalid host; use a name in ASCII, four decimal numbers, or IPv6 in brackets",
     )?;
     let path = path.trim_end_matches('/');
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+;=:".contains(&byte);

@@ -232,19 +232,19 @@ impl ClientBuilder {
         self.0.max_ttl = self.0.max_ttl.min(TTL_MAX);
         let (bytes, limit) = (self.0.reserved_prefix.len(), RESERVED_PREFIX_BYTES_MAX);
         if bytes > limit {
-            let text = format!("reserved_prefix has {bytes} bytes; give at most {limit}");
+            let text = format!("reserved_prefix has {bytes} bytes; use at most {limit}");
             return Err(ClientError::invalid(text));
         }
         let backend = match &self.0.engine {
             Some(_) if !self.0.nodes.is_empty() => {
-                return Err(ClientError::invalid("there are nodes and an engine; give only one"));
+                return Err(ClientError::invalid("there are nodes and an engine; set only one"));
             }
             Some(url) => open_engine(url, &self.0)?,
             None if self.0.prefix.is_some() => {
                 return Err(ClientError::invalid("nodes have no prefix; put it into the keys"));
             }
             None if self.0.sentinel_password.is_some() => {
-                return Err(ClientError::invalid("nodes have no sentinel_password; give a token"));
+                return Err(ClientError::invalid("nodes have no sentinel_password; set a token"));
             }
             None => Box::new(Nodes::new(self.0.clone())?),
         };
@@ -264,7 +264,7 @@ fn open_engine(url: &str, options: &Options) -> Result<Box<AnyBackend>, ClientEr
     }
     if cfg!(all(target_arch = "wasm32", target_os = "unknown")) {
         return Err(ClientError::Unsupported(
-            "pages and workers cannot connect to an engine; give nodes".into(),
+            "pages and workers cannot connect to an engine; set nodes".into(),
         ));
     }
     let is_nats = ["nats", "tls"].iter().any(|scheme| url.trim().starts_with(scheme));

@@ -144,7 +144,7 @@ impl fmt::Display for ClientError {
             }
             Self::ReservedKey => out.write_str(
                 "keys that begin with reserved_prefix, U+FFFF and \"tidecache:\" are reserved; \
-                 give another key",
+                 use another key",
             ),
             Self::ValueTooLarge { bytes, limit } => write!(
                 out,
@@ -152,13 +152,13 @@ impl fmt::Display for ClientError {
             ),
             Self::TtlTooLong { longest } => write!(
                 out,
-                "the TTL is longer than {} ms; give a shorter one, or raise max_ttl here and on \
+                "the TTL is longer than {} ms; pass a shorter one, or raise max_ttl here and on \
                  the nodes (tidecache-node: --max-ttl)",
                 longest.as_millis() as u64
             ),
             Self::TimeoutTooLong { longest } => write!(
                 out,
-                "the timeout is longer than the nodes allow; give at most {} ms",
+                "the timeout is longer than the nodes allow; set at most {} ms",
                 longest.as_millis() as u64
             ),
             Self::Busy { limit } => write!(
@@ -215,7 +215,7 @@ impl fmt::Display for NodeFailure {
             Cause::Conflict => ("has just started, or has a newer version", "; try again"),
             Cause::Nodes => (
                 "has clients with a different node list",
-                "; give every client the same ids, or raise the epoch",
+                "; use the same ids on every client, or raise the epoch",
             ),
         };
         write!(out, "{} {what}", self.node)?;

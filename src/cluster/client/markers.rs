@@ -209,7 +209,7 @@ impl Client {
 pub(super) fn check_tags(names: &[String]) -> Result<(), ClientError> {
     let (count, longest) = (names.len(), names.iter().map(String::len).max().unwrap_or(0));
     Err(ClientError::invalid(if count > TAGS_MAX {
-        format!("there are {count} tags; give at most {TAGS_MAX}")
+        format!("there are {count} tags; pass at most {TAGS_MAX}")
     } else if longest > NAME_BYTES_MAX {
         let (bytes, limit) = (longest - 1, NAME_BYTES_MAX - 1);
         format!("a tag has {bytes} bytes, and the limit is {limit}; use a hash of it")

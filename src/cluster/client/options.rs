@@ -76,7 +76,7 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Rounds a TTL up to whole milliseconds, the unit of nodes and engines.
 pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
     if ttl.is_zero() {
-        return Err(ClientError::invalid("the TTL is zero; give a longer one, or call delete"));
+        return Err(ClientError::invalid("the TTL is zero; pass a longer one, or call delete"));
     }
     Ok(rounded_up(ttl))
 }
@@ -84,7 +84,7 @@ pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {
 /// Returns a timeout in whole milliseconds.
 pub(super) fn whole_timeout(timeout: Duration) -> Result<Duration, ClientError> {
     if timeout.is_zero() || timeout > TIMEOUT_MAX {
-        return Err(ClientError::invalid("the timeout is zero or over 24 h; give one like 1 s"));
+        return Err(ClientError::invalid("the timeout is zero or over 24 h; set one like 1 s"));
     }
     Ok(rounded_up(timeout))
 }
@@ -109,7 +109,7 @@ impl Token {
     pub(super) fn check(&self) -> Result<(), ClientError> {
         match self {
             Self::Fixed(token) if plain(token).is_none() => Err(ClientError::invalid(
-                "the token is empty, or not printable ASCII without spaces; give one of the \
+                "the token is empty, or not printable ASCII without spaces; pass one of the \
                  nodes' tokens, or none",
             )),
             _ => Ok(()),

@@ -235,7 +235,7 @@ fn unescaped(text: &str) -> Result<String, String> {
     text.map(Into::into).map_err(|_| "the login is not UTF-8; write % as %25".into())
 }
 
-const USAGE: &str = "give redis://HOST:PORT, redis+cluster://HOST:PORT,HOST:PORT, \
+const USAGE: &str = "use redis://HOST:PORT, redis+cluster://HOST:PORT,HOST:PORT, \
     redis+sentinel://HOST:PORT,HOST:PORT/MASTER or nats://HOST:PORT,HOST:PORT/BUCKET; rediss or \
     tls for TLS";
 const PORT: &str = "the port must be a number, and a login must end with @";

@@ -122,7 +122,7 @@ fn refuse_secret(name: &str, value: &str) -> Result<(), String> {
         // Any text before an `@` is a login, even if it is malformed.
         "engine" if value.contains('@') => password(variable_of("engine_password")),
         "tls_key" if tls::is_text(value) => {
-            format!("tls_key: {PUBLIC}; give the path of the key's file, or set TIDECACHE_TLS_KEY")
+            format!("tls_key: {PUBLIC}; pass the path of the key's file, or set TIDECACHE_TLS_KEY")
         }
         _ => return Ok(()),
     })

@@ -42,7 +42,7 @@ pub(crate) fn nodes(text: &str) -> Result<Vec<String>, String> {
     // An address may hold a login, so it is not repeated.
     if let Some(at) = nodes.iter().position(|id| id.contains("://") || id.contains('@')) {
         return Err(format!(
-            "id {} is an address; give the id that clients know, such as a:5000",
+            "id {} is an address; use the id that clients know, such as a:5000",
             at + 1
         ));
     }

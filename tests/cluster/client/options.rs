@@ -73,14 +73,14 @@ fn an_invalid_address_is_refused_without_showing_it() {
 #[test]
 fn an_invalid_option_is_refused_with_what_to_give() {
     for (options, remedy) in [
-        (Client::builder(), "give 1 to 32"),
+        (Client::builder(), "pass 1 to 32"),
         (three().nodes(["http://A:1/"]), "two nodes have the id a:1"),
         (three().nodes([NodeAddress::new("d:1").weight(0)]), "weight"),
         (three().nodes([NodeAddress::new("d:1").id("")]), "1 to 255 bytes"),
-        (three().replication_factor(4), "replication_factor is 4; give 1 to 3"),
-        (three().read_quorum(0), "read_quorum is 0; give 1 to 3"),
-        (three().read_quorum(1).write_quorum(2), "write_quorum is 2; give 3 to 3"),
-        (three().read_quorum(3).write_quorum(1), "write_quorum is 1; give 2 to 3"),
+        (three().replication_factor(4), "replication_factor is 4; use 1 to 3"),
+        (three().read_quorum(0), "read_quorum is 0; use 1 to 3"),
+        (three().read_quorum(1).write_quorum(2), "write_quorum is 2; use 3 to 3"),
+        (three().read_quorum(3).write_quorum(1), "write_quorum is 1; use 2 to 3"),
         (three().epoch(0), "epoch"),
         (three().timeout(Duration::MAX), "timeout"),
         (three().default_ttl(Duration::ZERO), "TTL is zero"),

@@ -36,7 +36,7 @@ impl Generator {
     pub(crate) fn named(name: &str) -> Result<Self, String> {
         let known = GENERATORS.map(|generator| generator.0).join(",");
         let found = GENERATORS.into_iter().find(|generator| generator.0 == name);
-        found.ok_or(format!("no generator `{name}`; give all, or of {known}"))
+        found.ok_or(format!("no generator `{name}`; pass all, or any of {known}"))
     }
 
     /// Returns its requests.

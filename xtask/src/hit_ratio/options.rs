@@ -47,7 +47,7 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
         match argument {
             "--help" | "-h" => return Ok(None),
             "--traces" | "--generate" if options.has_source() => {
-                return Err("give --traces or --generate, once: one run replays one set".into());
+                return Err("pass --traces or --generate, once: one run replays one set".into());
             }
             "--traces" => options.traces = Some(value?.into()),
             "--generate" if value == Ok("all") => options.generators = GENERATORS.to_vec(),
@@ -60,7 +60,7 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
             "--through" => match value? {
                 "native" => options.through_npm = false,
                 "npm" => options.through_npm = true,
-                other => return Err(format!("--through is `{other}`; give native or npm")),
+                other => return Err(format!("--through is `{other}`; pass native or npm")),
             },
             "--json" => options.json = Some(value?.into()),
             "--curve" => options.curve = Some(curve_file(value?)?),
@@ -75,7 +75,7 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Option<Options>, String> {
             return Err(format!("--uses takes --policies, --sizes and --seeds; leave out {other}"));
         }
     } else if !options.has_source() {
-        return Err(format!("nothing to replay: give --traces DIR, or --generate all\n{USAGE}"));
+        return Err(format!("nothing to replay: pass --traces DIR, or --generate all\n{USAGE}"));
     }
     Ok(Some(options))
 }
@@ -97,7 +97,7 @@ fn policy(name: &str) -> Result<PolicyKind, String> {
 
 fn seeds(value: &str) -> Result<u32, String> {
     let seeds = value.parse().ok().filter(|seeds| (1..=1000).contains(seeds));
-    seeds.ok_or(format!("--seeds is `{value}`; give 1 to 1000"))
+    seeds.ok_or(format!("--seeds is `{value}`; pass 1 to 1000"))
 }
 
 fn curve_file(value: &str) -> Result<PathBuf, String> {
@@ -127,7 +127,7 @@ impl Size {
             None => text.parse().ok().filter(|n| (1..=MAX).contains(n)).map(Self::Entries),
         };
         size.ok_or(format!(
-            "--sizes has `{text}`; give whole numbers of entries from 1 to {MAX}, or per cent \
+            "--sizes has `{text}`; pass whole numbers of entries from 1 to {MAX}, or per cent \
              of the different keys, as in --sizes 100,1000 or --sizes 0.5%,10%"
         ))
     }
@@ -182,17 +182,17 @@ mod tests {
     #[test]
     fn what_cannot_be_done_is_refused_with_what_to_do() {
         for (line, says) in [
-            ("--policies lru", "give --traces DIR, or --generate all"),
+            ("--policies lru", "pass --traces DIR, or --generate all"),
             ("--uses --through npm", "leave out --through"),
             ("--trace a", "no argument `--trace`"),
             ("--traces", "--traces needs a value"),
-            ("--traces a --generate all", "give --traces or --generate, once"),
+            ("--traces a --generate all", "pass --traces or --generate, once"),
             ("--traces a --policies lru,arc", "no policy `arc`; --policies takes fifo,lru"),
-            ("--traces a --sizes 0", "--sizes has `0`; give whole numbers of entries from 1"),
+            ("--traces a --sizes 0", "--sizes has `0`; pass whole numbers of entries from 1"),
             ("--traces a --sizes 200%", "--sizes has `200%`"),
             ("--traces a --sizes 1,,2", "--sizes has ``"),
-            ("--traces a --seeds 0", "--seeds is `0`; give 1 to 1000"),
-            ("--traces a --through wasm", "give native or npm"),
+            ("--traces a --seeds 0", "--seeds is `0`; pass 1 to 1000"),
+            ("--traces a --through wasm", "pass native or npm"),
             ("--traces a --curve a.png", "must end in .csv or .svg"),
             ("--generate zipf,pareto", "no generator `pareto`"),
         ] {

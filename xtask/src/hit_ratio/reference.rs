@@ -38,14 +38,14 @@ impl Reference {
             }
             let size = fields[1].parse::<u64>().ok().filter(|&size| size > 0);
             let Some(size) = size else {
-                return Err(format!("line {number}: the size is `{}`; give 1 or more", fields[1]));
+                return Err(format!("line {number}: the size is `{}`; use 1 or more", fields[1]));
             };
             let mut values = Vec::new();
             for (column, field) in columns.iter().zip(&fields).skip(2) {
                 let value = field.parse().ok().filter(|value| (0.0..=1.0).contains(value));
                 if value.is_none() && column != "best_by" {
                     return Err(format!(
-                        "line {number}: {column} is `{field}`; give a fraction from 0 to 1"
+                        "line {number}: {column} is `{field}`; use a fraction from 0 to 1"
                     ));
                 }
                 values.push(value);
@@ -100,7 +100,7 @@ mod tests {
             ("", "line 1 must begin with `trace,size,`"),
             ("trace,size,lru\na,5\n", "line 2 has 2 fields; line 1 has 3"),
             ("trace,size,lru\na,0,0.1\n", "line 2: the size is `0`"),
-            ("trace,size,lru\na,5,1.2\n", "line 2: lru is `1.2`; give a fraction"),
+            ("trace,size,lru\na,5,1.2\n", "line 2: lru is `1.2`; use a fraction"),
         ] {
             let said = Reference::parse(text).expect_err(text);
             assert!(said.contains(says), "{text:?}: {said}");

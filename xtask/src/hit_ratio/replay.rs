@@ -76,7 +76,7 @@ fn print_uses(options: &Options) -> Result<(), String> {
     let sizes = if options.sizes.is_empty() { &[Size::Entries(2000)] } else { &options.sizes[..] };
     for &size in sizes {
         let Size::Entries(size) = size else {
-            return Err("with --uses, give --sizes in entries, as in --sizes 200,2000".into());
+            return Err("with --uses, pass --sizes in entries, as in --sizes 200,2000".into());
         };
         print!("{:36}", format!("hits in % at {size} entries"));
         for policy in &policies {

@@ -91,7 +91,7 @@ pub(crate) fn load(options: &Options) -> Result<(Vec<Trace>, Reference), String>
 fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, String> {
     let shown = folder.display();
     let listed = fs::read_dir(folder).map_err(|error| {
-        let advice = "give --traces a folder of traces, or --generate all to do without";
+        let advice = "pass a folder of traces to --traces, or --generate all to do without";
         format!("cannot read {shown}: {error}; {advice}")
     })?;
     let paths: Vec<PathBuf> = listed.flatten().map(|entry| entry.path()).collect();
@@ -171,7 +171,7 @@ fn from_csv(name: &str, text: &str) -> Result<Trace, String> {
             Some((key, weight)) if has_weights => {
                 keys.push(key);
                 weights.push(weight.parse().map_err(|_| {
-                    format!("line {number}: the weight is `{weight}`; give 0 to {}", u32::MAX)
+                    format!("line {number}: the weight is `{weight}`; use 0 to {}", u32::MAX)
                 })?);
             }
             None if !has_weights => keys.push(line.trim_end()),
@@ -183,7 +183,7 @@ fn from_csv(name: &str, text: &str) -> Result<Trace, String> {
         }
     }
     if keys.is_empty() {
-        return Err("has no requests; give a line for each after the header".into());
+        return Err("has no requests; add a line for each after the header".into());
     }
     Ok(Trace::new(name, &keys, has_weights.then_some(weights)))
 }

@@ -97,7 +97,7 @@ fn named(names: &[&str]) -> Result<Vec<&'static Step>, Failure> {
 fn of_files(project: &Project, files: &[String]) -> Result<Vec<&'static Step>, Failure> {
     let name_of = |file: &String| {
         let step = STEPS.iter().find(|step| command_for(project, step, file).is_some());
-        let unknown = || format!("no test file `{file}`; give its path from the repository's root");
+        let unknown = || format!("no test file `{file}`; pass its path from the repository's root");
         step.map(|step| step.name).ok_or_else(|| Failure::new(unknown()))
     };
     named(&files.iter().map(name_of).collect::<Result<Vec<_>, _>>()?)

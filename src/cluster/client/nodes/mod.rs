@@ -329,11 +329,11 @@ impl Membership {
         if !(1..=NODES_MAX).contains(&nodes.len()) {
             let count = nodes.len();
             return Err(ClientError::invalid(format!(
-                "there are {count} nodes; give 1 to {NODES_MAX}, such as ws://host:5000"
+                "there are {count} nodes; pass 1 to {NODES_MAX}, such as ws://host:5000"
             )));
         }
         if !(1..=EPOCH_MAX).contains(&epoch) {
-            return Err(ClientError::invalid(format!("the epoch is {epoch}; give 1 to 2^53 - 1")));
+            return Err(ClientError::invalid(format!("the epoch is {epoch}; use 1 to 2^53 - 1")));
         }
         let (mut peers, mut placed) = (Vec::<Peer>::new(), Vec::new());
         for node in nodes {
@@ -370,7 +370,7 @@ impl Membership {
             return Ok(());
         }
         Err(ClientError::invalid(format!(
-            "the current epoch is {}; to change nodes, start them with a higher epoch and give it",
+            "the current epoch is {}; to change nodes, start them with a higher epoch and pass it",
             present.epoch
         )))
     }
@@ -384,7 +384,7 @@ fn quorum(options: &Options, nodes: u32) -> Result<Quorum, ClientError> {
         if (least..=most).contains(&count) {
             return Ok(count);
         }
-        Err(ClientError::invalid(format!("{name} is {count}; give {least} to {most}{why}")))
+        Err(ClientError::invalid(format!("{name} is {count}; use {least} to {most}{why}")))
     };
     let replicas = options.replicas.unwrap_or(Quorum::of_nodes(nodes).replicas);
     let replicas = within("replication_factor", replicas, 1, nodes, ", the number of nodes")?;

@@ -110,7 +110,7 @@ impl core::error::Error for ValueError {}
 
 impl serde::ser::Error for ValueError {
     fn custom<T: Display>(message: T) -> Self {
-        Self::writing(&message.to_string(), "give a value that its `Serialize` accepts")
+        Self::writing(&message.to_string(), "pass a value that its `Serialize` accepts")
     }
 }
 

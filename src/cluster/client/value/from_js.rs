@@ -16,7 +16,7 @@ type Read<T> = Result<T, ValueError>;
 /// Returns what a JavaScript client stores for a value.
 pub(in super::super) fn encode_js(codec: Codec, value: &JsValue) -> Read<Encoded> {
     if value.is_undefined() {
-        return Err(ValueError::writing("it is undefined", "give null, or delete the key"));
+        return Err(ValueError::writing("it is undefined", "pass null, or delete the key"));
     }
     let mut walker = Walker {
         graph: Graph::default(),
@@ -216,10 +216,10 @@ fn call(value: &JsValue, name: &str, argument: &JsValue) -> Read<JsValue> {
 fn thrown(_: JsValue) -> ValueError {
     ValueError::writing(
         "reading it throws, as a getter or a detached buffer can",
-        "give plain data",
+        "pass plain data",
     )
 }
 
 fn refuse(kind: &str) -> ValueError {
-    ValueError::writing(&format!("it holds {kind}"), "give plain data")
+    ValueError::writing(&format!("it holds {kind}"), "pass plain data")
 }

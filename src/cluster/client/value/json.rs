@@ -303,5 +303,5 @@ pub(super) fn not_json(kind: &str) -> ValueError {
 }
 
 pub(super) fn too_deep() -> ValueError {
-    ValueError::writing("it holds itself, or is nested more than 128 deep", "give a flatter value")
+    ValueError::writing("it holds itself, or is nested more than 128 deep", "pass a flatter value")
 }

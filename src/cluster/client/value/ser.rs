@@ -68,7 +68,7 @@ impl Builder {
             (MAP, Part::Array(span)) => self.pairs(span).map(Part::Map),
             _ => None,
         };
-        let remedy = "give a `JsSet` a sequence, and a `JsMap` a map or a sequence of pairs";
+        let remedy = "wrap a sequence in `JsSet`, and a map or a sequence of pairs in `JsMap`";
         let misfit = || ValueError::writing("a wrapper holds another kind of value", remedy);
         self.graph.parts[inside as usize] = part.ok_or_else(misfit)?;
         Ok(inside)

@@ -184,8 +184,8 @@ async fn upgrade<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     }
 }
 
-const REDIRECT: &str = "give the address to which it redirects, with its final slash";
-const NO_NODE: &str = "give the address of the node's --ws, with wss if it has TLS";
+const REDIRECT: &str = "use the address to which it redirects, with its final slash";
+const NO_NODE: &str = "use the address of the node's --ws, with wss if it has TLS";
 
 struct Socket<S>(WebSocketStream<S>);
 

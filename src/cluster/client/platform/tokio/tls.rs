@@ -64,10 +64,10 @@ impl Connector {
     }
 }
 
-const NO_PEM: &str = "root_certificates has no certificate, or an invalid one; give the content \
+const NO_PEM: &str = "root_certificates has no certificate, or an invalid one; pass the content \
     of a PEM file, which has -----BEGIN CERTIFICATE-----";
 const NO_ROOTS: &str =
-    "this system trusts no certificate; install ca-certificates, or give root_certificates";
+    "this system trusts no certificate; install ca-certificates, or set root_certificates";
 
 /// Returns `None` if there is no trusted certificate.
 fn connector(mut trusted: Vec<CertificateDer<'static>>) -> Option<TlsConnector> {
@@ -151,7 +151,7 @@ impl ServerCertVerifier for Verifier {
 fn explain(error: &io::Error) -> String {
     let remedy = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(Error::InvalidCertificate(_)) => {
-            "check its certificate's names and dates, and give its issuer as root_certificates"
+            "check its certificate's names and dates, and pass its issuer as root_certificates"
         }
         _ => "use wss if the node has TLS, else ws",
     };

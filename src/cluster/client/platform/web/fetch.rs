@@ -189,7 +189,7 @@ fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailur
         (429 | 503, _) => BUSY,
         // A browser hides the status of a redirect.
         (0 | 300..=399, 0) => {
-            return Err(lost("it redirects; give the address of the node itself"));
+            return Err(lost("it redirects; use the address of the node itself"));
         }
         (_, 0) => {
             return Err(lost(format!(

@@ -122,7 +122,7 @@ impl Connection for Channel {
     fn send(&mut self, frame: Vec<u8>) -> Result<(), LinkFailure> {
         let bytes = Uint8Array::from(frame.as_slice());
         self.post(&bytes, &Array::of1(&bytes.buffer()))
-            .map_err(|_| lost("postMessage on its port failed; give a MessagePort or a Worker"))
+            .map_err(|_| lost("postMessage on its port failed; pass a MessagePort or a Worker"))
     }
 
     fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, LinkFailure>> {

@@ -104,7 +104,7 @@ fn refused(error: &JsValue) -> LinkFailure {
             "the browser forbids this socket; a page from https needs a node at wss, and its \
              Content-Security-Policy must allow the address"
         }
-        Some("ReferenceError") => "this runtime has no WebSocket; give an address with http",
+        Some("ReferenceError") => "this runtime has no WebSocket; use an address with http",
         _ => "the browser does not accept this address for a WebSocket",
     })
 }
