@@ -49,11 +49,11 @@ fn scripts_named(source: &Source) -> Vec<(usize, String)> {
     let mut all = Vec::new();
     for (at, _) in text.match_indices(quotes) {
         let before = text[..at].trim_end();
-        let quoted = text[at + 1..].split(quotes).next().unwrap_or_default();
+        let specifier = text[at + 1..].split(quotes).next().unwrap_or_default();
         let is_import = IMPORTS.iter().any(|word| before.ends_with(word));
-        let is_script = [".mjs", ".cjs", ".js", ".ts"].iter().any(|end| quoted.ends_with(end));
-        if is_import && is_script && quoted.starts_with('.') {
-            all.push((text[..at].matches('\n').count() + 1, quoted.to_owned()));
+        let is_script = [".mjs", ".cjs", ".js", ".ts"].iter().any(|end| specifier.ends_with(end));
+        if is_import && is_script && specifier.starts_with('.') {
+            all.push((text[..at].matches('\n').count() + 1, specifier.to_owned()));
         }
     }
     all
