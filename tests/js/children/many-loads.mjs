@@ -1,7 +1,7 @@
 /**
  * Makes loads of every kind and prints how much memory was held on the way, as JSON.
  *
- *     node --expose-gc tests/js/children/many-loads.mjs LOADS
+ *     node --expose-gc --max-opt=0 tests/js/children/many-loads.mjs LOADS
  */
 import { load } from '../../lib/package.mjs';
 import { turn as nextTurn } from '../../lib/tools.mjs';

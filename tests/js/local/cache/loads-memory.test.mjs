@@ -10,15 +10,18 @@ import { longer } from '../../../lib/random.mjs';
 
 const LOADS = Number(process.env.LOADS ?? longer(20_000, 100_000));
 /** What a heap may differ by from one collection to the next. */
-const SLACK_BYTES = 700_000;
+const SLACK_BYTES = 400_000;
+/**
+ * V8 only interprets. Machine code is in the heap too: it grows by half a megabyte as functions get
+ * hot, and the thread that compiles it holds pages whenever it happens to run.
+ */
+const FLAGS = ['--expose-gc', '--max-opt=0'];
 const child = fileURLToPath(new URL('../../children/many-loads.mjs', import.meta.url));
 
 test(`memory is steady over ${LOADS} loads of every kind`, async () => {
-  const { stdout } = await promisify(execFile)(
-    process.execPath,
-    ['--expose-gc', child, String(LOADS)],
-    { env: { ...process.env, TIDECACHE_PROJECT: project } },
-  );
+  const { stdout } = await promisify(execFile)(process.execPath, [...FLAGS, child, String(LOADS)], {
+    env: { ...process.env, TIDECACHE_PROJECT: project },
+  });
   const { samples, ...counts } = JSON.parse(stdout);
   console.log(`# ${stdout.trim()}`);
   assert.ok(counts.loads >= LOADS);
