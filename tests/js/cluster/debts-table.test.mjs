@@ -1,9 +1,8 @@
 /** The table of pending deletes alone, at sizes that would be slow through a cache. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import v8 from 'node:v8';
-import vm from 'node:vm';
 
+import { heapBytes } from '../../lib/garbage.mjs';
 import { loadSource } from '../../lib/source.mjs';
 
 const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/debts.ts');
@@ -65,13 +64,11 @@ test('add of a pending name keeps its place, and outlasts the payment under way'
 });
 
 test('add keeps 200,000 keys of 64 characters in less than 50 MB', async () => {
-  v8.setFlagsFromString('--expose-gc');
-  const used = () => (vm.runInNewContext('gc')(), process.memoryUsage().heapUsed);
-  const [{ debts }, before] = [open(), used()];
+  const [{ debts }, before] = [open(), heapBytes()];
   for (let id = 0; id < DEBTS_MAX; id++) {
     const name = debtName(`\uFFFFtidecache:k["products"]${String(id).padStart(56, '0')}`);
     assert.ok(debts.add({ names: [name], namespace: 'n["products"]', isOfWrite: true }));
   }
-  const bytes = used() - before;
+  const bytes = heapBytes() - before;
   assert.ok(bytes < 50e6 && debts.size === DEBTS_MAX, `${bytes} bytes`);
 });

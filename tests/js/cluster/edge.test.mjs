@@ -4,10 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { register } from 'node:module';
-import v8 from 'node:v8';
-import vm from 'node:vm';
 
 import '../../lib/untracked.mjs';
+import { collectGarbage } from '../../lib/garbage.mjs';
 import { loadFresh } from '../../lib/package.mjs';
 import { amount } from '../../lib/random.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';
@@ -146,8 +145,6 @@ test('loads whose requests were cancelled keep no buffers', async (t) => {
 });
 
 test('a load whose request was cancelled is forgotten', async (t) => {
-  v8.setFlagsFromString('--expose-gc');
-  const gc = vm.runInNewContext('gc');
   const cache = await connect(t, [startNode(t, 'a')]);
   let signal;
   const load = (context) => {
@@ -156,7 +153,7 @@ test('a load whose request was cancelled is forgotten', async (t) => {
   };
   cache.getOrSet('k', load).catch(() => undefined);
   await elapse(50);
-  const isGone = () => (gc(), signal.deref() === undefined);
+  const isGone = () => (collectGarbage(), signal.deref() === undefined);
   assert.ok((await timeOf(() => until('the load is collected', isGone))) < 5_000);
 });
 

@@ -1,16 +1,13 @@
 /** A load in the background that has no timeout, in a local cache and in a cluster. */
 import assert from 'node:assert/strict';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 
+import { collectGarbage } from '../../lib/garbage.mjs';
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { deferred } from '../../lib/tools.mjs';
 import { test as withClients } from '../lib/two-clients.mjs';
 
 const { TTLCache } = await load();
-setFlagsFromString('--expose-gc');
-const collect = runInNewContext('gc');
 
 const WINDOWS = { staleWhileRevalidate: '20m', staleIfError: '20m' };
 const HOW = { ttl: '5m', ...WINDOWS };
@@ -124,7 +121,7 @@ test('overdue loads that can never end do not stay in memory', async ({ cache })
     return cache.getOrSet('k', hangs, HOW).then(() => elapse(61_000));
   };
   while (loaders.length < 5) await refresh();
-  collect();
+  collectGarbage();
   assert.ok(loaders.filter((loader) => loader.deref()).length <= 2);
 });
 
@@ -146,7 +143,7 @@ test('calls that give up on a refresh do not stay in memory', async ({ ask, load
   const reasons = [];
   while (reasons.length < 20) reasons.push(await giveUp());
   await elapse(5000);
-  collect();
+  collectGarbage();
   assert.ok(reasons.filter((reason) => reason.deref()).length <= 2);
   assert.equal(loads.length, 1);
 });

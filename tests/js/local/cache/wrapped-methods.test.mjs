@@ -1,9 +1,8 @@
 /** Wrapped functions that classes have for methods: one instance never gets another's result. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import v8 from 'node:v8';
-import vm from 'node:vm';
 
+import { untilCollected } from '../../../lib/garbage.mjs';
 import { load, loadFresh } from '../../../lib/package.mjs';
 import { deferred, turn } from '../../../lib/tools.mjs';
 
@@ -103,8 +102,6 @@ test('with key that alone tells calls apart', async () => {
 });
 
 test('an instance that nobody has any more is collected, though its results are held', async () => {
-  v8.setFlagsFromString('--expose-gc');
-  const gc = vm.runInNewContext('gc');
   const cache = new TTLCache();
   const { Users } = makeUsers(cache);
   const dropped = await (async () => {
@@ -112,11 +109,7 @@ test('an instance that nobody has any more is collected, though its results are 
     await ada.find(7);
     return new WeakRef(ada);
   })();
-  for (let round = 0; round < 10 && dropped.deref() !== undefined; round++) {
-    await turn();
-    gc();
-  }
-  assert.equal(dropped.deref(), undefined);
+  await untilCollected('the instance', [dropped]);
   assert.equal(cache.size, 1);
 });
 

@@ -1,11 +1,10 @@
 /** `whatIf`, against the same programs on real caches of each limit and policy. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import v8 from 'node:v8';
-import vm from 'node:vm';
 
 import { seeded } from '../../../../examples/demo/random.mjs';
 import { compare, fill, idsFor, usesFor } from '../../../lib/caches/cache-uses.mjs';
+import { untilCollected } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 
 const { TTLCache } = await load();
@@ -149,7 +148,6 @@ test('watching changes no answer, event, statistic or call of weigh', () => {
 });
 
 test('it keeps neither an evicted value nor a forgotten cache alive', async () => {
-  v8.setFlagsFromString('--expose-gc');
   const cache = new TTLCache({ maxSize: 1 });
   const watch = whatIf(cache);
   const references = [cache, new TTLCache({ maxSize: 1 })].map((one) => {
@@ -158,12 +156,7 @@ test('it keeps neither an evicted value nor a forgotten cache alive', async () =
     return new WeakRef(one.sync.get('a'));
   });
   fill(cache, 'b');
-  await new Promise(setImmediate);
-  vm.runInNewContext('gc')();
-  assert.deepEqual(
-    references.map((one) => one.deref()),
-    [undefined, undefined],
-  );
+  await untilCollected('the values', references);
   watch.stop();
 });
 

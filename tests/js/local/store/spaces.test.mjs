@@ -1,24 +1,15 @@
 /** Namespaces by the thousand: what each holds is its own, and what nobody holds is forgotten. */
 import assert from 'node:assert/strict';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import test from 'node:test';
 
 import '../../../lib/untracked.mjs';
+import { heapBytes } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { manualClock } from '../../../lib/tools.mjs';
 import { until } from '../../../lib/wait.mjs';
 
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc');
-
-function heap() {
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
-}
 
 test('a new view of a namespace has its size and statistics before its first call', async () => {
   const cache = new TTLCache();
@@ -84,13 +75,13 @@ test('empty namespaces that nobody holds are forgotten, others keep their counte
   await cache.namespace('full').get('a');
   const held = cache.namespace('held');
   await held.get('a');
-  const before = heap();
+  const before = heapBytes();
   for (let at = 0; at < 30_000; at++) {
     const space = cache.namespace(`tenant ${at}`);
     await space.set('a', 1);
     await space.delete('a');
   }
-  await until('the namespaces are collected', () => heap() - before < 2_000_000);
+  await until('the namespaces are collected', () => heapBytes() - before < 2_000_000);
   assert.equal(cache.namespace('full').getStats().hits, 1);
   await held.get('a');
   assert.equal(cache.namespace('held').getStats().misses, 2, 'two of a name are one');
@@ -100,10 +91,10 @@ for (const [how, options] of Object.entries({ evicted: { maxSize: 100 }, cleared
   test(`namespaces whose entries were ${how} leave no memory, without a further call`, async () => {
     const cache = new TTLCache(options);
     await cache.set('a', 1);
-    const before = heap();
+    const before = heapBytes();
     for (let at = 0; at < 10_000; at++) await cache.namespace(`tenant ${at}`).set('a', 1);
     if (how === 'cleared') await cache.clear();
-    await until('the namespaces are collected', () => heap() - before < 2_000_000);
+    await until('the namespaces are collected', () => heapBytes() - before < 2_000_000);
     assert.equal(cache.size, options.maxSize ?? 0);
   });
 }
