@@ -11,7 +11,7 @@ import { TcpProxy } from '../lib/proxy.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { gateway } from './lib/gateway-client.mjs';
 import { NatsNetwork } from './lib/nats-network.mjs';
-import { readFrom } from './lib/stores.mjs';
+import { callSignal as signal, readFrom } from './lib/stores.mjs';
 
 const STORE = Symbol.for('tidecache.engine');
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
@@ -22,7 +22,6 @@ const LARGEST = 2 ** 20 - 1024 - 20;
 const network = await NatsNetwork.start();
 after(() => network.stop());
 
-const signal = () => AbortSignal.timeout(LONG_TIMEOUT_MS);
 const tokenOf = (key) => Buffer.from(key).toString('base64url');
 
 /** Both ways to a bucket: each resolves with an engine. `port` is the one of a server it uses. */
