@@ -8,7 +8,7 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../ports.mjs';
-import { letTimePass, until } from '../wait.mjs';
+import { LONG_TIMEOUT_MS, letTimePass, until } from '../wait.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -21,6 +21,14 @@ export const oldProgram = path.join(root, 'target/xtask/engines/nats-old/bin/nat
 
 const children = new Set();
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
+
+/** Returns a configuration without the two seconds that NATS gives a login and a TLS handshake. */
+function withPatience(configuration) {
+  return configuration.replaceAll(
+    /\b(authorization|tls) \{/g,
+    `$&\ntimeout: ${LONG_TIMEOUT_MS / 1000}\n`,
+  );
+}
 
 /** One server. */
 class Server {
@@ -98,7 +106,7 @@ export class NatsServers {
         `server_name: ${name}`,
         own(hasJetStream) ? `jetstream { ${store}${domain ? `, domain: ${domain}` : ''} }` : '',
         `websocket { listen: "127.0.0.1:${webPort}", no_tls: true }`,
-        own(more),
+        withPatience(own(more)),
       ];
       const cluster = `cluster { name: c, listen: "127.0.0.1:${routePort}", routes: [${routes}] }`;
       await writeFile(server.config, [...lines, ...(count > 1 ? [cluster] : [])].join('\n'));
