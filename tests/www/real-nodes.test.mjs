@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { connect as connectTo, createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../lib/ports.mjs';
+import { TcpProxy } from '../lib/proxy.mjs';
 import { Native } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
 import { assertAccessible, originOfPage, visit, waitForText } from './visit.mjs';
@@ -86,21 +86,16 @@ test('tidecache-node lets the page in with its token, and not without', async (c
 test('a connection given up before it is open leaves the console quiet', async (context) => {
   const native = await Native.start({ flags: ['--origins', originOfPage()] });
   context.after(() => native.end());
-  // It holds a connection until the test lets it through.
-  const slow = createServer();
-  slow.listen(0, '127.0.0.1');
-  context.after(() => slow.close());
-  await once(slow, 'listening');
+  const slow = await TcpProxy.forTest(context, Number(new URL(native.ws).port));
+  slow.hold('up');
   await visit('cluster', async (page) => {
-    const asked = Promise.all([once(slow, 'connection'), page.waitForEvent('websocket')]);
-    await connect(page, [`ws://127.0.0.1:${slow.address().port}`]);
-    const [[socket], webSocket] = await asked;
+    const asked = page.waitForEvent('websocket');
+    await connect(page, [slow.url('ws')]);
+    const webSocket = await asked;
+    await until('the handshake is held', () => slow.up.bytes > 0);
     await connect(page, [native.ws]);
     await waitForText(page, STATUS, /^Connected\.$/);
-    const { port, hostname } = new URL(native.ws);
-    const node = connectTo(port, hostname).on('error', () => socket.destroy());
-    socket.on('error', () => node.destroy());
-    socket.pipe(node).pipe(socket);
+    slow.release();
     await until('the page has closed it', () => webSocket.isClosed());
   });
 });

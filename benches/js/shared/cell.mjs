@@ -117,7 +117,10 @@ const CASES = {
   'plain miss': { call: (cache) => cache.load(`user:${newKeys++}`), misses: 1 },
 };
 
-/** Starts a proxy to Redis. While it `holds`, it passes requests on in batches and counts these. */
+/**
+ * Starts a proxy to Redis. While it `holds`, it passes requests on in batches and counts these.
+ * It is no `TcpProxy`, whose queues would add CPU time of their own to this process.
+ */
 async function startProxy() {
   const proxy = { holds: false, batches: 0 };
   const held = [];
