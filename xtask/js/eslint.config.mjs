@@ -57,6 +57,7 @@ const PUZZLES = [
   {
     selector:
       ':matches(VariableDeclarator[id.type=ArrayPattern] > ArrayExpression.init, ' +
+      'VariableDeclarator[id.type=ArrayPattern] > TSAsExpression.init > ArrayExpression, ' +
       'AssignmentExpression[left.type=ArrayPattern] > ArrayExpression.right)',
     message: 'Write a statement for each variable.',
   },

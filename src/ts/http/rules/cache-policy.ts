@@ -126,7 +126,8 @@ export class CachePolicy {
   ) {
     assertHeaders(request, 'Request');
     assertHeaders(response, 'Response');
-    const [headers, resh] = [request.headers, response.headers] as [PolicyHeaders, PolicyHeaders];
+    const headers = request.headers as PolicyHeaders;
+    const resh = response.headers as PolicyHeaders;
     this.#object = {
       v: 1,
       t: this.now(),
