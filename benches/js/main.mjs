@@ -155,7 +155,7 @@ async function readArguments(args) {
   }
   const rounds = Number(values.rounds);
   if (!(Number.isInteger(rounds) && rounds >= 1)) {
-    throw new Error(`--rounds ${values.rounds}: give a whole number, at least 1`);
+    throw new Error(`--rounds ${values.rounds}: pass a whole number, at least 1`);
   }
   const before = values.before ?? process.env.TIDECACHE_BENCH_BEFORE;
   if (before && values.docs) console.warn('--before is ignored: the documents show one version');

@@ -44,7 +44,7 @@ function readArguments(args) {
   });
   const port = Number(values.listen);
   if (!(Number.isInteger(port) && port >= 0 && port < 65_536)) {
-    throw new Error(`--listen ${values.listen}: give the number of a port`);
+    throw new Error(`--listen ${values.listen}: pass the number of a port`);
   }
   if (!URL.canParse(values.origin ?? '') || !/^https?:/.test(values.origin)) {
     throw new Error('--origin: give a URL that begins with http:// or https://');

@@ -278,7 +278,7 @@ test('a worker that is missing, or lacks the placeholder, fails the build', asyn
 
 test('the build fails if options or files do not fit the kind of worker', async () => {
   const root = await makeApp();
-  await assert.rejects(buildApp(root, { appShell: '/index.html' }), /give them to cache\.handler/);
+  await assert.rejects(buildApp(root, { appShell: '/index.html' }), /pass them to cache\.handler/);
   await rm(path.join(root, 'src/sw.js'));
   await assert.rejects(buildApp(root, { offlinePage: '/gone.html' }), /offlinePage is .+gone/);
   const excluded = { appShell: '/', exclude: '*.html' };

@@ -233,7 +233,7 @@ const { values } = parseArgs({
 });
 const [underWay, timeout] = ['under-way', 'timeout'].map((name) => {
   if (/^[1-9]\d*$/.test(values[name])) return Number(values[name]);
-  throw new RangeError(`--${name} is ${values[name]}; give a whole number above 0`);
+  throw new RangeError(`--${name} is ${values[name]}; pass a whole number above 0`);
 });
 const seed = Number(process.env.SEED ?? Date.now() % 2 ** 31);
 const program = await buildServer(console.log);

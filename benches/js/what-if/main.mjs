@@ -85,6 +85,7 @@ const PARTS = {
 };
 
 for (const part of values.only.split(',')) {
-  if (!Object.hasOwn(PARTS, part)) throw new Error(`no part ${part}; give ${Object.keys(PARTS)}`);
+  if (!Object.hasOwn(PARTS, part))
+    throw new Error(`no part ${part}; pass one of ${Object.keys(PARTS)}`);
   await PARTS[part]();
 }

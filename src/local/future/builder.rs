@@ -26,7 +26,7 @@ use super::platform::{BoxFuture, MaybeSend};
 /// let cache = Cache::<String, String>::builder()
 ///     .max_entries(10_000)
 ///     .default_ttl(Duration::from_secs(60))
-///     // For ten more minutes, callers get the old value at once, while a new one is loaded.
+///     // For ten more minutes, callers get the old value immediately, while a new one is loaded.
 ///     .stale_while_revalidate(Duration::from_secs(600))
 ///     // For an hour they get it if loading fails.
 ///     .stale_if_error(Duration::from_secs(3600))

@@ -82,8 +82,8 @@ export async function formatOf(sample, wanted) {
   if (objects > 0.25 && objects >= quoted) return ofTable(jsonLines(sample), sample, wanted);
   if (/^\s*(\[\s*)?\{\s*("|$)|^\s*\[\s*$/.test(sample[0] ?? '')) {
     throw new UnknownLog(
-      "it is one JSON document; give an object a line, as by `jq -c '.[]'`, or for a HAR file " +
-        "`jq -c '.log.entries[]'`",
+      "it is one JSON document; use one object per line, as from `jq -c '.[]'`, or for a " +
+        "HAR file `jq -c '.log.entries[]'`",
     );
   }
   const table = await separated(sample);
@@ -106,7 +106,7 @@ export async function formatOf(sample, wanted) {
   const words = betweenBlanks(sample);
   if (wanted !== undefined) return ofTable({ ...words, names: [], above: 0 }, sample, wanted);
   throw new UnknownLog(
-    'its lines are no access log, CSV or JSON, and no keys either. Give the number of the word ' +
+    'its lines are no access log, CSV or JSON, and no keys either. Pass the number of the word ' +
       'that is the key, or `line` for whole lines (--key on the command line)',
     choicesOf(columnsOf(words.rowsOf(sample, true), words.count)),
   );

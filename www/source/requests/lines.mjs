@@ -32,7 +32,7 @@ export async function* unpacked(chunks, name) {
     : ARCHIVES.find(([, { at, marks }]) => marks.some((mark) => text.startsWith(mark, at)))?.[0];
   if (archive !== undefined) {
     const orElse = archive === 'zip' ? ', or save a spreadsheet as CSV' : '';
-    throw new Error(`it is no text but an archive (${archive}). Unpack it and give a log${orElse}`);
+    throw new Error(`it is no text but an archive (${archive}). Unpack it and pass a log${orElse}`);
   }
   yield* all;
 }
@@ -72,7 +72,7 @@ export async function* linesOf(chunks) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split(/[\r\n]+/);
     rest = lines.pop() ?? '';
     if (rest.length > LINE_CHARS_MAX) {
-      throw new Error('a line is longer than a million characters; give one request a line');
+      throw new Error('a line is longer than a million characters; use one request per line');
     }
     yield lines.filter(hasText);
   }

@@ -33,7 +33,7 @@ export function checkOwnWorker(source: string, code: string, settings: Settings)
   const { appShell, offlinePage, routes, importScripts } = settings;
   if (appShell || offlinePage || routes.length > 0) {
     throw wrongType(
-      'appShell, offlinePage and routes are for a generated worker; give them to cache.handler ' +
+      'appShell, offlinePage and routes are for a generated worker; pass them to cache.handler ' +
         `or cache.listen in ${source}`,
     );
   }
