@@ -10,6 +10,7 @@ import { longer } from '../lib/random.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../lib/servers/postgres.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { assertUnreachable } from './lib/caches.mjs';
+import { letSweepsFinish } from './lib/limits.mjs';
 import { cacheOn, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
 
 const server = await Postgres.start();
@@ -36,7 +37,8 @@ function newPlace(t) {
     sql(`INSERT INTO ${table} SELECT int4send(at), 'filled', 1e15, at, 'x'
       FROM generate_series(1, ${rows}) AS at`);
   const engine = (options) => postgresEngine({ pool: poolOf(t), table, ...options });
-  return { table, engine, sql, setVersion, fill, child: { port: server.port, table } };
+  const inOrder = { pool: poolOf(t, { max: 1 }) };
+  return { table, engine, sql, setVersion, fill, inOrder, child: { port: server.port, table } };
 }
 
 /** Begins a transaction with these statements. Resolves with a function that ends it. */
@@ -196,6 +198,7 @@ test('clear does not wait for a backup that reads the table', async (t) => {
 });
 
 test('a burst takes four connections, which close leaves in the pool', async (t) => {
+  letSweepsFinish(t);
   const pool = poolOf(t);
   const cache = cacheOn(t, newPlace(t).engine({ pool }));
   await Promise.all(range(50).map((at) => cache.getOrSet(`k${at}`, () => at)));

@@ -3,7 +3,7 @@
  *
  * `newPlace(t)` resolves with an empty table: its `table`, `engine(options)`, `sql(text)`, which
  * resolves with rows, `setVersion(number)`, `fill(rows)`, and the parameters `child` of
- * sql-child.mjs.
+ * sql-child.mjs. If statements can overtake each other, `inOrder` has options that prevent it.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -16,6 +16,7 @@ import { build } from 'esbuild';
 
 import { DistributedCache } from '../../../pkg/cluster.js';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { letSweepsFinish } from './limits.mjs';
 
 export const LOAD = { whenUnavailable: 'load', logger: { error() {} } };
 
@@ -169,6 +170,7 @@ function testFormat(newPlace) {
   });
 
   test('a dropped table is created again, and clear spares one that has replaced it', async (t) => {
+    letSweepsFinish(t);
     const place = await newPlace(t);
     const cache = cacheOn(t, place.engine());
     await cache.connect();
@@ -207,8 +209,10 @@ function testSweeps(newPlace) {
   });
 
   test('maxSize keeps the rows that were used last, including the markers of tags', async (t) => {
+    letSweepsFinish(t);
     const place = await newPlace(t);
-    const cache = cacheOn(t, place.engine({ maxSize: 40 }));
+    // A sweep that falls 40 writes behind evicts rows that were read in the meantime.
+    const cache = cacheOn(t, place.engine({ maxSize: 40, ...place.inOrder }));
     const entries = cache.namespace('n', { ttl: Infinity });
     await entries.set('hot', 'kept');
     for (const at of range(120)) {
@@ -223,6 +227,7 @@ function testSweeps(newPlace) {
   });
 
   test('maxSize keeps the marker of a namespace that only short scripts use', async (t) => {
+    letSweepsFinish(t);
     const place = await newPlace(t);
     // No script checks the limit before its fifth write.
     t.mock.method(Math, 'random', () => 0.99);
@@ -242,6 +247,7 @@ function testSweeps(newPlace) {
   });
 
   test('maxSize holds after a burst, and for caches that each write one row', async (t) => {
+    letSweepsFinish(t);
     const place = await newPlace(t);
     const burst = cacheOn(t, place.engine({ maxSize: 10 }));
     await burst.setMany(range(150).map((at) => [`k${at}`, at]));

@@ -14,6 +14,7 @@ import { BUN, DENO, NODES } from '../../lib/projects/runtimes.mjs';
 import { requireApp } from '../../lib/servers/postgres.mjs';
 import { connectTo, newFile, OPENERS } from '../../lib/servers/sqlite.mjs';
 import { until } from '../../lib/wait.mjs';
+import { letSweepsFinish } from '../lib/limits.mjs';
 import { cacheOn, driverOf, LOAD, startChild, testSqlRules } from '../lib/sql-rules.mjs';
 
 function newPlace(t) {
@@ -68,6 +69,7 @@ for (const [client, open] of Object.entries(OPENERS)) {
     });
 
     test('a damaged file gives an error that says so, until it is removed', async (t) => {
+      letSweepsFinish(t);
       const { file, engine } = newPlace(t);
       const first = cacheOn(t, engine({ open }));
       await first.set('k', 1);
@@ -87,6 +89,7 @@ for (const [client, open] of Object.entries(OPENERS)) {
 }
 
 test('the folder is created by the first call, and close leaves one file', async (t) => {
+  letSweepsFinish(t);
   const file = path.join(newFile(), 'deep', 'app.db');
   const cache = cacheOn(t, sqliteEngine({ path: file }));
   assert.equal(existsSync(path.dirname(file)), false);
@@ -97,6 +100,7 @@ test('the folder is created by the first call, and close leaves one file', async
 });
 
 test('open gets the absolute path, and its connection has no busy timeout', async (t) => {
+  letSweepsFinish(t);
   const file = newFile();
   let opened;
   const open = (given) => {
