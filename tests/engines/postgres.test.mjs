@@ -11,7 +11,7 @@ import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../lib/servers/postg
 import { letTimePass, until } from '../lib/wait.mjs';
 import { assertUnreachable } from './lib/caches.mjs';
 import { letSweepsFinish } from './lib/limits.mjs';
-import { cacheOn, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
+import { cacheOn, countRows, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
 
 const server = await Postgres.start();
 after(() => server.stop());
@@ -185,6 +185,22 @@ test("a missing or forbidden schema has a remedy, and 'load' does not hide it", 
     await server.query(remedy.replaceAll('the_role', 'guest'));
     assert.equal(await cache.set('k', 1), true);
   }
+});
+
+test('clear removes 100,000 rows by replacing their file, not one by one', async (t) => {
+  const place = newPlace(t);
+  const { table, sql } = place;
+  const cache = cacheOn(t, place.engine());
+  await cache.has('k');
+  // Behind the lock of a vacuum, clear would delete the rows instead.
+  await sql(`ALTER TABLE ${table} SET (autovacuum_enabled = false)`);
+  await place.fill(100_000);
+  assert.equal(await countRows(place), 100_000);
+  const fileOfTable = () => sql(`SELECT pg_relation_filenode('${table}')`);
+  const before = await fileOfTable();
+  await cache.clear();
+  assert.equal(await countRows(place), 0);
+  assert.notDeepEqual(await fileOfTable(), before);
 });
 
 test('clear does not wait for a backup that reads the table', async (t) => {

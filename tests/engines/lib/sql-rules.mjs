@@ -54,7 +54,7 @@ export async function driverOf(name) {
 
 const range = (count) => Array.from({ length: count }, (_, at) => at);
 
-const countRows = async ({ sql, table }) =>
+export const countRows = async ({ sql, table }) =>
   Number((await sql(`SELECT count(*) AS count FROM ${table}`))[0].count);
 
 /** Declares the tests. */
@@ -83,16 +83,6 @@ export function testSqlRules(newPlace) {
     await cache.setMany(texts.map((text) => [text, text]));
     assert.deepEqual([...(await cache.getMany(texts)).values()], texts);
     assert.equal(await cache.deleteMany(texts), texts.length);
-  });
-
-  test('clear removes 100,000 rows within the default timeout', async (t) => {
-    const place = await newPlace(t);
-    const cache = cacheOn(t, place.engine(), { timeout: undefined });
-    await cache.connect();
-    await place.fill(100_000);
-    assert.equal(await countRows(place), 100_000);
-    await cache.clear();
-    assert.equal(await countRows(place), 0);
   });
 }
 

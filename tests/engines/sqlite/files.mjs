@@ -15,7 +15,7 @@ import { requireApp } from '../../lib/servers/postgres.mjs';
 import { connectTo, newFile, OPENERS } from '../../lib/servers/sqlite.mjs';
 import { until } from '../../lib/wait.mjs';
 import { letSweepsFinish } from '../lib/limits.mjs';
-import { cacheOn, driverOf, LOAD, startChild, testSqlRules } from '../lib/sql-rules.mjs';
+import { cacheOn, countRows, driverOf, LOAD, startChild, testSqlRules } from '../lib/sql-rules.mjs';
 
 function newPlace(t) {
   const file = newFile();
@@ -131,6 +131,16 @@ test('a wrong path or open gives an error with the remedy', async (t) => {
   }
   const cache = cacheOn(t, sqliteEngine({ path: newFile(), open: async () => {} }));
   await assert.rejects(cache.get('k'), /open must return a connection/);
+});
+
+test('clear removes 100,000 rows within the default timeout', async (t) => {
+  const place = newPlace(t);
+  const cache = cacheOn(t, place.engine(), { timeout: undefined });
+  await cache.connect();
+  await place.fill(100_000);
+  assert.equal(await countRows(place), 100_000);
+  await cache.clear();
+  assert.equal(await countRows(place), 0);
 });
 
 test('a file with a foreign table keeps all its bytes', async (t) => {
