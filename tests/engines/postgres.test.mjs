@@ -8,7 +8,7 @@ import { postgresEngine } from '../../pkg/postgres.js';
 import { TcpProxy } from '../lib/proxy.mjs';
 import { longer } from '../lib/random.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../lib/servers/postgres.mjs';
-import { letTimePass, until } from '../lib/wait.mjs';
+import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { assertUnreachable } from './lib/caches.mjs';
 import { letSweepsFinish } from './lib/limits.mjs';
 import { cacheOn, countRows, driverOf, LOAD, testSqlRules } from './lib/sql-rules.mjs';
@@ -18,6 +18,7 @@ after(() => server.stop());
 const postgresDriver = await driverOf('postgres');
 
 const HASTY = { ...LOAD, timeout: 200 };
+const PATIENT = { timeout: LONG_TIMEOUT_MS };
 const range = (count) => Array.from({ length: count }, (_, at) => at);
 let tables = 0;
 
@@ -89,7 +90,7 @@ test('pool must be a Pool, and no error shows an address', (t) => {
 test('the table is unlogged, may be in a schema, and has the documented format', async (t) => {
   await server.query('CREATE SCHEMA "Other"');
   const cache = cacheOn(t, postgresEngine({ pool: poolOf(t), table: 'Other.pages' }));
-  await cache.connect();
+  await cache.has('k');
   const found = await server.query(`SELECT relpersistence, obj_description(oid) AS comment
     FROM pg_class WHERE oid = '"Other".pages'::regclass`);
   assert.deepEqual(found, [{ relpersistence: 'u', comment: 'tidecache format 1' }]);
@@ -100,7 +101,7 @@ test('the table is unlogged, may be in a schema, and has the documented format',
 
   const warn = t.mock.method(console, 'warn', () => {});
   await server.query('ALTER TABLE "Other".pages SET LOGGED');
-  await cacheOn(t, postgresEngine({ pool: poolOf(t), table: 'Other.pages' })).connect();
+  await cacheOn(t, postgresEngine({ pool: poolOf(t), table: 'Other.pages' })).has('k');
   assert.match(warn.mock.calls[0].arguments[0], /is logged.*SET UNLOGGED/);
 });
 
@@ -111,12 +112,17 @@ test('a hit is one statement, even with tags, and a miss is three', async (t) =>
   await tagged();
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
   // Sweeps and readings of the clock depend on the time, and name no key of a call.
-  const count = () => mock.calls.filter((call) => /\$1::bytea|key = \$1/.test(call.arguments[0]));
+  const namesKey = (call) => /\$1::bytea|key = \$1/.test(call.arguments[0]);
+  const count = async () => {
+    const ends = await Promise.allSettled(mock.calls.filter(namesKey).map(({ result }) => result));
+    // The server undoes a write that a stall has delayed for two seconds, and it is sent again.
+    return ends.filter(({ reason }) => !/the write is late/.test(reason?.message)).length;
+  };
   const counts = [];
   for (const call of [tagged, plain, plain]) {
     mock.resetCalls();
     await call();
-    counts.push(count().length);
+    counts.push(await count());
   }
   assert.deepEqual(counts, [1, 3, 1]);
 });
@@ -229,18 +235,21 @@ test('a locked table fails no load, and no sessions pile up behind it', async (t
   let removed = 0;
   pool.on('remove', () => removed++);
   const cache = cacheOn(t, engine({ pool }), { timeout: 100, logger: LOAD.logger });
-  await cache.connect();
+  await cache.has('k', PATIENT);
   const release = await hold(`LOCK ${table}`);
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
   const probes = () => mock.calls.filter((call) => /; LOCK/.test(call.arguments[0])).length;
+  let keys = 0;
   await until('the dropped connections are replaced, and their probes time out', async () => {
-    await assert.rejects(cache.set(`k${Math.random()}`, 1), /did not answer/);
+    await assert.rejects(cache.set(`k${keys++}`, 1), /did not answer/);
     return probes() > longer(4, 16);
   });
   assert.equal(await cache.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
-  assert.ok(removed > 0 && (await sessions(table)) <= 8);
+  assert.ok(removed > 0);
+  // A probe that stalls is dropped too, but its session ends by itself. One that piles up does not.
+  await until('at most eight sessions are left', async () => (await sessions(table)) <= 8);
   await release();
-  await until('it works again', () => cache.set('new', 1).catch(() => false));
+  assert.equal(await cache.set('new', 1, PATIENT), true);
   await until('the dropped sessions have ended', async () => (await sessions(table)) <= 4);
   assert.deepEqual(await server.query(`SELECT encode(key, 'escape') FROM ${table}`), [
     { encode: 'new' },
@@ -279,7 +288,7 @@ test('a write that times out behind a lock does not undo its pending delete', as
   const { table, engine } = newPlace(t);
   const cache = cacheOn(t, engine(), HASTY);
   const other = cacheOn(t, engine());
-  await Promise.all([cache.connect(), other.connect()]);
+  await Promise.all([cache.has('k', PATIENT), other.has('k')]);
   // The write waits for this row, which a delete does not see.
   const release = await hold(`INSERT INTO ${table} VALUES ('k', 'v', 0, 0, 'x')`);
   assert.equal(await cache.set('k', 'late'), false);

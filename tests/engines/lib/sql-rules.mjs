@@ -163,11 +163,11 @@ function testFormat(newPlace) {
     letSweepsFinish(t);
     const place = await newPlace(t);
     const cache = cacheOn(t, place.engine());
-    await cache.connect();
+    await cache.has('k');
     await place.sql(`DROP TABLE ${place.table}`);
     assert.deepEqual([await cache.getOrSet('k', () => 1), await cache.get('k')], [1, 1]);
     const idle = cacheOn(t, place.engine());
-    await Promise.all([idle.connect(), cache.close()]);
+    await Promise.all([idle.has('k'), cache.close()]);
     await place.sql(`DROP TABLE ${place.table}`);
     await place.sql(foreignTable(place.table));
     await assertForeign(idle, /another program/);
