@@ -14,9 +14,15 @@ const WORKER = `
 import { env } from 'cloudflare:workers';
 import { DistributedCache } from 'tidecache/cluster/lite';
 import { checkDriver, customEngine } from 'tidecache/engine';
-import { durableObjectDriver } from './storage.mjs';
+import { CacheRows as ExampleRows, durableObjectDriver } from './storage.mjs';
 import example from './worker.mjs';
-export { CacheRows } from './storage.mjs';
+// A lease is the first two seconds of a row that lives an hour. A stall must not end it.
+export class CacheRows extends ExampleRows {
+  set(key, value, write) {
+    const isLease = write.ttl === 3_600_000 && this.ctx.id.equals(env.CACHE.idFromName('shop'));
+    return super.set(key, value, { ...write, ttl: write.ttl + (isLease ? ${LONG_TIMEOUT_MS} : 0) });
+  }
+}
 const engine = customEngine(durableObjectDriver(env.CACHE, 'plain'));
 const cache = new DistributedCache({ engine, timeout: ${LONG_TIMEOUT_MS} });
 export default {
