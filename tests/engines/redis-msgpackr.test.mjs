@@ -109,7 +109,7 @@ test('routeCache stores a response, until its tag is invalidated', async (t) => 
   const cache = open(t);
   const route = routeCache(cache, { tags: ['front'], ttl: '1h' });
   let runs = 0;
-  const server = createServer((request, response) => {
+  const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     route(request, response, () => response.end(Buffer.of(0, 255, ++runs)));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -24,6 +24,8 @@ const HONO_SERVERS = {
 export async function serveHono({ fetch }, name = process.env.HONO_SERVER ?? 'default') {
   const server = await HONO_SERVERS[name](fetch);
   if (!server.listening) await once(server, 'listening');
+  // After a stall, this timer would end a connection whose next request has not been read yet.
+  server.keepAliveTimeout = 0;
   return server;
 }
 

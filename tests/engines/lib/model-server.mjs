@@ -19,7 +19,9 @@ function sendJson(response, body, status = 200) {
 
 /** The server, and what it was asked. */
 export class ModelServer {
-  #server = http.createServer((request, response) => this.#answer(request, response));
+  #server = http.createServer({ keepAliveTimeout: 0 }, (request, response) =>
+    this.#answer(request, response),
+  );
 
   static async start() {
     const one = new ModelServer();
