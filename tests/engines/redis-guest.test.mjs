@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { after, describe, test } from 'node:test';
+import { after, before, describe, mock, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
@@ -15,10 +15,13 @@ import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache, newRedisNode } from './lib/caches.mjs';
+import { prolongTimers } from './lib/limits.mjs';
 
 const host = '127.0.0.1';
 /** How long `close` waits for pending deletes. */
 const DELIVERY_MS = 5000;
+/** The limit of a probe on a new connection. A call waits twice as long for it. */
+const PROBE_MS = 4000;
 /** Long enough for the cache to try twice more to connect. */
 const OUTAGE_MS = 2500;
 
@@ -126,17 +129,27 @@ const KINDS = {
   async 'Sentinel of node-redis'(t) {
     const line = await startSentinel(t);
     const sentinelRootNodes = [{ host, port: line.port }];
-    const client = createSentinel({ name: 'main', sentinelRootNodes, maxCommandRediscovers: 1 });
+    const patient = () => ({ socket: { connectTimeout: LONG_TIMEOUT_MS } });
+    const client = createSentinel({
+      name: 'main',
+      sentinelRootNodes,
+      maxCommandRediscovers: 1,
+      sentinelClientOptions: patient(),
+      nodeClientOptions: patient(),
+    });
     return { line, client };
   },
 };
 
 describe('in an outage the cache connects a client once', { concurrency: true }, () => {
+  before(() => prolongTimers(mock, PROBE_MS, 2 * PROBE_MS));
+  after(() => mock.restoreAll());
+
   for (const [name, start] of Object.entries(KINDS)) {
     test(`${name}, and again for the first call after it`, async (t) => {
       const { line, client, part = client } = await start(t);
       const { cache } = open(t, client, { whenUnavailable: 'fail' });
-      if (part !== client) await cache.connect();
+      if (part !== client) await cache.has('k');
       line.reset();
       await until('it has stopped', () => !isOpen(part) || part.status === 'wait');
       let runs = 0;
@@ -189,8 +202,8 @@ test('a probe of ioredis leaves no connection to a silent sentinel', async (t) =
   await cache.get('k');
   line.mend();
   line.silence('down');
-  const { mock } = t.mock.method(Redis.prototype, 'connect');
-  const connections = () => mock.calls.map((call) => call.this);
+  const connect = t.mock.method(Redis.prototype, 'connect');
+  const connections = () => connect.mock.calls.map((call) => call.this);
   await until('a probe asks the sentinel', async () => {
     await cache.get('k', undefined, { timeout: 50 });
     return connections().some(({ options }) => options.port === line.port);
