@@ -34,7 +34,10 @@ async function behind(t, ...sentinels) {
 /** Resolves with a server whose key `k` has this value. */
 async function holding(t, value) {
   const server = await redis(t);
-  const client = await open(t, await gateway(t, of('redis', [server.port])));
+  const native = await gateway(t, of('redis', [server.port]));
+  // An attempt to connect ends after two seconds, and fails the commands that wait for it.
+  await reached(native);
+  const client = await open(t, native);
   assert.equal(await one(client, 'SET', 'k', value), 'OK');
   return server;
 }
@@ -125,7 +128,8 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
 
   test('asks for the role again when it reconnects to the same address', async (t) => {
     const old = await holding(t, 'old');
-    const { client } = await behind(t, await sentinelOf(t, old));
+    const { native, client } = await behind(t, await sentinelOf(t, old));
+    await reached(native);
     assert.equal(await one(client, 'GET', 'k'), 'old');
     // This is what Sentinel does to the old master after a failover.
     await demote(old);
@@ -157,7 +161,8 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     lacks: 'rename-command ROLE ""',
   })) {
     test(`uses a master that ${name} ROLE`, async (t) => {
-      const { client } = await behind(t, await sentinelOf(t, await redis(t, line)));
+      const { native, client } = await behind(t, await sentinelOf(t, await redis(t, line)));
+      await reached(native);
       assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
       assert.equal(await one(client, 'GET', 'k'), 'v');
     });
