@@ -81,7 +81,7 @@ for (const [name, fault] of Object.entries(FAULTS)) {
     for (const backend of backends.filter(recovers)) {
       test(backend.name, async (t) => {
         const { ports, open } = await backend.place(t);
-        const lines = await Promise.all(ports.map((port) => TcpProxy.start(port)));
+        const lines = await Promise.all(ports.map((port) => TcpProxy.forTest(t, port)));
         const near = backend.hasNear && { near: new TTLCache(), consistency: 'one' };
         const cache = open({ ...HASTY, ...near }, (port) => lines[ports.indexOf(port)].port);
         const other = open({}, (port) => port);
@@ -90,7 +90,6 @@ for (const [name, fault] of Object.entries(FAULTS)) {
           await rideOut(cache, other, () => lines.forEach(fault), mend);
         } finally {
           await Promise.all([cache.close(), other.close()]);
-          lines.forEach((line) => line.close());
         }
       });
     }

@@ -1,4 +1,5 @@
 /** A master and its replica behind one address, as a managed Redis has them. */
+import { reservePorts } from '../ports.mjs';
 import { TcpProxy } from '../proxy.mjs';
 import { PROGRAMS, RedisServers } from './redis-servers.mjs';
 
@@ -14,7 +15,9 @@ export class ManagedRedis {
     const managed = new ManagedRedis();
     managed.#all = await Promise.all([0, 1].map(() => RedisServers.start(PROGRAMS.redis, more)));
     managed.servers = managed.#all.map(({ servers }) => servers[0]);
-    managed.#line = await TcpProxy.start(managed.servers[0].port);
+    // Clients may outlive it.
+    const [port] = await reservePorts(1);
+    managed.#line = await TcpProxy.start(managed.servers[0].port, port);
     await managed.#replicate();
     return managed;
   }
