@@ -31,6 +31,19 @@ async function behind(t, ...sentinels) {
   return { native, client: await open(t, native) };
 }
 
+/**
+ * Resolves with the answer to `GET k` from the first attempt to connect that comes to an end. The
+ * gateway gives each attempt two seconds, whatever its flags say, and then starts another.
+ */
+async function firstRead(client) {
+  let answer;
+  await until('an attempt to connect has ended', async () => {
+    answer = await one(client, 'GET', 'k');
+    return answer?.text !== 'ENGINE timed out';
+  });
+  return answer;
+}
+
 /** Resolves with a server whose key `k` has this value. */
 async function holding(t, value) {
   const server = await redis(t);
@@ -68,7 +81,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     const [old, master] = await Promise.all([holding(t, 'old'), holding(t, 'new')]);
     await demote(old);
     const { client } = await behind(t, await sentinelOf(t, old), await sentinelOf(t, master));
-    assert.equal(await one(client, 'GET', 'k'), 'new');
+    assert.equal(await firstRead(client), 'new');
     assert.equal(await one(client, 'SET', 'other', 'v'), 'OK');
     assert.equal(await master.ask('EXISTS', 'tidecache:other'), '1');
   });
@@ -120,7 +133,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     for (const code of ['LOADING', 'BUSY', 'MASTERDOWN']) {
       refusal = `${code} not now`;
       const { client } = await behind(t, sentinel);
-      assert.match((await one(client, 'GET', 'k')).text, /^ENGINE .*not now/);
+      assert.match((await firstRead(client)).text, /^ENGINE .*not now/);
       refusal = undefined;
       await until(`it reads after ${code}`, async () => (await one(client, 'GET', 'k')) === 'v');
     }
@@ -135,7 +148,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     await demote(old);
     await old.ask('CLIENT', 'KILL', 'TYPE', 'normal');
     for (let count = 0; count < 40; count++) {
-      const answer = await one(client, 'GET', 'k');
+      const answer = await firstRead(client);
       assert.match(answer.text ?? answer, /^ENGINE .*as the master, but it is a replica/);
     }
     await old.ask('REPLICAOF', 'NO', 'ONE');
