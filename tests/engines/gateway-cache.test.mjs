@@ -12,7 +12,7 @@ import { TcpProxy } from '../lib/proxy.mjs';
 import { PATIENCE, of, startGateway } from '../lib/servers/gateway.mjs';
 import { withNative } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
-import { until } from '../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 
 let servers;
@@ -40,7 +40,8 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
 }
 
 test('twenty thousand calls at once are answered', async (t) => {
-  const cache = open(t);
+  // The last call waits for all others, so a timeout would bound the speed of the machine.
+  const cache = open(t, { timeout: ENDLESS_TIMEOUT_MS });
   const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
   await Promise.all(keys.map((key) => cache.set(key, key)));
   // Reads of one key in one turn would be one call.
