@@ -1,11 +1,12 @@
 /** What `customEngine` builds above a driver, and how it treats one that misbehaves. */
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 
 import { CacheConnectionError, DistributedCache } from '../../pkg/cluster.js';
 import { customEngine } from '../../pkg/engine.js';
 import { TTLCache } from '../../pkg/index.js';
 import { forSeeds, longer, Random } from '../lib/random.mjs';
-import { elapse, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
+import { elapse, inVirtualTime, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
 import { until } from '../lib/wait.mjs';
 import { MemoryDriver } from './lib/memory-driver.mjs';
 
@@ -34,7 +35,8 @@ function delayNextSet(driver, ms) {
 function loseNextSet(driver, ms) {
   driver.set = (...words) => {
     delete driver.set;
-    void elapse(ms).then(() => driver.set(...words));
+    // By then `driver.set` may be the trap for another write.
+    void elapse(ms).then(() => MemoryDriver.prototype.set.apply(driver, words));
     throw new Error('connection reset');
   };
 }
@@ -304,12 +306,14 @@ async function outdatedAfterFaults(random, mistake) {
   return [...found].filter(([key, value]) => value !== undefined && value !== latest.get(key));
 }
 
-virtualTest('no late write leaves an outdated value, unless the driver breaks rule 5', async () => {
+test('no late write leaves an outdated value, unless the driver breaks rule 5', async () => {
+  // Together the seeds take more virtual time than one test may.
+  const outdated = (random, mistake) => inVirtualTime(() => outdatedAfterFaults(random, mistake));
   await forSeeds(longer(10, 300), async (random) => {
-    assert.deepEqual(await outdatedAfterFaults(random), []);
+    assert.deepEqual(await outdated(random), []);
   });
   let seed = 1;
-  while ((await outdatedAfterFaults(new Random(seed), 'ignores deadlines')).length === 0) {
+  while ((await outdated(new Random(seed), 'ignores deadlines')).length === 0) {
     assert.ok(++seed < 30, 'the model does not notice the known fault');
   }
 });
