@@ -99,8 +99,8 @@ function hostOf(project, texts) {
   return host;
 }
 
-/** Runs a program in a project; resolves when it has ended, and rejects if it fails. */
-export async function runProgram(project, { name, text }) {
+/** Writes a program into a project as JavaScript, and returns the URL by which to import it. */
+export function writeProgram(project, { name, text }) {
   const compilerOptions = { ...COMPILER_OPTIONS, module: ts.ModuleKind.ESNext };
   const { outputText } = ts.transpileModule(text, { compilerOptions, fileName: `${name}.ts` });
   const file = path.join(project, 'programs', `${name}.mjs`);
@@ -108,5 +108,5 @@ export async function runProgram(project, { name, text }) {
   // Other tests may import it at this moment: it is there whole or not at all.
   writeFileSync(`${file}.${process.pid}`, outputText);
   renameSync(`${file}.${process.pid}`, file);
-  await import(pathToFileURL(file).href);
+  return pathToFileURL(file).href;
 }

@@ -2,7 +2,7 @@
  * Runs all programs with the package of a project, and sends what came of each: a process of its
  * own, since a program that fails leaves open what it would have closed.
  */
-import { programs, runProgram } from './programs.mjs';
+import { programs, writeProgram } from './programs.mjs';
 
 /** Some of them mostly wait. */
 const AT_ONCE = 4;
@@ -13,8 +13,11 @@ setInterval(() => undefined, 60_000);
 
 const [, , project] = process.argv;
 
+// All are compiled first: that blocks the event loop, and a running program's timeouts would pass.
+const compiled = programs().map((program) => ({ ...program, url: writeProgram(project, program) }));
+
 async function run(program) {
-  const end = runProgram(project, program).then(
+  const end = import(program.url).then(
     () => undefined,
     (reason) => reason?.stack ?? String(reason),
   );
@@ -27,9 +30,9 @@ async function run(program) {
  */
 const ALONE = ['slim', 'required'];
 
-const waiting = programs().filter(({ name }) => !ALONE.includes(name));
+const waiting = compiled.filter(({ name }) => !ALONE.includes(name));
 for (const name of ALONE) {
-  await run(programs().find((program) => program.name === name));
+  await run(compiled.find((program) => program.name === name));
 }
 const work = async () => {
   while (waiting.length > 0) {
