@@ -13,7 +13,7 @@ import { commands, replies } from '../lib/cluster/resp.mjs';
 import { forSeeds, longer } from '../lib/random.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
-import { letTimePass, until } from '../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 
 const wasm = readFileSync(new URL('../../target/wasm/node/node.wasm', import.meta.url));
 initSync({ module: new WebAssembly.Module(wasm) });
@@ -72,7 +72,9 @@ class Draw {
   version(wall) {
     const { random } = this;
     if (this.#recent.length > 0 && random.happens(0.4)) return random.pick(this.#recent);
-    const ahead = random.happens(0.05) ? DRIFT_MS + random.below(30) : random.below(DRIFT_MS / 2);
+    // However late its command arrives, the second of these is too far ahead.
+    const tooFar = [DRIFT_MS + random.below(30), ENDLESS_TIMEOUT_MS];
+    const ahead = random.happens(0.05) ? random.pick(tooFar) : random.below(DRIFT_MS / 2);
     const ms = wall + (random.happens(0.5) ? ahead : -random.below(40));
     const drawn = version(ms, random.pick([0, 1, 255, 65_535]), random.pick([1n, 2n, 2n ** 63n]));
     this.#recent.push(drawn);
@@ -143,6 +145,9 @@ async function compare(random, kind, library) {
   let { wall } = first;
   for (let round = 0; round < 250; round++) {
     const list = Array.from({ length: 1 + random.below(6) }, () => draw.command(wall));
+    // A lease may be over by the next round, but not within its frame.
+    const [name, key] = list.at(-1);
+    if (name === 'TC.LEASE' && random.happens(0.3)) list.push([name, key, '3', '40']);
     const { frame, bytes } = await ask(...list);
     ({ wall } = told(bytes));
     const expected = answer(wall, frame);
