@@ -12,7 +12,7 @@ import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { newCache } from './lib/caches.mjs';
+import { connected, newCache } from './lib/caches.mjs';
 
 const host = '127.0.0.1';
 const BRIEF = { timeout: 200 };
@@ -97,7 +97,7 @@ async function open(t, name) {
   const [ports, cacheOn] = LINKS[name];
   const lines = await Promise.all(ports().map((port) => recordingProxy(t, port)));
   const cache = cacheOn(t, lines);
-  await cache.connect();
+  await connected(cache);
   return { cache, lines };
 }
 

@@ -10,6 +10,20 @@ export function newCache(options) {
   return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
 }
 
+/**
+ * Resolves when a cache is connected, for a test that is not about connecting. `connect()` gives up
+ * after five seconds, whatever the cache's `timeout` is, while the attempt goes on.
+ */
+export function connected(cache) {
+  const isLate = ({ message }) => /due to timeout|did not answer within/.test(message);
+  return until('the cache is connected', () =>
+    cache.connect().then(
+      () => true,
+      (error) => (isLate(error) ? false : Promise.reject(error)),
+    ),
+  );
+}
+
 /** Returns a node that allows the timeout of such a cache. */
 export function newRedisNode(options) {
   return redisNode({ maxTimeout: LONG_TIMEOUT_MS, ...options });
