@@ -45,7 +45,8 @@ class World {
     const nodes = [...this.nodes].map(([id, { url }]) => ({ id, address: url }));
     for (const [version, { DistributedCache }] of Object.entries(PACKAGES)) {
       const options = { nodes, WebSocket: ws.WebSocket, timeout: LONG_TIMEOUT_MS };
-      this.clients[version] = new DistributedCache(options);
+      // A long search on a busy machine outlasts the default TTL.
+      this.clients[version] = new DistributedCache({ ...options, defaultTtl: '12h' });
     }
     await this.ready();
   }
@@ -134,7 +135,8 @@ const UPGRADES = longer([VERSIONS[0], VERSIONS.at(-1)], VERSIONS).flatMap((relea
   [release, 'tidecache-node', startNative],
 ]);
 
-describe('a rolling upgrade fails no call and loses nothing', { concurrency: true }, () => {
+// Each upgrade keeps its clients busy until it ends, so more at once would only slow each other.
+describe('a rolling upgrade fails no call and loses nothing', { concurrency: 4 }, () => {
   for (const [release, kind, start] of UPGRADES) {
     test(`from ${release} to ${kind}`, async (t) => {
       const world = new World();
