@@ -1,5 +1,8 @@
 /** What `fetch` was sent on to: its head is another URL's, and says nothing of the way there. */
 import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 
 import { load } from '../../lib/package.mjs';
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
@@ -151,4 +154,17 @@ test('the redirect of a function that never follows one is a hit in each mode', 
     await cache.settled();
   }
   assert.equal(cache.stats().hits, 3);
+});
+
+test('a redirect in a folder is still a hit after a restart', async (t) => {
+  const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-redirects-'));
+  t.after(() => rm(directory, { recursive: true }));
+  const headers = { ...FOR_EVER, location: '/new' };
+  for (const hits of [0, 1]) {
+    const cache = createCache({ storage: { directory } });
+    const get = cache.fetch(async () => new Response(null, { status: 301, headers }));
+    assert.equal((await get('http://origin.test/old')).status, 301);
+    await cache.close();
+    assert.equal(cache.stats().hits, hits);
+  }
 });

@@ -9,7 +9,7 @@ import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
 import type { Bucket } from '../storage/bucket.js';
 import type { HttpConfig, StrategyConfig } from '../storage/options.js';
-import { keyOf, nextOrder, UNFOLLOWED, type StoredRecord } from '../storage/record.js';
+import { FOR_MANUAL, keyOf, nextOrder, type StoredRecord } from '../storage/record.js';
 import type { VariantOf } from '../storage/records.js';
 import { requestTime } from '../storage/removal.js';
 import { cacheStorage } from '../storage/storage.js';
@@ -253,7 +253,7 @@ export class Exchange {
   #fitsRedirectMode(record: StoredRecord): boolean {
     if (isRedirect(record.status)) {
       // A network such as the handler of an app returns its redirects in each mode.
-      return this.redirect === 'manual' || record[UNFOLLOWED] === true;
+      return this.redirect === 'manual' || record[FOR_MANUAL] !== true;
     }
     // An opaque response hides whether it was redirected.
     if (record.finalUrl === undefined && record.isOpaque !== true) {

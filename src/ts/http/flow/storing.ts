@@ -11,7 +11,7 @@ import {
 } from '../rules/rules.js';
 import { OVERTAKEN } from '../storage/bucket.js';
 import { BufferedBody, TOO_LONG, TooLong } from '../storage/buffered-body.js';
-import { newId, ORDER, UNFOLLOWED, type StoredRecord } from '../storage/record.js';
+import { FOR_MANUAL, newId, ORDER, type StoredRecord } from '../storage/record.js';
 import { SplitBody, unless, waitMsFor } from './bodies.js';
 import type { Turn } from './collapsing.js';
 import type { Exchange } from './exchange.js';
@@ -407,7 +407,7 @@ function recordOf(
   const range = fieldOf(exchange.head.headers, 'range') ?? '';
   // An opaque response hides its status.
   const isPart = isOpaque ? range !== '' : answer.status === 206;
-  const isUnfollowed = isRedirect(answer.status) && exchange.redirect !== 'manual';
+  const isForManual = isRedirect(answer.status) && exchange.redirect === 'manual';
   return {
     ...head,
     id: newId(key, answer.askedAt),
@@ -418,7 +418,7 @@ function recordOf(
     bytes: 0,
     tags: [...exchange.config.tags, ...members(fieldOf(answer.headers, 'cache-tag'))],
     ...(isPart && { part: { is: contentRange, asked: range } }),
-    ...(isUnfollowed && { [UNFOLLOWED]: true as const }),
+    ...(isForManual && { [FOR_MANUAL]: true as const }),
     ...(type !== usualType(head.finalUrl ?? head.url) && { type }),
     ...(isOpaque && { isOpaque }),
   };

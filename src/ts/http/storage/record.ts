@@ -11,7 +11,7 @@ export const META = 'x-tidecache-meta';
 export const ORDER: unique symbol = /* @__PURE__ */ Symbol();
 
 /** The key of a mark on a redirect. Like {@link ORDER}, it is not stored. */
-export const UNFOLLOWED: unique symbol = /* @__PURE__ */ Symbol();
+export const FOR_MANUAL: unique symbol = /* @__PURE__ */ Symbol();
 
 /** The metadata of a stored response: plain data that can be cloned and written as JSON. */
 export interface StoredRecord extends StoredHead {
@@ -39,8 +39,8 @@ export interface StoredRecord extends StoredHead {
   readonly isOpaque?: true;
   /** The {@link nextOrder} of its request, if this context has sent it. */
   readonly [ORDER]?: number;
-  /** Whether it is a redirect that the network has returned although the mode was not `manual`. */
-  readonly [UNFOLLOWED]?: true;
+  /** Whether it is a redirect that this context has fetched with the mode `manual`. */
+  readonly [FOR_MANUAL]?: true;
 }
 
 const TEXTS = ['id', 'key', 'variant', 'url', 'method', 'headers', 'requestHeaders'] as const;
