@@ -150,7 +150,8 @@ const TAKEOVER_MS = 3_000;
 
 /** One client's load ends, hangs or dies with its process, while another client waits. */
 async function play(chance) {
-  const maxLoadTime = chance.pick(longer([10_000, 100_000], [10_000, 100_000, 1_800_000]));
+  // Virtual time ends after 30 minutes.
+  const maxLoadTime = chance.pick(longer([10_000, 100_000], [10_000, 100_000, 29 * 60_000]));
   const travel = () => chance.happens(0.1) && elapse(chance.below(100));
   const [a, b] = clientsOf([{ maxLoadTime }, { maxLoadTime }], travel);
   const call = chance.pick(Object.values(CALLS));
