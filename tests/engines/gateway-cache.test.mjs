@@ -46,7 +46,12 @@ test('twenty thousand calls at once are answered', async (t) => {
   await Promise.all(keys.map((key) => cache.set(key, key)));
   // Reads of one key in one turn would be one call.
   const reads = Array.from({ length: 20_000 }, (_, at) => cache.get(`burst${at}`));
-  assert.deepEqual((await Promise.all(reads)).filter(Boolean), keys);
+  let answered = 0;
+  const all = Promise.all(reads.map((read) => read.finally(() => answered++)));
+  for (let count = 1000; count <= reads.length; count += 1000) {
+    await Promise.race([all, until(`${count} reads are answered`, () => answered >= count)]);
+  }
+  assert.deepEqual((await all).filter(Boolean), keys);
 });
 
 /** Resolves with a cache that reaches the gateway over several lines, of which it uses the first. */

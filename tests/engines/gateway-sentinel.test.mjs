@@ -39,7 +39,7 @@ async function firstRead(client) {
   let answer;
   await until('an attempt to connect has ended', async () => {
     answer = await one(client, 'GET', 'k');
-    return answer?.text !== 'ENGINE timed out';
+    return !/^ENGINE (timed out|no answer)$/.test(answer?.text ?? '');
   });
   return answer;
 }

@@ -11,11 +11,11 @@ export function newCache(options) {
 }
 
 /**
- * Resolves when a cache is connected, for a test that is not about connecting. `connect()` gives up
- * after five seconds, whatever the cache's `timeout` is, while the attempt goes on.
+ * Resolves when a cache is connected, for a test that is not about connecting. On Redis,
+ * `connect()` stops waiting after five seconds, whatever `timeout` is, while the attempt goes on.
  */
 export function connected(cache) {
-  const isLate = ({ message }) => /due to timeout|did not answer within/.test(message);
+  const isLate = ({ message }) => /^no connection to Redis.*due to timeout/.test(message);
   return until('the cache is connected', () =>
     cache.connect().then(
       () => true,
