@@ -164,6 +164,19 @@ for (const [sdk, source] of [['openai'], ['the AI SDK', 'aiSdkChunks']]) {
   });
 }
 
+test('a send that throws fails only its own user, and the answer is stored', async (t) => {
+  const guide = await start(t);
+  const sendToClosedStream = () => {
+    throw new Error('the stream is closed');
+  };
+  const failing = guide.streamAnswer('why', sendToClosedStream);
+  const second = ask(guide, 'why');
+  await Promise.all([assert.rejects(failing, /the stream is closed/), second.done]);
+  const third = ask(guide, 'why');
+  await third.done;
+  assert.deepEqual([second.chunks, third.chunks, server.prompts.length], [CHUNKS, CHUNKS, 1]);
+});
+
 test("with the request's signal and no check, half an answer is cached", async (t) => {
   const guide = await start(
     t,
