@@ -4,6 +4,7 @@
  */
 
 import { unref } from '../../../base/clock.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import { onAbort, reasonOf } from '../../../base/waiting.js';
 
 /** The part of a `Pool` of `pg` that the engine uses. */
@@ -59,10 +60,7 @@ export function isRolledBack(error: unknown): boolean {
 export class Connections {
   readonly #pool: PostgresPool;
   readonly #onLoss: () => void;
-  /** The functions that let waiting calls go on. */
-  readonly #waiting = new Set<() => void>();
-  /** How many calls have a connection, or are getting one. */
-  #used = 0;
+  readonly #borrowers = new Semaphore(CONNECTIONS_MAX);
 
   /** `onLoss` is called when a connection breaks or is dropped during a statement. */
   constructor(pool: PostgresPool, onLoss: () => void) {
@@ -77,42 +75,8 @@ export class Connections {
   }
 
   /** Calls `work` with a connection, unless the signal aborts first. */
-  async use<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
-    signal.throwIfAborted();
-    if (this.#used < CONNECTIONS_MAX) {
-      this.#used++;
-    } else {
-      await this.#waitForTurn(signal);
-    }
-    try {
-      return await this.#borrow(signal, work);
-    } finally {
-      this.#passTurn();
-    }
-  }
-
-  #waitForTurn(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const proceed = (): void => {
-        stopListening();
-        resolve();
-      };
-      const stopListening = onAbort(signal, () => {
-        this.#waiting.delete(proceed);
-        reject(reasonOf(signal));
-      });
-      this.#waiting.add(proceed);
-    });
-  }
-
-  #passTurn(): void {
-    const [proceed] = this.#waiting;
-    if (proceed === undefined) {
-      this.#used--;
-    } else {
-      this.#waiting.delete(proceed);
-      proceed();
-    }
+  use<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
+    return this.#borrowers.run(signal, () => this.#borrow(signal, work));
   }
 
   async #borrow<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {

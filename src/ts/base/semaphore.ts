@@ -1,0 +1,54 @@
+/** Limits how many calls run concurrently. */
+
+import { onAbort, reasonOf } from './waiting.js';
+
+/** Runs at most `limit` calls at a time. The others wait in their order. */
+export class Semaphore {
+  readonly #limit: number;
+  /** The functions that let waiting calls go on. */
+  readonly #waiting = new Set<() => void>();
+  #running = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /** Calls `work` when it is its turn, unless the signal aborts first. */
+  async run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted();
+    if (this.#running < this.#limit) {
+      this.#running++;
+    } else {
+      await this.#waitForTurn(signal);
+    }
+    try {
+      return await work();
+    } finally {
+      this.#passTurn();
+    }
+  }
+
+  #waitForTurn(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const proceed = (): void => {
+        stopListening();
+        resolve();
+      };
+      const stopListening = onAbort(signal, () => {
+        this.#waiting.delete(proceed);
+        reject(reasonOf(signal));
+      });
+      this.#waiting.add(proceed);
+    });
+  }
+
+  #passTurn(): void {
+    const [proceed] = this.#waiting;
+    if (proceed === undefined) {
+      this.#running--;
+    } else {
+      this.#waiting.delete(proceed);
+      proceed();
+    }
+  }
+}
