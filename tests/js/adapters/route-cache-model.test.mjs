@@ -124,6 +124,31 @@ async function slowHandler(site) {
   await hitsFollow(site, route);
 }
 
+/**
+ * Requests wait for a handler in another language, and then for one in theirs. The first of them
+ * runs out of time. Later ones keep waiting, until that second handler has taken ten seconds.
+ */
+async function secondWait(site) {
+  for (const handlerMs of [7_000, 25_000]) {
+    const route = Object.assign(site.newRoute(), { hasVary: true });
+    const process = site.random.pick(site.processes);
+    const first = site.send(route, { process, handlerMs: 6_000 });
+    await first.found;
+    const send = () => site.send(route, { process, handlerMs, language: 'de' });
+    const early = await sendEvery(100, 2, send);
+    await Promise.all(early.map(({ found }) => found));
+    const later = await sendEvery(500, 4, send);
+    await allEnded([first, ...early, ...later]);
+    if (handlerMs < WAIT_MS) {
+      assert.equal(runsOf(later), 0, 'requests have not waited for a healthy handler');
+    } else {
+      const beganAt = Math.min(...early.map(({ foundAt }) => foundAt));
+      const lateMs = later.at(-1).foundAt - beganAt - WAIT_MS;
+      assert.ok(lateMs <= MESSAGES_MS, `a request has waited ${lateMs} ms for an overdue load`);
+    }
+  }
+}
+
 /** From now on all requests are anonymous, and their responses storable. */
 async function hitsFollow(site, route, hasValidator = site.random.happens(0.3)) {
   if (route.hadTooLarge) await elapse(TOO_LARGE_MS);
@@ -168,6 +193,7 @@ const EPISODES = {
   'requests with If-None-Match alone fill the cache': returningBrowsers,
   'after a disconnect nobody waits for a second handler': disconnect,
   'a process waits only once for a slow handler': slowHandler,
+  'a load is overdue after ten seconds, also if its requests have waited before': secondWait,
 };
 
 for (const kind of ['one process', 'two processes']) {

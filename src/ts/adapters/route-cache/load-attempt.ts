@@ -24,7 +24,7 @@ export const WAIT_MS = 10_000;
  * - a `Variant`: the key has a stale response for other requests, and this says for which;
  * - `'again'`: the load that it has waited for has brought nothing, and it may wait for another;
  * - `'failed'`: likewise, but it must not wait again;
- * - `'late'`: it has stopped waiting, because the load is overdue.
+ * - `'late'`: it has stopped waiting, because its time is up or the load is overdue.
  */
 export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late';
 
@@ -94,14 +94,32 @@ export class LoadAttempt implements Waiter {
     if (this.#phase.name !== 'waiting') {
       return;
     }
-    const { waits } = this.#entries;
+    const waitMs = Math.min(WAIT_MS, deadline - Date.now());
+    this.#entries.waits.add(this);
+    this.#clearTimer = setTimer(() => {
+      this.#onDeadline(waitMs);
+    }, waitMs);
+  }
+
+  /**
+   * Ends the wait. A request that has first waited for another load has had less time for this one,
+   * which may be healthy. So a load is overdue only when this call has lasted {@link WAIT_MS}.
+   */
+  #onDeadline(waitedMs: number): void {
+    if (this.#phase.name !== 'waiting') {
+      return;
+    }
+    this.giveUp();
     const runOut = (): void => {
-      if (this.#phase.name === 'waiting') {
-        waits.runOut(this);
+      if (this.#phase.name === 'given up') {
+        this.#entries.waits.runOut(this);
       }
     };
-    waits.add(this);
-    this.#clearTimer = setTimer(runOut, Math.min(WAIT_MS, deadline - Date.now()));
+    if (waitedMs < WAIT_MS) {
+      setTimer(runOut, WAIT_MS - waitedMs);
+    } else {
+      runOut();
+    }
   }
 
   /**
@@ -175,6 +193,7 @@ export class LoadAttempt implements Waiter {
       // No effect unless the timeout has ended the call.
       phase.run.fail(`has not finished within ${LOAD_MS_MAX} ms`);
     } else if (phase.name === 'given up') {
+      this.#phase = { name: 'answered' };
       this.#entries.waits.recordEnd(this);
     }
   }
