@@ -172,6 +172,16 @@ test('a read-only file serves reads, and writes say that it is read-only', async
   assert.deepEqual([await cache.get('k'), await cache.getOrSet('new', () => 2)], [1, 2]);
 });
 
+test('a read-only file takes writes again once it is writable', async (t) => {
+  const { engine } = newPlace(t);
+  await cacheOn(t, engine()).set('k', 1);
+  let readOnly = true;
+  const cache = cacheOn(t, engine({ open: (file) => new DatabaseSync(file, { readOnly }) }));
+  await assert.rejects(cache.set('k', 2), /is read-only/);
+  readOnly = false;
+  assert.deepEqual([await cache.set('k', 3), await cache.get('k')], [true, 3]);
+});
+
 test('a full disk gives an error that says so, and a delete makes room', async (t) => {
   const open = (file) => {
     const database = new DatabaseSync(file);

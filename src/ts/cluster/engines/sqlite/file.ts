@@ -58,9 +58,10 @@ const SWEEP_LOCK_MS = 250;
 const LOCKED = /database (?:table |schema )?is locked|locking protocol/;
 const NO_TABLE = /no such table/;
 const DAMAGED = /malformed|not a database/;
+const READ_ONLY = /readonly database|\bEROFS\b/;
 const PROBLEMS: readonly (readonly [RegExp, string])[] = [
   [DAMAGED, 'is damaged, or is not a SQLite database; remove it with its -wal and -shm files'],
-  [/readonly database|\bEROFS\b/, 'is read-only; allow writing to it and its folder'],
+  [READ_ONLY, 'is read-only; allow writing to it and its folder'],
   [/disk is full|\bENOSPC\b/, 'cannot grow, because the disk is full; free space, or set maxSize'],
   [/disk I\/O error/, 'cannot be read or written; check whether the disk is full or failing'],
   [/unable to open|\bEACCES\b/, 'cannot be opened; check the path, and that it is not read-only'],
@@ -259,9 +260,10 @@ export class SqliteFile {
       this.#phase = 'opened';
       return;
     }
-    // A new connection finds a file that was repaired or replaced meanwhile.
+    // A new connection finds a file that was repaired, replaced or made writable meanwhile.
     const { code } = Object(error) as DriverError;
-    const isUnusable = DAMAGED.test(message) || code === 'ERR_CACHE_FORMAT';
+    const isUnusable =
+      DAMAGED.test(message) || READ_ONLY.test(message) || code === 'ERR_CACHE_FORMAT';
     if (this.#phase === 'opened' || (this.#phase === 'ready' && isUnusable)) {
       this.close();
       this.#phase = 'unopened';
