@@ -145,7 +145,7 @@ function watch(request: NodeRequestLike, response: Response, run: Run): void {
     run.disconnect();
   } else if (run.isLoading || run.hasFallback) {
     run.hideValidators(request.headers);
-    new Recording(response, run, isGone).start();
+    new ResponseRecorder(response, run, isGone).start();
   } else {
     response.writeHead = reportingHead(response.writeHead, run);
   }
@@ -161,7 +161,7 @@ function reportingHead(writeHead: Methods['writeHead'], run: Run): Methods['writ
 }
 
 /** Copies a response while it is written. Only a failure may be replaced, by a stale response. */
-class Recording {
+class ResponseRecorder {
   readonly #response: Response;
   readonly #run: Run;
   readonly #isGone: () => boolean;
