@@ -23,7 +23,7 @@ export const WAIT_MS = 10_000;
  * - a `CachedResponse`, which may be for other requests than this one;
  * - a `Variant`: the key has a stale response for other requests, and this says for which;
  * - `'again'`: the load that it has waited for has brought nothing, and it may wait for another;
- * - `'failed'`: likewise, but it must not wait again;
+ * - `'failed'`: likewise, but it must not wait again, as after an error or a disconnect;
  * - `'late'`: it has stopped waiting, because its time is up or the load is overdue.
  */
 export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late';
@@ -51,7 +51,7 @@ export class LoadAttempt implements Waiter {
   readonly #entries: PageEntries;
   readonly #lookup: Lookup;
   #phase: Phase = { name: 'new' };
-  /** Resolves when the call has ended. */
+  /** Resolves when the call has ended. The loader can read it, since it is called later. */
   #done: Promise<void> | undefined;
   #clearTimer: (() => void) | undefined;
 

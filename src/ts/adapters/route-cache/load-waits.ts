@@ -62,7 +62,7 @@ export class LoadWaits {
     }
   }
 
-  /** Records a hit. Some load has stored it, so no request has to wait for the overdue one. */
+  /** Records a response that `getOrSet` would serve without waiting, be it fresh or stale. */
   recordHit(key: string): void {
     this.#overdue.delete(key);
   }

@@ -28,6 +28,7 @@ import {
   variantKey,
   type CachedResponse,
   type PageRequest,
+  type Variant,
 } from './pages.js';
 import {
   readOptions,
@@ -134,7 +135,7 @@ export class PageCache<R extends object> {
         } else if (step === 'failed' || step === 'late') {
           joinsLeft = 0;
           isLate = step === 'late';
-        } else if ('body' in step && fits(step, lookup)) {
+        } else if (isResponse(step) && fits(step, lookup)) {
           entries.uncacheable.recordStorable(lookup);
           return step;
         } else if (excludes(step, lookup)) {
@@ -184,6 +185,10 @@ export class PageCache<R extends object> {
     const isAnswer = !fits(cached, lookup) || (isLate && isWithin(cached, 'ifError'));
     return isAnswer ? cached : new Run(entries, lookup, cached);
   }
+}
+
+function isResponse(step: CachedResponse | Variant): step is CachedResponse {
+  return 'body' in step;
 }
 
 /** Whether a request allows its response to be stored. Other requests only read. */

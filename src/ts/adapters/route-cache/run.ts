@@ -56,7 +56,10 @@ import {
 } from './pages.js';
 import { isStillAccepted, type Lookup } from './route-options.js';
 
-/** The value of a load whose client has left. Those who have waited for it do not wait again. */
+/**
+ * The value of a load whose client has left, or may have: another process says only that it has
+ * stored nothing. Those who have waited for such a load do not wait again.
+ */
 export const LEFT = null;
 
 /** The failure of a handler, for which the cache may serve a stale response. */

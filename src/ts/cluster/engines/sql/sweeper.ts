@@ -25,7 +25,7 @@ const BATCH_ROWS = 200;
 /** A sweep follows this many writes, or the first write after this time. */
 const SWEEP_WRITES = 200;
 const SWEEP_INTERVAL_MS = 1000;
-/** A sweep starts no further batch after this time. The next write continues it. */
+/** Expiry and eviction each start no further batch after this time. The next sweep continues. */
 const SWEEP_MS_MAX = 200;
 /**
  * A *check* of `maxSize` finds the *cutoff*: the value of `used` below which rows are evicted. That
