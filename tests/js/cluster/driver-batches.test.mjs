@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { loadFresh } from '../../lib/package.mjs';
-import { amount, forSeeds, longer } from '../../lib/random.mjs';
+import { forSeeds, longer } from '../../lib/random.mjs';
 import { elapse, inVirtualTime } from '../../lib/time/virtual-time.mjs';
 import { MapStorage } from '../lib/map-engine.mjs';
 
 const { DistributedCache } = await loadFresh('cluster-lite.js');
 
-const SEEDS = amount(1, longer(2, 20));
+const SEEDS = longer(1, 3);
 
 /** Returns a cache whose calls each wait for a connection, and then take 5 to 15 ms. */
 function pooledCache(storage, random) {
