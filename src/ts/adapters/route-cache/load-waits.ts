@@ -1,5 +1,5 @@
 /**
- * The requests that wait for loads, in this process. Once one of them has waited for too long, the
+ * The requests that wait for loads, in this process. Once the call of one has lasted too long, the
  * load of its key is *overdue*: nobody waits for it until it ends, or a hit shows that it has.
  * Otherwise one stuck handler would delay every request for its URL for a minute.
  */
