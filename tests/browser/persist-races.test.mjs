@@ -173,6 +173,34 @@ test('a load wins over earlier changes of its own tab, although the clock goes b
   assert.deepEqual(found, ['Ada', 'Ada']);
 });
 
+test('expire brings back no value that another tab has just replaced or deleted', async () => {
+  const found = await page.evaluate(async () => {
+    const found = {};
+    const stale = { staleIfError: '1h' };
+    const changes = {
+      set: (cache) => cache.namespace('n').set('user', 'Grace', stale),
+      delete: REMOVALS.delete,
+    };
+    for (const [kind, change] of Object.entries(changes)) {
+      const name = `expire after ${kind}`;
+      const { remover, late, deliver } = await twoTabs(name);
+      await late.namespace('n').set('user', 'Ada', stale);
+      await late.flush();
+      time += 10;
+      await change(remover);
+      await remover.flush();
+      time += 10;
+      await late.namespace('n').expire('user');
+      deliver();
+      await late.flush();
+      const inMemory = await late.namespace('n').getEntry('user', { allowStale: true });
+      found[kind] = [inMemory?.value, (await nextVisit(name))?.value];
+    }
+    return found;
+  });
+  assert.deepEqual(found, { set: [undefined, 'Grace'], delete: [undefined, undefined] });
+});
+
 test('a loaded entry keeps its version while those of expired entries are pruned', async () => {
   const found = await page.evaluate(async () => {
     const { late } = await twoTabs('pruned');

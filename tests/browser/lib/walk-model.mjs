@@ -35,7 +35,7 @@ export class Model {
   /** Adds the value of a `set` or a load that begins in `step`, and returns its id. */
   addValue({ at, key, tags }, step) {
     const id = `v${this.#values.size}`;
-    this.#values.set(id, { id, at, key, tags, step, endStep: step });
+    this.#values.set(id, { id, at, key, tags, step, endStep: step, excusedSteps: [] });
     return id;
   }
 
@@ -49,7 +49,11 @@ export class Model {
       this.#noteRemoval(call, step, step - 1);
     } else if (call.kind === 'expire') {
       this.#flushed.delete(slotOf(call));
-      for (const value of this.#before(call, step)) value.expiredIn = step;
+      for (const value of this.#before(call, step)) {
+        value.expiredIn = step;
+        // After its own `expire`, a tab of the release ignores a `set` that is slightly older.
+        if (isExcused) value.excusedSteps.push(step);
+      }
     } else if (call.kind === 'set') {
       for (const value of this.#before(call, step)) {
         value.replacedIn = step;
@@ -120,7 +124,7 @@ export class Model {
 
 function faultOf(value, state, startStep) {
   if (value.removedBy !== undefined) return `a removed value is seen after ${value.removedBy}`;
-  if (value.replacedIn > startStep)
+  if (value.replacedIn > startStep && !value.excusedSteps.includes(value.replacedIn))
     return `a replaced value is seen after step ${value.replacedIn}`;
   if (value.expiredIn !== undefined && state === 'fresh') {
     return `a value is fresh after the expire in step ${value.expiredIn}`;

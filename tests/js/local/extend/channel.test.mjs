@@ -46,6 +46,21 @@ test('sets, deletes and clears are heard by the others, once', async () => {
   assert.equal(channel.waiting.length, 0);
 });
 
+test('expire keeps no value that another cache has just replaced or deleted', async () => {
+  for (const change of [(cache) => cache.set('k', 'new'), (cache) => cache.delete('k')]) {
+    const channel = new ScheduledChannel();
+    let time = 1e6;
+    const [a, b] = await tabs(channel, 2, { clock: { now: () => time }, staleIfError: '1h' });
+    await b.set('k', 'old');
+    channel.deliverAll();
+    await change(a);
+    time += 10;
+    assert.equal(await b.expire('k'), true);
+    channel.deliverAll();
+    assert.equal(await b.getEntry('k', { allowStale: true }), undefined);
+  }
+});
+
 test('the changes of one turn are one message', async () => {
   const channel = new ScheduledChannel();
   const [a] = await tabs(channel, 2);

@@ -41,7 +41,7 @@ type Scope = Partial<
  *
  * Each change is sent to the others, which remove their entry of the key. They do so even for a
  * `set`, because copying all values to all tabs would cost more than it saves. Received changes are
- * not sent on, so there are no loops. A change that is older than the last known one of its key is
+ * not sent on, so there are no loops. A change that a later one of its key has superseded is
  * ignored. If the order is unknown, the entry is removed, which costs only a miss.
  */
 export class Member implements Extension {
@@ -196,7 +196,7 @@ export class Member implements Extension {
       // These changes may affect any entry of a snapshot, so all older entries are rejected.
       this.#clearedAt = Math.max(this.#clearedAt, version);
     } else {
-      this.#versions.remember(text, version);
+      this.#versions.remember(text, kind, version);
     }
   }
 
@@ -269,7 +269,7 @@ export class Member implements Extension {
 
   #receiveChange({ kind, version, text }: Change): void {
     const isPlausible = this.#versions.observe(version);
-    if (isOfKey(kind) && version < this.#versions.of(text)) {
+    if (isOfKey(kind) && this.#versions.isSuperseded(text, kind, version)) {
       return;
     }
     // The host ignores a change in a namespace if it has none yet, but the store may have some.
@@ -351,7 +351,7 @@ export class Member implements Extension {
       this.#apply(SET, () => this.#host.load([...versions.keys()]));
       for (const [{ path }, version] of versions) {
         if (this.#versions.observe(version)) {
-          this.#versions.remember(textOf(path), version);
+          this.#versions.remember(textOf(path), 'set', version);
         }
       }
     } catch (cause) {
@@ -448,7 +448,8 @@ function momentOf(version: number): number {
  */
 class Versions {
   readonly #now: () => number;
-  readonly #byKey = new Map<string, number>();
+  /** The versions of each key's last change, and of its last `set` or `delete`. */
+  readonly #byKey = new Map<string, { readonly changed: number; readonly replaced: number }>();
   #last = 0;
 
   constructor(now: () => number) {
@@ -472,13 +473,26 @@ class Versions {
 
   /** Returns the version of the last change of `key`, 0 if it is unknown. */
   of(key: string): number {
-    return this.#byKey.get(key) ?? 0;
+    return this.#byKey.get(key)?.changed ?? 0;
   }
 
-  /** Remembers the last change of `key`. */
-  remember(key: string, version: number): void {
+  /**
+   * Whether a later change of `key` makes this one needless. An `expire` keeps the old value for
+   * its stale windows, so it supersedes no `set` or `delete`.
+   */
+  isSuperseded(key: string, kind: ChangeKind, version: number): boolean {
+    const { changed = 0, replaced = 0 } = this.#byKey.get(key) ?? {};
+    return version < (kind === 'expire' ? changed : replaced);
+  }
+
+  /** Remembers a change of `key` that is not superseded. */
+  remember(key: string, kind: ChangeKind, version: number): void {
+    const { changed = 0, replaced = 0 } = this.#byKey.get(key) ?? {};
     this.#byKey.delete(key);
-    this.#byKey.set(key, version);
+    this.#byKey.set(key, {
+      changed: Math.max(changed, version),
+      replaced: kind === 'expire' ? replaced : version,
+    });
     if (this.#byKey.size > KEYS_MAX) {
       const [oldest] = this.#byKey.keys();
       this.#byKey.delete(oldest!);
