@@ -3,6 +3,7 @@
  * parent sends with the time of one slice. With `count` it prints the memory of one large call.
  */
 import { clocks } from '../lib/clocks.mjs';
+import { peakBytes } from '../lib/peak-memory.mjs';
 import { loadAll, openLoads } from './load.mjs';
 
 /** Resolves with how much the peak of the resident memory grows by one call for many keys. */
@@ -13,7 +14,7 @@ async function peakOf({ entry, count }) {
   const { signal } = new AbortController();
   const before = process.memoryUsage.rss();
   await cache.getOrSetMany(keys, loadAll, { signal, timeout: '1m' });
-  return { bytes: 1024 * process.resourceUsage().maxRSS - before };
+  return { bytes: peakBytes() - before };
 }
 
 const cell = JSON.parse(process.argv[2]);
