@@ -177,8 +177,9 @@ const fillSqlite = (place) => (table, rows) => {
 
 /** Measures a whole process that adds one vector to a large file. */
 function measureScript(where, rounds) {
+  const script = path.join(root, 'benches/js/sql/vectors.mjs');
   const add = (from, to) => {
-    const words = [path.join(project, 'vectors.mjs'), JSON.stringify({ from, to, ...where })];
+    const words = [script, JSON.stringify({ from, to, ...where })];
     return JSON.parse(execFileSync(NODE, ['--no-warnings', ...words], { encoding: 'utf8' }));
   };
   add(0, VECTORS);
