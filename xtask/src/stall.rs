@@ -26,13 +26,14 @@ pub(crate) fn wait(
     log: &Path,
     patience: Duration,
 ) -> Result<Ended, Vec<String>> {
-    let mut next_look = Instant::now() + patience / 4;
+    let started = Instant::now();
+    let mut next_look = started + patience / 4;
     let mut last: Option<(Activity, Instant)> = None;
     loop {
         if let Some(ended) = cpu::try_wait(child) {
             return Ok(ended);
         }
-        thread::sleep(Duration::from_millis(10));
+        thread::sleep(poll_interval(started.elapsed()));
         if Instant::now() < next_look {
             continue;
         }
@@ -54,6 +55,12 @@ pub(crate) fn wait(
             _ => last = Some((now, Instant::now())),
         }
     }
+}
+
+/// Returns how long to sleep before asking again whether a program has ended. The interval grows
+/// with the program's age, since polling every 10 ms takes over 1 % of a core for each program.
+fn poll_interval(age: Duration) -> Duration {
+    (age / 50).clamp(Duration::from_millis(10), Duration::from_millis(250))
 }
 
 /// What changes while programs work.
