@@ -189,7 +189,7 @@ fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
 
     for input in ["src/lib.rs", "src/ts/a.ts", "src/ts/new.ts", "CHANGELOG.md"] {
         kept.write().expect("it is kept");
-        for other in ["docs/start.md", "src/node/flags.rs", "target/package/tidecache.tgz"] {
+        for other in ["docs/start.md", "src/node/log.rs", "target/package/tidecache.tgz"] {
             put(other, input);
         }
         assert_eq!(complaint(), None);
