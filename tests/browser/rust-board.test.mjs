@@ -69,7 +69,7 @@ test('a Rust page, a JavaScript page and an axum server see what the others writ
   await writeInTurn('at dawn');
 });
 
-test('they go on when a node is killed', async () => {
+test('the pages and the server go on when a node is killed', async () => {
   await press('Kill b', 'Start b');
   await writeInTurn('at noon');
   for (const name of Object.keys(AUTHORS)) {
@@ -77,7 +77,7 @@ test('they go on when a node is killed', async () => {
   }
 });
 
-test('they say why they cannot without two nodes, and go on when they are back', async () => {
+test('the board says why it fails without two nodes, and recovers with them', async () => {
   await press('Kill c', 'Start c');
   await allShow(/\d of 2 nodes|needs 2 nodes/);
   await press('Start b', 'Kill b');

@@ -56,7 +56,7 @@ test('the table of members says what each kind of cache offers and refuses', asy
   }
 });
 
-test('it names each export of the package under its import', () => {
+test('the reference names each export of the package under its import', () => {
   assert.ok(sections.size > 15, `${sections.size} imports`);
   for (const [file, text] of sections) {
     const declarations = readFileSync(inRoot('pkg', `${file}.d.cts`), 'utf8');
@@ -67,7 +67,7 @@ test('it names each export of the package under its import', () => {
   }
 });
 
-test('it names each option that the main calls accept', async () => {
+test('the reference names each option that the main calls accept', async () => {
   const unknown = { unknown: 1 };
   const calls = [
     ['index', () => new TTLCache(unknown)],

@@ -185,7 +185,7 @@ async function search(page, words) {
   return found.evaluateAll((results) => results.map(({ pathname }) => pathname));
 }
 
-test('its search has guides first, and the API where no guide fits', async () => {
+test('the search has guides first, and the API where no guide fits', async () => {
   const { page, close } = await visit('start', {});
   for (const words of ['stale', 'TTLCache', 'evictionPolicy', 'service worker']) {
     const [first] = await search(page, words);
@@ -195,7 +195,7 @@ test('its search has guides first, and the API where no guide fits', async () =>
   await close();
 });
 
-test('its search finds a page, without a server', async () => {
+test('the search finds a page, without a server', async () => {
   const { page, wrong, close } = await visit('start', {});
   await search(page, 'quorum');
   const found = page.locator('.results .result').first();

@@ -34,7 +34,7 @@ async function start(t, prefix, options = {}) {
 const ask = (...words) => redis.servers[0].ask(...words);
 const word = (answer) => answer?.word;
 
-test('it says what the engine is, and that it is no node', async (t) => {
+test('a gateway says what the engine is, and that it is no node', async (t) => {
   const { client } = await start(t, 'hello:');
   const sentMs = Date.now();
   const told = mapOf(await one(client, 'TC.ENGINE', 1));

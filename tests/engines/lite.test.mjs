@@ -77,7 +77,7 @@ test('a near copy lasts until the full entry writes', async (t) => {
   await until('the copy is dropped', async () => (await cache.get('k')) === 'new');
 });
 
-test('its metrics are those of the full entry', async (t) => {
+test('the lite entry has the metrics of the full entry', async (t) => {
   const caches = [open(t, lite, { name: 'lite' }), open(t, full, { name: 'full' })];
   for (const cache of caches) await cache.get('k');
   assert.equal(metricsText(caches[0]).replaceAll('"lite"', '"full"'), metricsText(caches[1]));

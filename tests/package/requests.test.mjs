@@ -187,7 +187,7 @@ test('a cell in quotes may go on in the next piece, and a stray quote costs one 
   assert.deepEqual([stray.ids.length, stray.skipped], [600, { writes: 0, others: 2 }]);
 });
 
-test('it says the column, the first keys and what it has skipped', async () => {
+test('reading a log reports the column, the first keys and what was skipped', async () => {
   const { summary } = await readRequests(pieces(FORMS['methods.csv'][0]), { name: 'a.csv' });
   assert.equal(
     summary,
@@ -197,7 +197,7 @@ test('it says the column, the first keys and what it has skipped', async () => {
   );
 });
 
-test('it warns if no key repeats, and if other columns would do as well', async () => {
+test('reading a log warns if no key repeats, or if other columns would do', async () => {
   const warningsOf = async (content, key) =>
     (await readRequests(pieces(content), { name: 'a.csv', key })).warnings.join();
   assert.match(await warningsOf(FORMS['timed.csv'][0], 'time'), /^No key repeats/);

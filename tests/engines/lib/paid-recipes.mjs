@@ -253,7 +253,7 @@ test('50 requests with a rejected token fetch one new token', async (t) => {
   assert.equal(await tokensAfterRevocation(await start(t)), 1);
 });
 
-test('they fetch 50 if each deletes the token without a check', async (t) => {
+test('50 requests fetch 50 tokens if each deletes the token without a check', async (t) => {
   const mistake = ["if (tokens.sync.peek('api')?.access_token === token) ", ''];
   assert.equal(await tokensAfterRevocation(await start(t, mistake)), 50);
 });

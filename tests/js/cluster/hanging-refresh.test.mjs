@@ -68,7 +68,7 @@ test('a refresh that is merely slow is stored if it ends first', async (given) =
   assert.equal(await given.cache.get('k'), given.cache instanceof TTLCache ? 'first' : 'second');
 });
 
-test('neither load is stored after a delete', async (given) => {
+test('neither of two refreshes is stored after a delete', async (given) => {
   await startTwo(given);
   await given.cache.delete('k');
   await given.end(0, 'first');
@@ -77,7 +77,7 @@ test('neither load is stored after a delete', async (given) => {
 });
 
 test(
-  'neither load is stored after a call with fresh has begun',
+  'neither of two refreshes is stored after a call with fresh has begun',
   async (given) => {
     await startTwo(given);
     const fresh = given.ask({ fresh: true });

@@ -147,7 +147,7 @@ test('watching changes no answer, event, statistic or call of weigh', () => {
   );
 });
 
-test('it keeps neither an evicted value nor a forgotten cache alive', async () => {
+test('whatIf keeps neither an evicted value nor a forgotten cache alive', async () => {
   const cache = new TTLCache({ maxSize: 1 });
   const watch = whatIf(cache);
   const references = [cache, new TTLCache({ maxSize: 1 })].map((one) => {
