@@ -25,7 +25,7 @@ use crate::stamp::{Stamp, files_below, fingerprint};
 /// Which package is built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flavour {
-    /// By esbuild alone, in a second: without declarations, `tidecache/js` and minifying. If `pkg/`
+    /// By esbuild alone, in a second: without declarations, `tidecache/js` and wasm-opt. If `pkg/`
     /// holds a release of the same sources, that stays.
     Development,
     /// What is published.
