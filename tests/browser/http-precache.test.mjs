@@ -7,7 +7,7 @@ import { build } from 'esbuild';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { packageFile } from '../lib/package.mjs';
-import { releasedFile, RELEASES, SINCE_SECOND } from '../lib/releases/releases.mjs';
+import { releasedFile, RELEASES, since } from '../lib/releases/releases.mjs';
 import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
 
@@ -269,7 +269,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   test(`an app that is upgraded leaves the files of an app of ${release}`, async (t) => {
     const site = await visit(t);
     const worker = await bundle(releasedFile(release, 'http.js'));

@@ -20,11 +20,8 @@ export const VERSIONS = readdirSync(released)
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 
 export const FIRST = '0.1.0';
-export const SECOND = '0.1.1';
 export const THIRD = '0.2.0';
 export const FOURTH = '0.3.0';
-export const FIFTH = '0.4.0';
-export const SIXTH = '0.5.0';
 
 /** Returns the path of the package of a version. */
 export function tarballOf(version) {

@@ -6,35 +6,16 @@ import { pathToFileURL } from 'node:url';
 
 import { packageFile } from '../package.mjs';
 import { longer } from '../random.mjs';
-import {
-  FIFTH,
-  FOURTH,
-  packageOf,
-  releasedProject,
-  root,
-  SECOND,
-  SIXTH,
-  THIRD,
-  VERSIONS,
-} from './packages.mjs';
+import { packageOf, releasedProject, root, VERSIONS } from './packages.mjs';
 
 /** Their folders, the oldest first. */
 export const RELEASES = VERSIONS;
 
-/** Those that have the formats and cases which 0.1.1 has added. */
-export const SINCE_SECOND = VERSIONS.slice(VERSIONS.indexOf(SECOND));
-
-/** Those that have journals, parts in IndexedDB, and precaches for each scope. */
-export const SINCE_THIRD = VERSIONS.slice(VERSIONS.indexOf(THIRD));
-
-/** Those that have envelopes, markers, Next's log, and hints for eviction. */
-export const SINCE_FOURTH = VERSIONS.slice(VERSIONS.indexOf(FOURTH));
-
-/** Those that have `types`, hashed keys, responses of `routeCache`, and Next's build keys. */
-export const SINCE_FIFTH = VERSIONS.slice(VERSIONS.indexOf(FIFTH));
-
-/** Those that have the keys of nested routes and `varyBy`, and records of `expire`. */
-export const SINCE_SIXTH = VERSIONS.slice(VERSIONS.indexOf(SIXTH));
+/** Returns a release and all later ones. docs/compatibility.md says which added each format. */
+export function since(version) {
+  if (!VERSIONS.includes(version)) throw new Error(`${version} is not a release`);
+  return VERSIONS.slice(VERSIONS.indexOf(version));
+}
 
 /** Returns the first and the last of some releases, and all in `cargo xtask soak seeds`. */
 export const ends = (releases) => longer([...new Set([releases[0], releases.at(-1)])], releases);

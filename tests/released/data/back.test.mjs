@@ -4,14 +4,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { copyOf, newFile } from '../../lib/caches/persist-files.mjs';
-import {
-  loadReleased,
-  loadToday,
-  RELEASES,
-  scratch,
-  SINCE_SECOND,
-  SINCE_THIRD,
-} from '../../lib/releases/releases.mjs';
+import { loadReleased, loadToday, RELEASES, scratch, since } from '../../lib/releases/releases.mjs';
 import { compareAdapters, fillAdapters } from './lib/adapters.mjs';
 import { compareAll, compareMore, errorsOf, fill, fillMore } from './lib/caches.mjs';
 import { CHANGED, readChanges, writeChanges, writeFirst } from './lib/changes.mjs';
@@ -37,7 +30,7 @@ for (const release of RELEASES) {
     const errors = errorsOf(old);
     await compareAll(old);
     // The first release reads a Buffer as plain bytes.
-    const moin = SINCE_SECOND.includes(release) ? body : new Uint8Array(body);
+    const moin = since('0.1.1').includes(release) ? body : new Uint8Array(body);
     assert.deepEqual([await old.get('page'), await old.get('response')], [moin, { body: moin }]);
     await old.close();
     assert.deepEqual(errors, []);
@@ -75,7 +68,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   test(`${release} finds the Buffers and results of functions that are dumped today`, async () => {
     const cache = new TTLCache({ defaultTtl: Infinity });
     await fillMore(cache, withCache);
@@ -87,7 +80,7 @@ for (const release of SINCE_SECOND) {
   });
 }
 
-for (const release of SINCE_THIRD) {
+for (const release of since('0.2.0')) {
   test(`${release} applies the journal that is written today`, async () => {
     const name = newFile();
     const cache = new TTLCache({ defaultTtl: Infinity, persist: file(name) });

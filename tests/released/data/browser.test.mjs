@@ -3,13 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
-import {
-  RELEASES,
-  SINCE_SECOND,
-  SINCE_SIXTH,
-  SINCE_THIRD,
-  stored,
-} from '../../lib/releases/releases.mjs';
+import { RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { CHANGED } from './lib/changes.mjs';
 import { changeInPage, findChangesInPage } from './lib/in-page.mjs';
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
@@ -35,7 +29,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   test(`what ${release} has precached is kept, with the copies of its pages`, async () => {
     const data = JSON.parse(readFileSync(stored(release, 'browser-precache.json'), 'utf8'));
     const page = await pages.open();
@@ -57,7 +51,7 @@ async function pageWith(release, name) {
   return page;
 }
 
-for (const release of SINCE_THIRD) {
+for (const release of since('0.2.0')) {
   test(`the parts that tabs of ${release} have written are merged`, async () => {
     const page = await pageWith(release, 'browser-parts.json');
     assert.deepEqual(await page.evaluate(findChangesInPage, 'today'), CHANGED);
@@ -85,7 +79,7 @@ for (const release of SINCE_THIRD) {
   });
 }
 
-for (const release of SINCE_SIXTH) {
+for (const release of since('0.5.0')) {
   test(`entries that another tab of ${release} has expired are stale`, async () => {
     const page = await pageWith(release, 'browser-expired.json');
     assert.deepEqual(await page.evaluate(findExpiredInPage, 'today'), EXPIRED);

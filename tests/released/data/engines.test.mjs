@@ -5,14 +5,7 @@ import test from 'node:test';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
-import {
-  loadToday,
-  RELEASES,
-  SINCE_FIFTH,
-  SINCE_FOURTH,
-  SINCE_SECOND,
-  stored,
-} from '../../lib/releases/releases.mjs';
+import { loadToday, RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
@@ -36,8 +29,8 @@ for (const release of RELEASES) {
     const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
-    if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
-    if (SINCE_FIFTH.includes(release)) {
+    if (since('0.3.0').includes(release)) await compareEnvelopes(cache);
+    if (since('0.4.0').includes(release)) {
       const typed = new DistributedCache({
         engine: redisEngine({ client, prefix: 'typed:' }),
         types: TYPES,
@@ -48,7 +41,7 @@ for (const release of RELEASES) {
     }
     const text = new TextEncoder().encode('by the gateway');
     assert.deepEqual(await cache.get('by-gateway'), text);
-    if (!SINCE_SECOND.includes(release)) return;
+    if (!since('0.1.1').includes(release)) return;
     const json = new DistributedCache({
       engine: redisEngine({ client, prefix: 'compat:' }),
       codec: jsonCodec,
@@ -66,7 +59,7 @@ for (const release of RELEASES) {
     const cache = new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS });
     t.after(() => cache.close());
     await compareEngine(cache);
-    if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache);
+    if (since('0.3.0').includes(release)) await compareEnvelopes(cache);
   });
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
-import { ends, RELEASES, SINCE_FOURTH, stored } from '../../lib/releases/releases.mjs';
+import { ends, RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { liveInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
 
@@ -32,7 +32,7 @@ for (const release of ends(RELEASES)) {
   });
 }
 
-for (const release of SINCE_FOURTH) {
+for (const release of since('0.3.0')) {
   test(`responses open beside the hints of ${release}, whose uses count`, async () => {
     const data = JSON.parse(readFileSync(stored(release, 'browser-hints.json'), 'utf8'));
     const page = await pages.open();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 
-import { loadToday, RELEASES, SINCE_SECOND, stored } from '../../lib/releases/releases.mjs';
+import { loadToday, RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
 
 const library = await loadToday('http');
@@ -27,7 +27,7 @@ for (const release of RELEASES) {
         const wanted = await origin(BASE + path, { headers });
         assert.equal(found.status, wanted.status, where);
         assert.equal(found.statusText, wanted.statusText, where);
-        if (SINCE_SECOND.includes(release)) {
+        if (since('0.1.1').includes(release)) {
           // These store a cookie only for a user whom `partition` names.
           assert.equal(found.headers.get('set-cookie'), null, where);
           wanted.headers.delete('set-cookie');
@@ -82,7 +82,7 @@ const summaryOf = async (response, url) => [
   await response.text(),
 ];
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   test(`redirects, POSTs, shared caches and partitions of ${release} are served`, async () => {
     const storage = { directory: stored(release, 'http-more') };
     const errors = [];

@@ -5,16 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { journalOf } from '../../lib/caches/persist-files.mjs';
-import {
-  loadToday,
-  RELEASES,
-  SINCE_FIFTH,
-  SINCE_FOURTH,
-  SINCE_SECOND,
-  SINCE_SIXTH,
-  SINCE_THIRD,
-  stored,
-} from '../../lib/releases/releases.mjs';
+import { loadToday, RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { compareAdapters, compareBuilds } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
 import { CHANGED, readChanges } from './lib/changes.mjs';
@@ -69,7 +60,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   test(`Buffers and results of functions that ${release} has stored are found`, async () => {
     const kept = new TTLCache({ persist: file(stored(release, 'persist-more.bin')) });
     const errors = errorsOf(kept);
@@ -82,7 +73,7 @@ for (const release of SINCE_SECOND) {
   });
 }
 
-for (const release of SINCE_THIRD) {
+for (const release of since('0.2.0')) {
   test(`the journal of ${release} is applied, but for a last record that is cut`, async () => {
     const open = (name) => readChanges(new TTLCache({ persist: file(name) }));
     const copy = () => path.join(stored(release, 'journal'), 'cache.bin');
@@ -100,7 +91,7 @@ for (const release of SINCE_THIRD) {
   });
 }
 
-for (const release of SINCE_FOURTH) {
+for (const release of since('0.3.0')) {
   test(`revalidations hold that only Next's log of ${release} knows`, async () => {
     const cache = new TTLCache({ maxSize: 100, persist: file(stored(release, 'next-log.bin')) });
     await compareAdapters(cache, loadToday);
@@ -108,7 +99,7 @@ for (const release of SINCE_FOURTH) {
   });
 }
 
-for (const release of SINCE_FIFTH) {
+for (const release of since('0.4.0')) {
   test(`each build of Next.js finds the page that it has stored with ${release}`, async () => {
     const persist = file(stored(release, 'next-builds.bin'));
     const cache = new TTLCache({ maxSize: 100, persist });
@@ -120,7 +111,7 @@ for (const release of SINCE_FIFTH) {
     withRoutesFile(stored(release, 'routes.bin'), 60_000, compareRoutes));
 }
 
-for (const release of SINCE_SIXTH) {
+for (const release of since('0.5.0')) {
   test(`routeCache serves what ${release} has stored with varyBy or behind another one`, () =>
     withRoutesFile(stored(release, 'route-chains.bin'), 60_000, compareChains));
 }

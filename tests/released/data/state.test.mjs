@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
 
-import { loadToday, SINCE_FOURTH, SINCE_SECOND, stored } from '../../lib/releases/releases.mjs';
+import { loadToday, since, stored } from '../../lib/releases/releases.mjs';
 import { said } from '../node/lib/says.mjs';
 import { compare } from './lib/caches.mjs';
 import { compareEnvelopes } from './lib/envelopes.mjs';
@@ -13,7 +13,7 @@ import { jsonValues, values } from './lib/values.mjs';
 const { jsonCodec } = await loadToday('cluster');
 const HOUR_MS = 3_600_000;
 
-for (const release of SINCE_SECOND) {
+for (const release of since('0.1.1')) {
   for (const threads of ['1', '2']) {
     test(`the state file of ${release} opens whole with --threads ${threads}`, async (t) => {
       const file = stored(release, 'state');
@@ -26,7 +26,7 @@ for (const release of SINCE_SECOND) {
         // It was written shortly before it was saved.
         const earlyMs = savedMs + LIFE_MS - (await cache.getEntry('text')).expiresAt;
         assert.ok(earlyMs >= 0 && earlyMs < HOUR_MS, `it ends ${earlyMs} ms before its time`);
-        if (SINCE_FOURTH.includes(release)) await compareEnvelopes(cache, { isYoung: true });
+        if (since('0.3.0').includes(release)) await compareEnvelopes(cache, { isYoung: true });
       });
       await withClient(node, { codec: jsonCodec }, (cache) => compare(cache, jsonValues()));
       const asked = ['GET by-redis', 'GET by-http', 'GET json:digits', 'INCR counter'];

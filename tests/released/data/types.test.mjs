@@ -4,7 +4,7 @@ import { after, test } from 'node:test';
 
 import { EXAMPLES, TYPES } from '../../lib/caches/value-types.mjs';
 import { Cluster } from '../../lib/cluster/in-process.mjs';
-import { loadReleased, RELEASES, SINCE_FIFTH } from '../../lib/releases/releases.mjs';
+import { loadReleased, RELEASES, since } from '../../lib/releases/releases.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 const cluster = new Cluster({ ids: ['a'], maxTimeout: LONG_TIMEOUT_MS });
@@ -31,7 +31,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of SINCE_FIFTH) {
+for (const release of since('0.4.0')) {
   test(`${release} with the same types shares typed values`, async (t) => {
     const { DistributedCache } = await loadReleased(release, 'cluster');
     const nodes = [cluster.address('a')];

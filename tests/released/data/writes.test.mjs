@@ -6,13 +6,7 @@ import test, { after } from 'node:test';
 import { copyOf, fillUp, journalOf, newFile } from '../../lib/caches/persist-files.mjs';
 import { drawCalls, searchPersisted } from '../../lib/caches/persist-search.mjs';
 import { amount, forSeeds } from '../../lib/random.mjs';
-import {
-  ends,
-  loadReleased,
-  loadToday,
-  RELEASES,
-  SINCE_THIRD,
-} from '../../lib/releases/releases.mjs';
+import { ends, loadReleased, loadToday, RELEASES, since } from '../../lib/releases/releases.mjs';
 import { startPages } from './lib/page.mjs';
 
 const pages = await startPages();
@@ -79,7 +73,7 @@ for (const [release, old] of released) {
     await back.delete('user');
     await back.close();
     // A release that knows journals folds them in.
-    assert.equal(existsSync(journalOf(name)), !SINCE_THIRD.includes(release));
+    assert.equal(existsSync(journalOf(name)), !since('0.2.0').includes(release));
     const again = today(name);
     assert.deepEqual([await again.has('user'), again.size], [false, 1]);
   });

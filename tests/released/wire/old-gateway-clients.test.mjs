@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { WebSocket } from 'ws';
 
 import { command } from '../../lib/cluster/resp.mjs';
-import { SINCE_SECOND } from '../../lib/releases/releases.mjs';
+import { since } from '../../lib/releases/releases.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { ENGINE_CALLS } from '../0.1.0/wire/calls.mjs';
@@ -28,7 +28,7 @@ test('a gateway answers clients of 0.1.0 as theirs did', async (t) => {
     const refusal = await other.ask('*2\r\n$9\r\nTC.ENGINE\r\n$1\r\n2\r\n');
     assert.match(refusal, /^-UNSUPPORTED .* version 1 .* the client 2; upgrade the older\r\n$/);
   });
-  for (const release of SINCE_SECOND) {
+  for (const release of since('0.1.1')) {
     await t.test(`the package of ${release} works with a gateway`, async () => {
       const { DistributedCache } = await released('cluster', release);
       const { TTLCache } = await released('index', release);
