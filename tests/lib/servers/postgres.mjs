@@ -117,6 +117,14 @@ export class Postgres {
     }
   }
 
+  /** Resolves with SQL that makes the database again when it is passed to {@link query}. */
+  async dump() {
+    const flags = ['--inserts', '--no-owner', this.url];
+    const { stdout } = await run(programOf('pg_dump'), flags, { maxBuffer: Infinity });
+    // Lines with a backslash are commands of psql.
+    return stdout.replace(/^(\\.*|--.*)?\n/gm, '');
+  }
+
   async stop() {
     await this.halt('SIGQUIT');
     await rm(this.folder, { recursive: true, force: true });
