@@ -4,12 +4,12 @@ import { after, describe, test } from 'node:test';
 
 import { startFirefox, startFullChromium } from '../lib/browsers/browsers.mjs';
 import { longer, seeds } from '../lib/random.mjs';
-import { bundlePages, RELEASE, walk } from './lib/walk.mjs';
+import { bundlePages, FAULTY_RELEASE, RELEASE, walk } from './lib/walk.mjs';
 
 const BROWSERS = { Chromium: startFullChromium, Firefox: startFirefox };
 const STEPS = longer(25, 150);
 
-const { current, released } = await bundlePages();
+const { current, released, faulty } = await bundlePages();
 
 for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
   const concurrency = name === 'Chromium' ? 4 : 1;
@@ -29,8 +29,8 @@ for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
       });
     }
 
-    test(`${name}: the model finds the sign-out that ${RELEASE} undoes`, async (t) => {
-      const options = { scripts: { current: released }, seed: 1, steps: 100, removals: ['clear'] };
+    test(`${name}: the model finds the sign-out that ${FAULTY_RELEASE} undoes`, async (t) => {
+      const options = { scripts: { current: faulty }, seed: 1, steps: 100, removals: ['clear'] };
       const walking = walk(t, await browser(), options);
       await assert.rejects(walking, /a removed value is seen after clear in/);
     });

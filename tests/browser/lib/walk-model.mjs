@@ -35,15 +35,12 @@ export class Model {
   /** Adds the value of a `set` or a load that begins in `step`, and returns its id. */
   addValue({ at, key, tags }, step) {
     const id = `v${this.#values.size}`;
-    this.#values.set(id, { id, at, key, tags, step, endStep: step, excusedSteps: [] });
+    this.#values.set(id, { id, at, key, tags, step, endStep: step });
     return id;
   }
 
-  /**
-   * Notes a call that has resolved. `isRace`: another tab has made a call in this step.
-   * `isExcused`: the rules do not apply to the values that it stores.
-   */
-  note(call, result, { step, isRace = false, isExcused = false }) {
+  /** Notes a call that has resolved. `isRace`: another tab has made a call in this step. */
+  note(call, result, { step, isRace = false }) {
     const isSure = call.isFlushed === true && !isRace;
     if (call.kind in COVERS) {
       this.#noteRemoval(call, step, step - 1);
@@ -51,20 +48,18 @@ export class Model {
       this.#flushed.delete(slotOf(call));
       for (const value of this.#before(call, step)) {
         value.expiredIn = step;
-        // After its own `expire`, a tab of the release ignores a `set` that is slightly older.
-        if (isExcused) value.excusedSteps.push(step);
       }
     } else if (call.kind === 'set') {
       for (const value of this.#before(call, step)) {
         value.replacedIn = step;
         if (isSure) value.removedBy ??= `the flushed set in step ${step}`;
       }
-      this.#noteStored(this.#values.get(call.id), isSure, isExcused);
+      this.#noteStored(this.#values.get(call.id), isSure);
     } else if (call.kind === 'endLoads') {
       for (const { id, isStored } of result) {
         const value = this.#values.get(id);
         value.endStep = step;
-        if (isStored || isRace) this.#noteStored(value, isSure && this.#isAlone(value), isExcused);
+        if (isStored || isRace) this.#noteStored(value, isSure && this.#isAlone(value));
       }
     }
   }
@@ -80,7 +75,7 @@ export class Model {
     this.counts.seen += entries.length;
     return entries.flatMap(({ id, state }) => {
       const value = this.#values.get(id);
-      const fault = value.isExcused ? undefined : faultOf(value, state, startStep);
+      const fault = faultOf(value, state, startStep);
       return fault === undefined ? [] : { value, fault };
     });
   }
@@ -102,8 +97,7 @@ export class Model {
     }
   }
 
-  #noteStored(value, isRequired, isExcused) {
-    value.isExcused = isExcused;
+  #noteStored(value, isRequired) {
     if (isRequired) this.#flushed.set(slotOf(value), value);
     else this.#flushed.delete(slotOf(value));
   }
@@ -124,7 +118,7 @@ export class Model {
 
 function faultOf(value, state, startStep) {
   if (value.removedBy !== undefined) return `a removed value is seen after ${value.removedBy}`;
-  if (value.replacedIn > startStep && !value.excusedSteps.includes(value.replacedIn))
+  if (value.replacedIn > startStep)
     return `a replaced value is seen after step ${value.replacedIn}`;
   if (value.expiredIn !== undefined && state === 'fresh') {
     return `a value is fresh after the expire in step ${value.expiredIn}`;

@@ -4,32 +4,31 @@
  * The seed fixes the steps. It fixes neither the order in a race nor the pages that are kept.
  */
 import assert from 'node:assert/strict';
-import { mkdir } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-import { inRoot, makeProject, run } from '../../lib/projects/project.mjs';
+import { makeProject } from '../../lib/projects/project.mjs';
 import { Random, told } from '../../lib/random.mjs';
+import { packageOf, releasedProject } from '../../lib/releases/packages.mjs';
 import { startOrigin } from '../../lib/servers/origin.mjs';
 import { until } from '../../lib/wait.mjs';
 import { CACHES, KEYS, Model, TAGS } from './walk-model.mjs';
 
-/** The release that some tabs run. Its loads can undo another tab's removal. */
-export const RELEASE = '0.5.0';
+/** The release that some tabs run. */
+export const RELEASE = '0.6.0';
+
+/** A release whose loads can undo another tab's removal. The model has to find that. */
+export const FAULTY_RELEASE = '0.5.0';
 
 const REMOVALS = ['delete', 'expire', 'invalidateTags', 'clear', 'clearNamespace'];
 const WRITES = ['set', 'set', 'startLoad', 'startLoad', 'endLoads', 'endLoads'];
 const CALLS = [...WRITES, ...WRITES, ...WRITES, ...REMOVALS, 'expire'];
 
-/** Resolves with the page's script for the current package and for the release. */
+/** Resolves with the page's script for the current package and for both releases. */
 export async function bundlePages() {
   const project = await makeProject('walk');
-  const released = path.join(project, 'released');
-  await mkdir(released);
-  const tarball = inRoot(`packaging/releases/tidecache-${RELEASE}.tgz`);
-  await run('tar', ['-xzf', tarball, '-C', released, '--strip-components=1']);
   const bundle = async (folder) => {
     const inFolder = (name) => path.join(folder, name);
     const { outputFiles } = await build({
@@ -47,7 +46,9 @@ export async function bundlePages() {
     return outputFiles[0].text;
   };
   const current = await bundle(path.join(project, 'node_modules/tidecache'));
-  return { current, released: await bundle(released) };
+  const released = await bundle(packageOf(releasedProject(RELEASE)));
+  const faulty = await bundle(packageOf(releasedProject(FAULTY_RELEASE)));
+  return { current, released, faulty };
 }
 
 /**
@@ -281,11 +282,10 @@ class Walk {
 
   async #call(tab, calls, isRace = false) {
     const results = await tab.ask('call', calls);
-    const isExcused = isRace && tab.version === 'released';
     calls.forEach((call, at) => {
       this.#counts.calls++;
       this.#note(`${tab.name} ${JSON.stringify(call)} => ${JSON.stringify(results[at])}`, call.at);
-      this.#model.note(call, results[at], { step: this.#step, isRace, isExcused });
+      this.#model.note(call, results[at], { step: this.#step, isRace });
     });
   }
 

@@ -4,6 +4,7 @@
  *
  *     node tests/released/data/write.mjs tests/released/VERSION/data
  */
+import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -11,6 +12,7 @@ import process from 'node:process';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
+import { NODES } from '../../lib/projects/runtimes.mjs';
 import { loadToday, scratch } from '../../lib/releases/releases.mjs';
 import { startGateway } from '../../lib/servers/gateway.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
@@ -234,3 +236,4 @@ const inFiles = [writeLocal, writeMoreLocal, writeJournal, writeAdapters, writeH
 for (const write of [...inFiles, writeRoutes, writeState, writeRedis, writeNats, writeBrowser]) {
   await write(folder);
 }
+execFileSync(NODES.at(-1).program, [path.join(import.meta.dirname, 'write-tables.mjs'), folder]);
