@@ -8,19 +8,19 @@ export class MapStorage {
   #rows = new Map();
   #versions = 0;
 
-  /** Returns an engine. Each call first awaits `travel()`, which may delay it, or never resolve. */
+  /** Returns an engine. Each call first awaits `travel(method)`, which may delay or fail it. */
   engine(travel = () => undefined) {
     const remote =
-      (call) =>
+      (method, call) =>
       async (...args) => {
-        await travel();
+        await travel(method);
         return call(...args);
       };
     return customEngine({
-      get: remote((keys) => keys.map((key) => this.#get(key))),
-      set: remote((key, value, write) => this.#set(key, value, write)),
-      delete: remote((key) => this.#get(key) !== undefined && this.#rows.delete(key)),
-      clear: remote(() => this.#rows.clear()),
+      get: remote('get', (keys) => keys.map((key) => this.#get(key))),
+      set: remote('set', (key, value, write) => this.#set(key, value, write)),
+      delete: remote('delete', (key) => this.#get(key) !== undefined && this.#rows.delete(key)),
+      clear: remote('clear', () => this.#rows.clear()),
     });
   }
 
