@@ -5,6 +5,11 @@ export function amount(few, all) {
   return process.env.ALL_SEEDS === '1' ? all : few;
 }
 
+/** Wraps `test` for a large case, which `cargo xtask test --all` runs and `npm test` does not. */
+export function atScale(test) {
+  return amount(() => undefined, test);
+}
+
 /** Returns `long` with `LONG_SEARCHES=1`, which `cargo xtask soak seeds` sets, else `usual`. */
 export function longer(usual, long) {
   return process.env.LONG_SEARCHES === '1' ? long : usual;

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { heapBytes } from '../../lib/garbage.mjs';
+import { atScale } from '../../lib/random.mjs';
 import { loadSource } from '../../lib/source.mjs';
 
 const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/debts.ts');
@@ -26,16 +27,19 @@ test('payAll sends explicit deletes first, even those that are added meanwhile',
   assert.deepEqual([sent.length, debts.size], [1002, 0]);
 });
 
-test('add turns the keys of the fullest namespace into its clear at the limit', async () => {
-  const { debts, sent } = open();
-  debts.add({ names: range(DEBTS_MAX - 2), namespace: 'na', isOfWrite: true });
-  debts.add({ names: ['kb1', 'kb2'], namespace: 'nb' });
-  assert.equal(debts.size, 200_000);
-  debts.add({ names: ['kb3'], namespace: 'nb' });
-  debts.add({ names: ['ka'], namespace: 'na' });
-  await debts.payAll();
-  assert.deepEqual(sent.sort(), ['kb1', 'kb2', 'kb3', 'na']);
-});
+atScale(test)(
+  'add turns the keys of the fullest namespace into its clear at the limit',
+  async () => {
+    const { debts, sent } = open();
+    debts.add({ names: range(DEBTS_MAX - 2), namespace: 'na', isOfWrite: true });
+    debts.add({ names: ['kb1', 'kb2'], namespace: 'nb' });
+    assert.equal(debts.size, 200_000);
+    debts.add({ names: ['kb3'], namespace: 'nb' });
+    debts.add({ names: ['ka'], namespace: 'na' });
+    await debts.payAll();
+    assert.deepEqual(sent.sort(), ['kb1', 'kb2', 'kb3', 'na']);
+  },
+);
 
 test("add of a namespace's clear visits only the debts of that namespace", async (t) => {
   const { debts, sent } = open();
@@ -63,7 +67,7 @@ test('add of a pending name keeps its place, and outlasts the payment under way'
   assert.deepEqual(sent, ['ka', 'ka', 'kb']);
 });
 
-test('add keeps 200,000 keys of 64 characters in less than 50 MB', async () => {
+atScale(test)('add keeps 200,000 keys of 64 characters in less than 50 MB', async () => {
   const [{ debts }, before] = [open(), heapBytes()];
   for (let id = 0; id < DEBTS_MAX; id++) {
     const name = debtName(`\uFFFFtidecache:k["products"]${String(id).padStart(56, '0')}`);

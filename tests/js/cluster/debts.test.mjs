@@ -4,6 +4,7 @@ import { mock } from 'node:test';
 
 import { cutOff, test, untilPaid } from '../../lib/cluster/outages.mjs';
 import { load } from '../../lib/package.mjs';
+import { atScale } from '../../lib/random.mjs';
 import { elapse, timeOf } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
 import { slow } from '../lib/two-clients.mjs';
@@ -214,7 +215,7 @@ test('a waitUntil that throws fails no call', async ({ open }) => {
   network.resume();
 });
 
-test(
+atScale(test)(
   'above 200,000 pending deletes, calls outside namespaces reject and name the limit',
   async ({ open }) => {
     const network = await open();

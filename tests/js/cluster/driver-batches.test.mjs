@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { loadFresh } from '../../lib/package.mjs';
-import { forSeeds, longer } from '../../lib/random.mjs';
+import { atScale, forSeeds, longer } from '../../lib/random.mjs';
 import { elapse, inVirtualTime } from '../../lib/time/virtual-time.mjs';
 import { MapStorage } from '../lib/map-engine.mjs';
 
@@ -43,12 +43,15 @@ function loadSlowly(count, random, meanwhile) {
   });
 }
 
-test('getOrSetMany: more leases than the driver can renew fail no call, and lose no value', () =>
-  forSeeds(SEEDS, (random) =>
-    loadSlowly(1_000, random, async ({ cache }) => assert.equal(await cache.set('k', 1), true)),
-  ));
+atScale(test)(
+  'getOrSetMany: more leases than the driver can renew fail no call, and lose no value',
+  () =>
+    forSeeds(SEEDS, (random) =>
+      loadSlowly(1_000, random, async ({ cache }) => assert.equal(await cache.set('k', 1), true)),
+    ),
+);
 
-test('getOrSetMany: all leases hold if the driver can renew them', () =>
+atScale(test)('getOrSetMany: all leases hold if the driver can renew them', () =>
   forSeeds(SEEDS, (random) =>
     loadSlowly(200, random, async ({ other, keys }) => {
       const controller = new AbortController();
@@ -58,4 +61,5 @@ test('getOrSetMany: all leases hold if the driver can renew them', () =>
       controller.abort();
       await Promise.all(calls.map((call) => assert.rejects(call, { name: 'AbortError' })));
     }),
-  ));
+  ),
+);

@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
+import { atScale } from '../../lib/random.mjs';
 
 const { CacheFirst, createCache, NetworkOnly, route, StaleWhileRevalidate } =
   await load('tidecache/http');
@@ -131,7 +132,7 @@ test('a precached file stands in for a similar URL only when the network fails',
   assert.equal(await cache.matchPrecache(`${SITE}/other`), undefined);
 });
 
-test('a URL has a thousand variants, and the oldest makes way for a new one', async () => {
+atScale(test)('a URL has a thousand variants, and the oldest makes way for a new one', async () => {
   const headers = { vary: 'x-who', 'cache-control': 'max-age=600' };
   const { cache, ask } = start((count) => new Response(String(count), { headers }));
   const askAs = (who) => ask('/', { headers: { 'x-who': String(who) } });

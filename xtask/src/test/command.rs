@@ -129,10 +129,11 @@ fn is_long(file: &str) -> bool {
     LONG_FILES.iter().any(|name| file == format!("tests/js/{name}.test.mjs"))
 }
 
-/// Returns whether `npm test` runs all of a file. The two functions are those of
-/// tests/lib/random.mjs, by which a search goes further.
+/// Returns whether `npm test` runs all of a file. With these functions of tests/lib/random.mjs,
+/// a file does more in `--all`.
 fn is_plain(project: &Project, file: &str) -> bool {
-    let goes_further = |text: String| text.contains("amount(") || text.contains("longer(");
+    let calls = ["amount(", "longer(", "atScale("];
+    let goes_further = |text: String| calls.iter().any(|call| text.contains(call));
     !(is_packed(file) || is_long(file) || project.read(file).is_ok_and(goes_further))
 }
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { load } from '../../../lib/package.mjs';
+import { atScale } from '../../../lib/random.mjs';
 import { turn } from '../../../lib/tools.mjs';
 
 const { cached, TTLCache, withCache } = await load();
@@ -78,7 +79,7 @@ test('a function that clears its cache at once is not stored', async () => {
   assert.equal(cache.size, 0);
 });
 
-test('a cached recursion of 20,000 needs no stack, with numbers or objects', async () => {
+atScale(test)('a cached recursion of 20,000 needs no stack, with numbers or objects', async () => {
   const cache = new TTLCache();
   const byNumber = withCache(cache, async (n) => n && 1 + (await byNumber(n - 1)));
   const byObject = withCache(cache, async ({ n }) => n && 1 + (await byObject({ n: n - 1 })));

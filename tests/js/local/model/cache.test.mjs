@@ -12,7 +12,7 @@ import fc from 'fast-check';
 
 import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
-import { amount, forSeeds, longer, Random } from '../../../lib/random.mjs';
+import { amount, atScale, forSeeds, longer, Random } from '../../../lib/random.mjs';
 import { ManualTime, Pair, runScript } from './pair.mjs';
 import { drawOperation, drawSetup, makeValue, POLICIES, REASONS } from './script.mjs';
 
@@ -51,7 +51,7 @@ test('a cache with a table of its own for keys does as its twin', () =>
     maxWeight: random.below(100) + 1,
   })));
 
-test('a full cache of 16,400 entries does as its twin', () =>
+atScale(test)('a full cache of 16,400 entries does as its twin', () =>
   forSeeds(longer(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, { maxSize: 16_400, keys: 50_000 }),
@@ -80,7 +80,8 @@ test('a full cache of 16,400 entries does as its twin', () =>
       await pair.apply(set, at === fresh - 1);
     }
     assert.ok(pair.left.evicted > longer(100, 300), `only ${pair.left.evicted} were evicted`);
-  }));
+  }),
+);
 
 /** One operation, as fast-check wants to have it. */
 class Command {
