@@ -2,7 +2,8 @@
 //!
 //! Users install those packages, so that of the current version must not be outdated. Its bytes
 //! depend on the toolchain, and cannot be compared with a new build. So a hash of the files that it
-//! was made from is recorded beside it.
+//! was made from is recorded beside it. Between releases the sources move on, which a dry run
+//! accepts if the changelog says so.
 
 use std::fs;
 
@@ -22,6 +23,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     let kept = Kept::of(project)?;
     if is_keeping {
         kept.check_unreleased()?;
+    } else if arguments == ["--dry-run"] {
+        kept.check_changes_are_listed()?;
     } else {
         kept.check_inputs()?;
     }
@@ -81,9 +84,21 @@ impl<'a> Kept<'a> {
         Err(Failure::new(format!("{package} is released and never changes: raise the version")))
     }
 
-    /// Fails if the package is there and was made from other files than today's.
+    /// Fails if the package is outdated and the changelog has no entry under `Unreleased`.
+    fn check_changes_are_listed(&self) -> Result<(), Failure> {
+        if !self.is_outdated()? || has_unreleased_entries(&self.project.read("CHANGELOG.md")?) {
+            return Ok(());
+        }
+        Err(Failure::new(format!(
+            "the sources have changed since {} was built; leave that file as it is, and describe \
+             the change in a list item under `## Unreleased` at the top of CHANGELOG.md",
+            self.file("tgz")
+        )))
+    }
+
+    /// Fails if the package is outdated.
     fn check_inputs(&self) -> Result<(), Failure> {
-        if !self.project.path(&self.file("tgz")).exists() || self.has_todays_inputs()? {
+        if !self.is_outdated()? {
             return Ok(());
         }
         let remedy = match self.check_unreleased() {
@@ -91,6 +106,11 @@ impl<'a> Kept<'a> {
             Err(_) => "it is released, so raise the version",
         };
         Err(Failure::new(format!("the inputs of {} have changed; {remedy}", self.file("tgz"))))
+    }
+
+    /// Returns whether the package is there and was made from other files than today's.
+    fn is_outdated(&self) -> Result<bool, Failure> {
+        Ok(self.project.path(&self.file("tgz")).exists() && !self.has_todays_inputs()?)
     }
 
     fn has_todays_inputs(&self) -> Result<bool, Failure> {
@@ -124,6 +144,11 @@ impl<'a> Kept<'a> {
             .map_err(|error| Failure::writing(&list, &error))?;
         git().arg("hash-object").arg(list).output()
     }
+}
+
+fn has_unreleased_entries(changelog: &str) -> bool {
+    let below = changelog.lines().skip_while(|line| *line != "## Unreleased").skip(1);
+    below.take_while(|line| !line.starts_with("## ")).any(|line| line.starts_with("- "))
 }
 
 /// Returns an empty repository below target/.
@@ -199,4 +224,23 @@ fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
     put("tests/released/9.0.0/xtask.txt", "");
     assert!(complaint().is_some_and(|text| text.ends_with("raise the version")));
     assert!(kept.check_unreleased().is_err());
+}
+
+#[test]
+fn dry_run_accepts_changed_inputs_if_the_changelog_has_unreleased_entries() {
+    let project = scratch("unreleased-changes");
+    let put = |file, text| put(&project, file, text);
+    put("CHANGELOG.md", "## 9.0.0\n\n- Old.\n");
+    put("target/package/tidecache.tgz", "built");
+    let kept = Kept { project: &project, version: "9.0.0".into() };
+    kept.write().expect("it is kept");
+    let complaint = || kept.check_changes_are_listed().err().map(|failure| failure.to_string());
+    assert_eq!(complaint(), None);
+
+    put("CHANGELOG.md", "## Unreleased\n\n### Added\n\n## 9.0.0\n\n- Old.\n");
+    assert!(complaint().is_some_and(|text| text.contains("under `## Unreleased`")));
+
+    put("CHANGELOG.md", "## Unreleased\n\n### Added\n\n- New.\n\n## 9.0.0\n\n- Old.\n");
+    assert_eq!(complaint(), None);
+    assert!(kept.check_inputs().is_err(), "a real release still needs a current package");
 }
