@@ -56,7 +56,7 @@ export async function rootManifest() {
       prepare: 'node xtask/js/prepare.mjs',
       // Yarn from 2 on runs this one instead.
       prepack: 'node xtask/js/prepare.mjs',
-      test: 'cargo xtask test --only js,js-twins,js-http,js-cluster,demo',
+      test: 'cargo xtask test --only js,js-twins,js-http,js-cluster,tsc,demo',
     },
     devDependencies: Object.fromEntries(BUILD.map((name) => [name, versions[name]])),
   });

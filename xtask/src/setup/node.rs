@@ -14,9 +14,9 @@ use crate::stamp::{Stamp, fingerprint};
 pub(crate) enum Packages {
     /// Those that npm has installed from the root's manifest before it calls xtask.
     Installed,
-    /// What the build, the demo and `npm test` need: xtask/npm/package.json.
+    /// What the build, the demo, `npm test` and the linters need: xtask/npm/package.json.
     Basic,
-    /// Also other runtimes, drivers of browsers, linters and peers: xtask/npm/all/package.json.
+    /// Also other runtimes, drivers of browsers and peers: xtask/npm/all/package.json.
     All,
 }
 

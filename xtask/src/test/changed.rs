@@ -94,6 +94,14 @@ mod tests {
     }
 
     #[test]
+    fn edit_in_typescript_chooses_no_step_of_the_matrix() {
+        let matrix = super::super::matrix();
+        let mut chosen = broken_by("src/ts/local/cache/cache.ts");
+        chosen.retain(|step| matrix.split(',').any(|name| name == *step));
+        assert_eq!(chosen, Vec::<&str>::new());
+    }
+
+    #[test]
     fn shared_helper_breaks_the_steps_of_every_folder_and_a_private_one_only_its_own() {
         let by_shared = broken_by("tests/lib/browsers/site.mjs");
         for step in ["js", "browser", "webkit", "offline-site", "engines", "released"] {

@@ -16,6 +16,9 @@ const TOOLS: Wait = Wait::Setup(Need::Tools);
 
 /// Every step, in the order in which they start where there is room: those that take turns with
 /// cargo first, then the longest, so that none is alone at the end.
+///
+/// No step of the matrix depends on [`PACKAGE`]: after an edit in src/ts, `--changed` runs no more
+/// than CI does.
 #[rustfmt::skip] // One step, one paragraph.
 pub(super) const STEPS: &[Step] = &[
     Step {
@@ -204,7 +207,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
         tier: Wide, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
-        commands: &["eslint --config xtask/js/eslint.config.mjs --max-warnings 0 ."],
+        commands: &["eslint --max-warnings 0 ."],
     },
     Step {
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch and proxy",
@@ -267,6 +270,12 @@ pub(super) const STEPS: &[Step] = &[
         ],
     },
     Step {
+        name: "tsc", about: "src/ts has no type error",
+        tier: Npm, counting: ExitCode, needs: &[Package],
+        from: &[PACKAGE],
+        commands: &["node node_modules/typescript-next/bin/tsc --project tsconfig.json"],
+    },
+    Step {
         name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
         tier: Npm, counting: ExitCode, needs: &[Package],
         from: &[PACKAGE, &["examples"]],
@@ -322,38 +331,38 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "offline-site", about: "a VitePress site works offline by the guide",
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, &["tests/frameworks", "docs/guides"]],
+        from: &[&["tests/frameworks", "docs/guides"]],
         commands: &["{node-test} {tests:tests/frameworks!newest}"],
     },
     Step {
         name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
         tier: Matrix, counting: NodeTest,
         needs: &[Package, BROWSERS, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, &["tests/browser", "docs/guides/browser.md"]],
+        from: &[&["tests/browser", "docs/guides/browser.md"]],
         commands: &["{node-test} {tests:tests/browser/more-}"],
     },
     Step {
         name: "size", about: "the limits of size alone; `release` checks them, too",
         tier: Matrix, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["xtask/js/size.mjs"]],
+        from: &[&["xtask/js/size.mjs"]],
         commands: &["node xtask/js/size.mjs"],
     },
     Step {
         name: "www-more", about: "each panel of the playground: its figures, keyboard and colours",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
+        from: &[RUST, &["tests/www", "www", "xtask/js"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/www!shell,offline}"],
     },
     Step {
         name: "js-release", about: "the files of `npm test` that have no seeds, on the release",
         tier: Matrix, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, JS_TESTS],
+        from: &[JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {plain-tests:tests/js}"],
     },
     Step {
         name: "node-threads", about: "tests of `node` once more, with three threads",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/node"]],
+        from: &[RUST, &["tests/node"]],
         commands: &[
             "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=3 \
              tests/node/clients.test.mjs tests/node/cluster.test.mjs \
@@ -364,13 +373,13 @@ pub(super) const STEPS: &[Step] = &[
         name: "pgbouncer", about: "the engine for PostgreSQL behind PgBouncer in transaction mode",
         tier: Matrix, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, Wait::Setup(Need::PgBouncer)],
-        from: &[PACKAGE, &["tests/engines"]],
+        from: &[&["tests/engines"]],
         commands: &["{node-test} {tests:tests/engines/pgbouncer}"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",
         tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["examples"]],
+        from: &[RUST, &["examples"]],
         commands: &[
             "node examples/demo.mjs",
             "node examples/nats/main.mjs --once",
@@ -449,7 +458,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "publint", about: "publint and attw alone; `release` runs them, too",
         tier: Matrix, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE],
+        from: &[&["pkg.json"]],
         commands: &[
             "publint --strict target/package/tidecache.tgz",
             "attw target/package/tidecache.tgz --profile node16 \

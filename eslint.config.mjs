@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { configs } from 'typescript-eslint';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.dirname(fileURLToPath(import.meta.url));
 
 /** The playground is checked as strictly, on a configuration of its own. */
 const PLAYGROUND = ['www/source/**/*.ts'];
