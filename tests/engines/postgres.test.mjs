@@ -65,7 +65,7 @@ test('the driver passes checkDriver', async (t) => {
   const ports = [line.port, server.port];
   const open = () => postgresDriver({ pool: poolOf(t, {}, ports.shift()) });
   const { passed } = await checkDriver(open, { disconnect: () => line.reset() });
-  assert.equal(passed.length, 10);
+  assert.equal(passed.length, 11);
 });
 
 test('pool must be a Pool, and no error shows an address', (t) => {

@@ -52,7 +52,7 @@ for (const [client, open] of Object.entries(OPENERS)) {
       const options = { path: newFile(), open };
       const disconnect = (driver) => driver.close();
       const { passed } = await checkDriver(() => sqliteDriver(options), { disconnect });
-      assert.equal(passed.length, 10);
+      assert.equal(passed.length, 11);
     });
 
     test('a write waits for a lock while timers run and reads are answered', async (t) => {

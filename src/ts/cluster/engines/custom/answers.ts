@@ -3,7 +3,7 @@
 import { CacheError, kindOf } from '../../../base/errors.js';
 import { isA, isError } from '../../../base/platform.js';
 import { CacheConnectionError } from '../../links/errors.js';
-import type { DriverError, DriverRow } from './driver.js';
+import type { DriverError, DriverKeys, DriverRow } from './driver.js';
 
 /** Returns the answer of `get` for `count` keys, or throws. */
 export function checkedRows(answer: unknown, count: number): readonly (DriverRow | undefined)[] {
@@ -52,6 +52,22 @@ export function checkedFlag(answer: unknown): boolean {
     throw wrongAnswer('delete', kindOf(answer), 'true or false');
   }
   return answer;
+}
+
+/** Returns the answer of `listKeys` for the cursor `previous`, or throws. */
+export function checkedPage(answer: unknown, previous: string | undefined): DriverKeys {
+  const { keys, cursor } = Object(answer) as Record<keyof DriverKeys, unknown>;
+  if (!Array.isArray(keys) || !keys.every((key) => typeof key === 'string')) {
+    throw wrongAnswer('listKeys', kindOf(answer), '{ keys, cursor }, with an array of strings');
+  }
+  const wanted = 'a string for the next page, or undefined after the last';
+  if (cursor !== undefined && typeof cursor !== 'string') {
+    throw wrongAnswer('listKeys', `a cursor that is ${kindOf(cursor)}`, wanted);
+  }
+  if (cursor !== undefined && cursor === previous) {
+    throw wrongAnswer('listKeys', 'the cursor that it was called with', wanted);
+  }
+  return { keys, cursor };
 }
 
 function isVersion(version: unknown): version is string {

@@ -5,7 +5,7 @@ import { checkFunction, checkNames } from '../../../base/options.js';
 import { isError } from '../../../base/platform.js';
 import { within } from '../../../base/waiting.js';
 import { warnOnce } from '../../../base/warning.js';
-import { CheckedDriver, CHECKS, FAILURE_CHECK, type Check } from './checks.js';
+import { CheckedDriver, CHECKS, FAILURE_CHECK, LISTING_CHECK, type Check } from './checks.js';
 import type { Driver } from './driver.js';
 import { readDriver } from './engine.js';
 
@@ -31,7 +31,8 @@ const STEP_MS = 10_000;
 
 /**
  * **Clears the storage**, so never run it on one that is in use. Then checks that a driver keeps
- * the five rules of {@link Driver}. It works in any test runner, and makes about 850 calls.
+ * the five rules of {@link Driver}. It works in any test runner, and makes about 850 calls. If
+ * the driver has `listKeys`, it checks that too, with about 1,200 more.
  *
  * It calls `open` twice. The two drivers must use the same storage, and should share no connection.
  * They are closed at the end. No check can make a write wait inside the storage, so also test that
@@ -78,12 +79,13 @@ async function runChecks<D extends Driver>(
 ): Promise<CheckDriverResult> {
   const one = new CheckedDriver(first, () => inTime('disconnect', () => disconnect?.(first)));
   const two = new CheckedDriver(second, () => Promise.resolve());
-  const checks = disconnect === undefined ? CHECKS : [...CHECKS, FAILURE_CHECK];
+  const whileConnected = two.canList ? [...CHECKS, LISTING_CHECK] : CHECKS;
+  const checks = disconnect === undefined ? whileConnected : [...whileConnected, FAILURE_CHECK];
   for (const check of checks) {
     try {
       await two.clear();
       await check.run(one, two);
-      if (check === CHECKS.at(-1)) {
+      if (check === whileConnected.at(-1)) {
         await two.clear();
       }
     } catch (error) {

@@ -4,8 +4,8 @@
  */
 
 import { pause, within } from '../../../base/waiting.js';
-import { checkedFlag, checkedRows, checkedVersion } from './answers.js';
-import type { Driver, DriverCall, DriverError, DriverWrite } from './driver.js';
+import { checkedFlag, checkedPage, checkedRows, checkedVersion } from './answers.js';
+import type { Driver, DriverCall, DriverError, DriverKeys, DriverWrite } from './driver.js';
 import { readDriver } from './engine.js';
 import type { Row } from './rows.js';
 
@@ -23,10 +23,15 @@ const CALL_MS = 10_000;
 const DISCONNECTED_MS = 300;
 /** How much a TTL may be off. Leases last two seconds. */
 const TTL_ERROR_MS = 500;
+/** How many keys are listed: more than the 1,000 after which many storages end a page. */
+const LISTED_KEYS = 1100;
+/** After this many pages a listing counts as endless. */
+const PAGES_MAX = 10 * LISTED_KEYS;
 
 /** A driver whose calls have defaults and a time limit, and whose answers are checked. */
 export class CheckedDriver {
   readonly maxValueBytes: number;
+  readonly canList: boolean;
   readonly disconnect: () => Promise<unknown>;
   callMs = CALL_MS;
   readonly #driver: Driver;
@@ -34,6 +39,7 @@ export class CheckedDriver {
   constructor(driver: Driver, disconnect: () => Promise<unknown>) {
     this.#driver = driver;
     this.maxValueBytes = readDriver(driver).maxValueBytes;
+    this.canList = typeof driver.listKeys === 'function';
     this.disconnect = disconnect;
   }
 
@@ -75,6 +81,23 @@ export class CheckedDriver {
 
   async clear(): Promise<void> {
     await this.#call('clear', (call) => this.#driver.clear(call));
+  }
+
+  async page(prefix: string, cursor?: string): Promise<DriverKeys> {
+    const send = (call: DriverCall) => this.#driver.listKeys!(prefix, cursor, call);
+    return checkedPage(await this.#call('listKeys', send), cursor);
+  }
+
+  /** Resolves with the keys of the page `first` and of all later pages. */
+  async listFrom(prefix: string, first: DriverKeys): Promise<Set<string>> {
+    const keys = new Set(first.keys);
+    let page = first;
+    for (let pages = 1; page.cursor !== undefined; pages++) {
+      expect(pages < PAGES_MAX, `listKeys still has a cursor after ${pages} pages`);
+      page = await this.page(prefix, page.cursor);
+      page.keys.forEach((key) => keys.add(key));
+    }
+    return keys;
   }
 
   #call(method: string, send: (call: DriverCall) => Promise<unknown>): Promise<unknown> {
@@ -260,6 +283,40 @@ async function checkDeadlines(one: CheckedDriver, two: CheckedDriver): Promise<v
   }
 }
 
+async function checkPrefixes(one: CheckedDriver, two: CheckedDriver): Promise<void> {
+  const prefixes = ['', 'a', 'a\0', '%', '\\', '[a]', '*', '(', "'", '\u00E9', '\uFEFF', '\uFFFF'];
+  const keys = prefixes.flatMap((it) => [it, `${it}k`, `${it}\uFFFFk`, `${it}\u{10FFFF}k`]);
+  for (const key of keys) {
+    await one.put(key, 'v');
+  }
+  for (const prefix of prefixes) {
+    const listed = await two.listFrom(prefix, await two.page(prefix));
+    const missing = keys.find((key) => key.startsWith(prefix) && !listed.has(key));
+    expect(
+      missing === undefined,
+      `listKeys lacks the key ${JSON.stringify(missing)} for the prefix ${JSON.stringify(prefix)}`,
+    );
+  }
+}
+
+async function checkPages(one: CheckedDriver, two: CheckedDriver): Promise<void> {
+  const keys = Array.from({ length: LISTED_KEYS }, (_, at) => `page:${at}`);
+  for (let start = 0; start < keys.length; start += 10) {
+    await Promise.all(keys.slice(start, start + 10).map((key) => one.put(key, 'v')));
+  }
+  const first = await two.page('page:');
+  // Applications delete what they have listed, after which a cursor that counts rows skips some.
+  for (const key of first.keys.slice(-3)) {
+    await one.delete(key);
+  }
+  const listed = await two.listFrom('page:', first);
+  const missing = keys.filter((key) => !listed.has(key)).length;
+  expect(
+    missing === 0,
+    `listKeys lacks ${missing} of ${keys.length} keys, after keys of its first page were deleted`,
+  );
+}
+
 async function checkFailures(one: CheckedDriver, two: CheckedDriver): Promise<void> {
   await one.put('k', 'v');
   await one.disconnect();
@@ -269,6 +326,7 @@ async function checkFailures(one: CheckedDriver, two: CheckedDriver): Promise<vo
     set: one.set('new', 'v'),
     delete: one.delete('k'),
     clear: one.clear(),
+    ...(one.canList && { listKeys: one.page('') }),
   };
   const outcomes = await Promise.allSettled(Object.values(calls));
   const resolved = Object.keys(calls).filter((_, at) => outcomes[at]!.status === 'fulfilled');
@@ -290,6 +348,15 @@ export const CHECKS: readonly Check[] = [
   { name: 'a removal wins against a row that is replaced meanwhile', rule: 3, run: checkRemovals },
   { name: 'a write never takes effect after its deadline', rule: 5, run: checkDeadlines },
 ];
+
+/** The check of a driver that has `listKeys`. */
+export const LISTING_CHECK: Check = {
+  name: 'a listing has every key with its prefix',
+  async run(one, two) {
+    await checkPrefixes(one, two);
+    await checkPages(one, two);
+  },
+};
 
 /** The check that needs `disconnect`, and so comes last. */
 export const FAILURE_CHECK: Check = {

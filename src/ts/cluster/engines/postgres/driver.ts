@@ -7,7 +7,8 @@
  */
 
 import { buffers } from '../../../base/platform.js';
-import type { Driver, DriverCall, DriverRow, DriverWrite } from '../custom/driver.js';
+import type { Driver, DriverCall, DriverKeys, DriverRow, DriverWrite } from '../custom/driver.js';
+import { PAGE_KEYS, pageOf, rangeOf } from '../sql/listing.js';
 import { Sweeper, type SweptTable } from '../sql/sweeper.js';
 import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
 import type { PostgresPool, Query, Result } from './pool.js';
@@ -68,6 +69,9 @@ function statementsOf({ quoted: table }: Table) {
     delete: `
       DELETE FROM ${table} WHERE key = $1 AND ${LIMIT_WAITS}
       RETURNING (expires > ${NOW})::text AS answer`,
+    list: `
+      SELECT encode(key, 'hex') AS answer FROM ${table}
+      WHERE key >= $1 AND key < $2 ORDER BY key LIMIT ${PAGE_KEYS}`,
     truncate: `SET LOCAL lock_timeout = ${TRUNCATE_LOCK_MS}; TRUNCATE ${table}`,
     deleteAll: `SET LOCAL lock_timeout = ${LOCK_MS}; DELETE FROM ${table}`,
     removeExpired: `
@@ -142,6 +146,18 @@ export class PostgresDriver implements Driver {
         await query(this.#sql.deleteAll);
       }
     });
+  }
+
+  async listKeys(
+    prefix: string,
+    cursor: string | undefined,
+    call: DriverCall,
+  ): Promise<DriverKeys> {
+    const range = rangeOf(prefix, cursor).map((key) =>
+      this.#buffers.from(key.buffer, key.byteOffset, key.length),
+    );
+    const { rows } = await this.#send(call.signal, this.#sql.list, range);
+    return pageOf(rows.map(({ answer }) => answer!));
   }
 
   /** The pool is the application's, which may end it now. */

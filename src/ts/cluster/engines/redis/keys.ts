@@ -1,12 +1,14 @@
 /**
- * The keys of a cache on Redis: their names, their slots in a cluster, and the removal of all.
+ * The keys of a cache on Redis: their names, their slots in a cluster, listing and removing them.
  *
  * `clear` scans the masters one after the other, so it misses a key that moves to a master which
  * was already scanned. If any slot has moved, a second scan follows and finds that key.
  */
 
 import { pause } from '../../../base/waiting.js';
+import { connectionError } from '../../links/errors.js';
 import { joinBytes } from '../../links/wire.js';
+import type { NextKeys } from '../store.js';
 import { textOf, unlessRefused, type RedisLink, type RedisMaster } from './link.js';
 
 /** Follows the prefix in the names of leases and guards. No key has it, as it is not UTF-8. */
@@ -71,13 +73,60 @@ interface Member {
   readonly slots: readonly string[];
 }
 
+/** Returns the pattern that matches only this text. */
+function literalOf(text: string): string {
+  return text.replace(/[*?[\]\\^-]/g, '\\$&');
+}
+
+/** Lists the keys below `prefix` that begin with `start`. A page is one `SCAN` of one master. */
+export function listPrefix(link: RedisLink, prefix: string, start: string): NextKeys {
+  const pattern = `${literalOf(prefix + start)}*`;
+  const prefixBytes = encoder.encode(prefix).length;
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+  let remaining: RedisMaster[] | undefined;
+  let cursor = '0';
+  let connection: number | undefined;
+  return async (signal) => {
+    remaining ??= await mastersToList(link, prefix, signal);
+    const [master] = remaining;
+    if (master === undefined) {
+      return undefined;
+    }
+    const found = await master.send(['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000']);
+    const [next, names] = found as [unknown, Uint8Array[]];
+    // A new connection may lead to another server, on which the cursor would skip keys.
+    const mustRestart = cursor !== '0' && connection !== link.connections?.();
+    connection = link.connections?.();
+    cursor = mustRestart ? '0' : textOf(next);
+    if (cursor === '0' && !mustRestart) {
+      remaining.shift();
+    }
+    return names
+      .filter((name) => !name.includes(RESERVED))
+      .map((name) => decoder.decode(name.subarray(prefixBytes)));
+  };
+}
+
+/** A client that has lost its whole cluster knows no master, which must not read as no keys. */
+async function mastersToList(
+  link: RedisLink,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<RedisMaster[]> {
+  const { masters } = await findLayout(link, prefix, signal);
+  if (masters.length === 0) {
+    throw connectionError('the Redis client has no connection to a master');
+  }
+  return [...masters];
+}
+
 /** Removes all entries below `prefix` and the guards of their loads, but no leases. */
 export async function clearPrefix(
   link: RedisLink,
   prefix: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const literal = prefix.replace(/[*?[\]\\^-]/g, '\\$&');
+  const literal = literalOf(prefix);
   const prefixBytes = encoder.encode(prefix).length;
   const remove = async ({ send }: RedisMaster, areGuards: boolean): Promise<void> => {
     const pattern = areGuards ? reservedName(literal, 'load:*') : `${literal}*`;

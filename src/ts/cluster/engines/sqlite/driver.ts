@@ -3,7 +3,8 @@
  * A statement never waits, so a write that begins before its deadline cannot arrive late.
  */
 
-import type { Driver, DriverCall, DriverRow, DriverWrite } from '../custom/driver.js';
+import type { Driver, DriverCall, DriverKeys, DriverRow, DriverWrite } from '../custom/driver.js';
+import { PAGE_KEYS, pageOf, rangeOf } from '../sql/listing.js';
 import { Sweeper, type SweptTable } from '../sql/sweeper.js';
 import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
 import type { Session, SqliteFile } from './file.js';
@@ -33,6 +34,10 @@ function statementsOf({ quoted: table }: Table) {
       WHERE key = ${KEY} AND expires > ? AND version = ?`,
     expiry: `SELECT expires FROM ${table} WHERE key = ${KEY}`,
     delete: `DELETE FROM ${table} WHERE key = ${KEY}`,
+    // One row, since a client needs only `get` and `run`. An x precedes each key.
+    list: `
+      SELECT coalesce(group_concat('x' || hex(key), ''), '') AS page FROM (
+        SELECT key FROM ${table} WHERE key >= ${KEY} AND key < ? ORDER BY key LIMIT ${PAGE_KEYS})`,
     clear: `DELETE FROM ${table}`,
     removeExpired: removeSome('expires <= ?'),
     markUsed: `UPDATE ${table} SET used = ${nextUsed} WHERE key = ${KEY}`,
@@ -102,6 +107,13 @@ export class SqliteDriver implements Driver {
           session.run(this.#sql.clear);
         }
       });
+    });
+  }
+
+  listKeys(prefix: string, cursor: string | undefined, call: DriverCall): Promise<DriverKeys> {
+    return this.#file.read(call.signal, (session) => {
+      const page = session.get(this.#sql.list, ...rangeOf(prefix, cursor))!['page'] as string;
+      return pageOf(page.split('x').slice(1));
     });
   }
 
