@@ -5,8 +5,8 @@
  * `shared` one has a cache; `alone` shows what the application would get without it. The rules:
  *
  * 1. A call of the application that succeeds on `alone` succeeds on `shared`.
- * 2. The cache starts the retry strategy at most once in an outage. A command waits only while that
- *    strategy runs, so this bounds the waiting without a clock.
+ * 2. The cache starts the retry strategy once in an outage, and once more for each 30 s of it. A
+ *    command waits only while that strategy runs, so this bounds the waiting.
  * 3. The application's `connect()` never finds its client "already" open.
  * 4. A client that the application has closed stays closed.
  * 5. Pending deletes arrive once Redis is back, and a reset leaves the client usable.
@@ -36,6 +36,8 @@ const CONCURRENT_SEEDS = 20;
 const RETRY_MS = 60;
 /** Longer than the cache pauses between its attempts to connect. */
 const IDLE_MS = 1300;
+/** For how long failed probes keep the cache from connecting the client. */
+const PROBING_MS = 30_000;
 
 /** `create` gets the pause after the n-th failed attempt, which is `undefined` to give up. */
 const LIBRARIES = {
@@ -130,6 +132,7 @@ class App {
 class Model {
   history = [];
   isUp = true;
+  outageAt = 0;
   /** After the application has closed its clients: how many connections `shared` had made. */
   closedAt = undefined;
   /** The keys of deletes that were left pending. */
@@ -173,11 +176,17 @@ class Model {
       this.history.pop();
       return false;
     }
-    const { runs, runsMax, connections, isStopped } = this.shared;
-    assert.ok(runs <= runsMax, 'the cache has restarted the retry strategy');
+    this.#checkRuns();
+    const { connections, isStopped } = this.shared;
     const staysClosed = isStopped && connections === this.closedAt;
     assert.ok(this.closedAt === undefined || staysClosed, 'a closed client was opened');
     return true;
+  }
+
+  #checkRuns() {
+    const { runs, runsMax } = this.shared;
+    const extraRuns = Math.floor((performance.now() - this.outageAt) / PROBING_MS);
+    assert.ok(runs <= runsMax + extraRuns, 'the cache has restarted the retry strategy');
   }
 
   #inBoth(call) {
@@ -192,10 +201,7 @@ class Model {
   #untilSettled() {
     const isSettled = (app) => (this.isUp ? app.isReady : !this.givesUp && !app.isReady);
     return until('the clients have settled', () => {
-      assert.ok(
-        this.shared.runs <= this.shared.runsMax,
-        'the cache has restarted the retry strategy',
-      );
+      this.#checkRuns();
       return this.apps.every((app) => app.isStopped || isSettled(app));
     });
   }
@@ -246,6 +252,7 @@ class Model {
     this.shared.runsMax = this.shared.isStopped ? 1 : 2;
     this.shared.runs = 0;
     this.isUp = false;
+    this.outageAt = performance.now();
     this.redis.line.reset();
     await this.#untilSettled();
   }

@@ -34,6 +34,8 @@ export interface RedisMaster {
 export interface OwnConnection {
   /** The library's client, for its events. */
   readonly events: Emitter;
+  /** How long connecting may take, if that is longer than usual. */
+  readonly connectMs?: number;
   connect(): Promise<unknown>;
   call(args: readonly Argument[]): Promise<unknown>;
   /** Listens to the channel {@link CHANGES}. */

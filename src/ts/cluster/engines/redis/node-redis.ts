@@ -22,6 +22,7 @@ import {
   type WaitLimit,
 } from './link.js';
 import { revivalOf, type Revival } from './revival.js';
+import { SENTINEL_PROBE_MS } from './silence.js';
 
 /** The members that all kinds of clients have. */
 interface Connectable extends Emitter {
@@ -190,8 +191,13 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
   const lifecycle = adopt(sentinel);
   const send = (args: readonly Argument[], signal?: AbortSignal): Promise<unknown> =>
     sentinel.sendCommand(false, ...commandOf(sentinel, args, signal));
-  const withMaster = async (use: (client: NodeRedisClient) => void): Promise<unknown> =>
-    sentinel._execute?.(false, use).catch(() => undefined);
+  // How many calls of `withMaster` wait, as they do while the client asks the sentinels.
+  let waiting = 0;
+  const withMaster = async (use: (client: NodeRedisClient) => void): Promise<void> => {
+    waiting++;
+    await sentinel._execute?.(false, use).catch(() => undefined);
+    waiting--;
+  };
   const master: RedisMaster = {
     id: 'master',
     send,
@@ -201,11 +207,15 @@ export function sentinelLink(sentinel: NodeRedisSentinel): RedisLink {
         onData(client, listener);
       }),
     // Only this connection: `destroy` of the whole client would end the program's subscriptions.
-    reconnect: async () =>
-      void withMaster((client) => {
-        client.destroy();
-        client.connect().catch(() => undefined);
-      }),
+    reconnect: async () => {
+      // A client that is still looking for the master would lose the connection that it finds.
+      if (waiting === 0) {
+        void withMaster((client) => {
+          client.destroy();
+          client.connect().catch(() => undefined);
+        });
+      }
+    },
   };
   const revival = revivalOf(sentinel, lifecycle, {
     isStopped: () => !sentinel.isOpen,
@@ -358,7 +368,8 @@ function duplicate(client: NodeRedisClient, onLost?: () => void): OwnConnection 
 function duplicateSentinel(sentinel: NodeRedisSentinel): OwnConnection {
   const own = sentinel.duplicate({ maxCommandRediscovers: 0, clientSideCache: undefined });
   ignoreErrors(own);
-  return ownConnection(own, (args) => own.sendCommand(false, args, {}));
+  const connection = ownConnection(own, (args) => own.sendCommand(false, args, {}));
+  return { ...connection, connectMs: SENTINEL_PROBE_MS };
 }
 
 function ownConnection(own: Connectable, call: OwnConnection['call']): OwnConnection {

@@ -3,7 +3,10 @@
  *
  * `connect()` starts the client's whole retry strategy. Meanwhile the application's own commands
  * wait in the offline queue, where they would otherwise fail immediately. So the cache does that
- * once in an outage. If it fails, the next `connect()` needs a probe that was answered.
+ * once in an outage. If it fails, the next `connect()` waits for a probe that is answered.
+ *
+ * A probe can fail where the client would not: it lacks the application's listeners and retry
+ * strategy, which may renew a token. So failed probes delay a `connect()` only for a while.
  *
  * A probe never connects the client. The call that has waited for it does, if its cache is open.
  */
@@ -18,6 +21,8 @@ import { PROBE_MS } from './silence.js';
 /** The time from one attempt to connect to the next: after a failure, and after a success. */
 const FAILED_MS = 1000;
 const CONNECTED_MS = 100;
+/** For how long failed probes delay the next attempt. */
+const PROBING_MS = 30_000;
 
 /** What a link knows about its library. */
 export interface Revivable {
@@ -42,8 +47,11 @@ export class Revival {
   readonly #client: Emitter;
   readonly #lifecycle: Lifecycle;
   readonly #how: Revivable;
-  /** Whether nothing has answered since the cache last connected the client. */
-  #needsProbe = false;
+  /**
+   * Until when an attempt needs a probe, by `performance.now()`. It is `Infinity` from an attempt
+   * until the first failed probe, and 0 once the server has answered.
+   */
+  #probeUntil = 0;
   /** The running probe. It resolves with its error, or with `undefined` if it was answered. */
   #probing: Promise<Error | undefined> | undefined;
   #nextAt = 0;
@@ -54,13 +62,13 @@ export class Revival {
     this.#how = how;
     // In ioredis a retry can succeed after `connect` has rejected.
     follow(client, 'ready', () => {
-      this.#needsProbe = false;
+      this.#probeUntil = 0;
     });
   }
 
   /** Connects a stopped client; rejects if the attempt or the probe fails. */
   async open(limit: WaitLimit = within): Promise<void> {
-    if (this.#mayConnect() && this.#needsProbe) {
+    if (this.#mayConnect() && this.#needsProbe()) {
       const probing = this.#probe(limit).then((error) => error ?? true);
       const outcome = await limit(2 * PROBE_MS, probing);
       if (outcome !== true) {
@@ -83,7 +91,7 @@ export class Revival {
     }
     if (this.#probing === undefined && performance.now() >= this.#nextAt) {
       this.#nextAt = performance.now() + FAILED_MS;
-      const started = this.#needsProbe ? this.#probe(limit) : this.#connect();
+      const started = this.#needsProbe() ? this.#probe(limit) : this.#connect();
       started.catch(() => undefined);
     }
     return this.#probing;
@@ -98,10 +106,14 @@ export class Revival {
 
   async #connect(): Promise<void> {
     const start = performance.now();
-    this.#needsProbe = true;
+    this.#probeUntil = Infinity;
     await this.#how.connect();
-    this.#needsProbe = false;
+    this.#probeUntil = 0;
     this.#nextAt = start + CONNECTED_MS;
+  }
+
+  #needsProbe(): boolean {
+    return performance.now() < this.#probeUntil;
   }
 
   #mayConnect(): boolean {
@@ -112,11 +124,14 @@ export class Revival {
     this.#probing ??= outsideRequest(() => this.#ask(limit))
       .then(
         () => {
-          this.#needsProbe = false;
+          this.#probeUntil = 0;
           this.#nextAt = 0;
           return undefined;
         },
-        (error: unknown) => Object(error) as Error,
+        (error: unknown) => {
+          this.#probeUntil = Math.min(this.#probeUntil, performance.now() + PROBING_MS);
+          return Object(error) as Error;
+        },
       )
       .finally(() => {
         this.#probing = undefined;
@@ -137,7 +152,7 @@ export class Revival {
       return true;
     };
     try {
-      if ((await limit(PROBE_MS, ask())) !== true) {
+      if ((await limit(probe.connectMs ?? PROBE_MS, ask())) !== true) {
         throw noAnswer();
       }
     } finally {

@@ -18,6 +18,11 @@ import { toArguments, type RedisLink, type RedisMaster } from './link.js';
 const CHECK_MS = 750;
 /** The timeout of a new connection. */
 export const PROBE_MS = 4000;
+/**
+ * The same through Sentinel. It covers two dead sentinels, for each of which node-redis waits five
+ * seconds. A copy cannot shorten that without losing the client's login and TLS options for them.
+ */
+export const SENTINEL_PROBE_MS = 15_000;
 /** The extra time that the old connection gets after the new connection has answered. */
 const LAG_MS = 1000;
 /** Changes nothing, but waits while writes are paused, as any script without flags does. */
@@ -54,7 +59,7 @@ export class SilenceCheck {
     }
     const probe = master.duplicate();
     const asked = probe.connect().then(() => probe.call(toArguments(command)));
-    const answer = await this.within(PROBE_MS, asked).catch(() => undefined);
+    const answer = await this.within(probe.connectMs ?? PROBE_MS, asked).catch(() => undefined);
     probe.close();
     return answer !== undefined;
   }
