@@ -109,7 +109,8 @@ function startCdn(t, { partBytes = 50_000, control = 'max-age=600' } = {}) {
 
 /** The `Cache-Control` and validator of the files that the host rewrites. */
 const REWRITTEN = {
-  '/kept.js': { 'cache-control': 'max-age=86400' },
+  '/kept.js': { 'cache-control': 'max-age=86400', etag: '"1"' },
+  '/broken.js': { 'cache-control': 'max-age=86400, immutable', etag: '"1"' },
   '/tagged.js': { etag: '"1"' },
   '/plain.js': {},
 };
@@ -137,6 +138,7 @@ const FILES = {
   'moved.html': pageOf('about'),
   'about.txt': 'built',
   'kept.js': 'built',
+  'broken.js': 'built',
   'tagged.js': 'built',
   'plain.js': 'built',
   'clock.js': CLOCK,
@@ -198,13 +200,18 @@ async function checkDownloads(tab, site, downloads) {
   // A use may share a slow check with the one before it.
   assert.ok(downloads.length <= 2, `${downloads.length} downloads for two uses and a range`);
 
+  // The browser's HTTP cache has a fresh copy of the other content.
+  site.special['/broken.js'] = undefined;
+  await until('the file has healed', async () => (await get(tab, '/broken.js')) === 'built');
+
   await tab.evaluate(() => {
     const { port1, port2 } = new MessageChannel();
     navigator.serviceWorker.controller.postMessage('', [port2]);
     return new Promise((resolve) => (port1.onmessage = resolve));
   });
-  // The browser's HTTP cache still has the other content.
-  site.special['/kept.js'] = undefined;
+  // A CDN still has the other content under the file's own URL.
+  site.special['/kept.js'] = (response, { url }) =>
+    reply(response, {}, url.includes('?') ? 'built' : 'rewritten');
   await until('the built file is used', async () => (await get(tab, '/kept.js')) === 'built');
   const isAccepted = async () => (await fetch('/plain.js')).headers.get('tidecache-doubt') === '0';
   await until('the rewritten file is accepted', () => tab.evaluate(isAccepted));
@@ -243,8 +250,9 @@ for (const entry of ['generated', 'tidecache/http', 'tidecache/http/lite']) {
       assert.ok(!site.asked.some((line) => line.includes('_rsc')));
       assert.equal(await get(tab, '/about.txt?v=2'), 'deployed later');
     });
-    await t.test('a rewritten file is downloaded as often as without a worker', () =>
-      checkDownloads(tab, site, downloads),
+    await t.test(
+      'a file that differs from the build is revalidated once for each use, and heals',
+      () => checkDownloads(tab, site, downloads),
     );
     await t.test("redirect: 'error' and 'manual' get no redirected response", () =>
       checkRedirects(t, tab, site),

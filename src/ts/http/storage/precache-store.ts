@@ -10,9 +10,10 @@
  * 3. Nothing is pruned while another version installs or waits; its activation does that.
  *
  * A file that differs from the build may have been changed on purpose, as by an image optimizer.
- * Unless it is clearly wrong, it is stored as *doubtful* (unverified). Each use then first requests
- * it as a page without a worker would: once, and through the browser's HTTP cache. After an hour a
- * last request bypasses all caches. Unless that brings the built file, the stored one is accepted.
+ * Unless it is clearly wrong, it is stored as *doubtful* (unverified). Each use then first
+ * revalidates it with the host, because the browser's HTTP cache has the same doubtful copy. After
+ * an hour a last request also bypasses a CDN. Unless that brings the built file, the stored one is
+ * accepted.
  */
 
 import { within } from '../../base/waiting.js';
@@ -266,7 +267,7 @@ export class PrecacheStore {
     if (check === undefined) {
       const fetching = isDoubtOver(stored, Date.now())
         ? this.#downloadPastCaches(file)
-        : this.#download(file, new Request(file.url));
+        : this.#download(file, new Request(file.url, { cache: 'no-cache' }));
       check = this.#settleDoubt(file, stored, fetching)
         .catch(() => undefined)
         .finally(() => this.#checks.delete(file.url));
