@@ -23,10 +23,13 @@ export async function startChromium(args) {
   return patient(await chromium.launch(options), 'newContext');
 }
 
-/** Starts Chromium with its back-forward cache, which Playwright turns off; puppeteer drives it. */
-export async function startFullChromium() {
+/**
+ * Starts Chromium with its back-forward cache, which Playwright turns off. Puppeteer drives it, and
+ * gets `more` options.
+ */
+export async function startFullChromium(more = {}) {
   const { default: puppeteer } = await import('puppeteer-core');
-  const options = { ...chromiumCommand(), protocolTimeout: PAGE_GIVE_UP_MS };
+  const options = { ...chromiumCommand(), protocolTimeout: PAGE_GIVE_UP_MS, ...more };
   // The headless shell has no such cache.
   if (/headless/.test(options.executablePath))
     options.executablePath = find('FULL_CHROME', CHROMES);

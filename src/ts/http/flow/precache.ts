@@ -7,6 +7,7 @@ import { describe, wrongType } from '../../base/errors.js';
 import { warnOnce } from '../../base/warning.js';
 import { cacheStatus, fieldOf, headPairs, type CacheStatusParts } from '../rules/fields.js';
 import type { HandlerContext, PrecacheEntry, PrecacheResult } from '../rules/types.js';
+import { storageUrl } from '../storage/browser-store.js';
 import { readUrl } from '../storage/options.js';
 import {
   extensionOf,
@@ -229,8 +230,8 @@ function readEntry(entry: unknown): ListedFile {
   return { url: readUrl(url!, "precache's url"), revision, integrity: integrity ?? '', digest };
 }
 
-/** The key of the recent removals in a precache. They apply to files that are being fetched. */
-const REMOVALS = '/.tidecache/removals';
+/** The name of the recent removals in a precache. They apply to files that are being fetched. */
+const REMOVALS = 'removals';
 /** The header field of a cache key that holds its {@link FileNote}. */
 const NOTE = 'tidecache-file';
 /** How long the search for missing files is deferred. */
@@ -452,7 +453,7 @@ async function purgeFiles(
     const cache = await timed(caches).open(cacheName);
     const removals = withRemoval(await removalsOf(cache), removal);
     // A purge has to work when there is no space left.
-    const put = cache.put(REMOVALS, new Response(JSON.stringify(removals)));
+    const put = cache.put(storageUrl(REMOVALS), new Response(JSON.stringify(removals)));
     await put.catch((error: unknown) => (isQuota(error) ? undefined : put));
     const notes = (await notesOf(cache)).filter((note) => isSelected(removal, note));
     // The copies go first: after a failure, only the files would tell a second purge of them.
@@ -482,7 +483,7 @@ async function notesOf(cache: Cache): Promise<FileNote[]> {
 }
 
 const removalsOf = async (cache: Cache): Promise<readonly Removal[]> =>
-  ((await (await cache.match(REMOVALS))?.json()) ?? []) as Removal[];
+  ((await (await cache.match(storageUrl(REMOVALS)))?.json()) ?? []) as Removal[];
 
 const isSelected = (removal: Removal, note: FileNote): boolean =>
   matchesRemoval(removal, { ...note, key: `\n${note.key}` });

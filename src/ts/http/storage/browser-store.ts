@@ -25,8 +25,6 @@ import {
 } from './response-store.js';
 import { inTime, timed } from './timeouts.js';
 
-/** Prefix of the URLs of bodies. Nothing is fetched from them. */
-const BODIES = '/.tidecache/';
 /** Bodies without a record may still be in use by another tab until they are this old. */
 const ORPHAN_AGE_MS = 60_000;
 
@@ -121,12 +119,12 @@ export class BrowserStore implements ResponseStore {
     // A body that is still arriving takes as long as the network does.
     const cache = await inTime(this.#caches.open(this.#name));
     if (body instanceof Response) {
-      await cache.put(BODIES + record.id, body);
+      await cache.put(storageUrl(record.id), body);
       return 0;
     }
     const known = body.isWhole ? { ...record, bytes: body.bytes } : record;
     const put = cache.put(
-      BODIES + record.id,
+      storageUrl(record.id),
       body.original?.clone() ?? wrapped(body.body(), known),
     );
     await (body.isWhole ? inTime(put) : put);
@@ -141,7 +139,7 @@ export class BrowserStore implements ResponseStore {
       return this.#journal.put(records, isNew);
     }
     for (const record of records) {
-      const url = BODIES + record.id;
+      const url = storageUrl(record.id);
       const held = await this.#find(url);
       if (held && !record.isOpaque && metaOf(held)?.receivedAt !== record.receivedAt) {
         await (await this.#cache()).put(url, wrapped(await inTime(held.blob()), record));
@@ -151,7 +149,7 @@ export class BrowserStore implements ResponseStore {
   }
 
   async read(record: StoredRecord, part?: BodyPart): Promise<Response | Blob | undefined> {
-    const held = await this.#find(BODIES + record.id);
+    const held = await this.#find(storageUrl(record.id));
     return part === undefined ? held : (await held?.blob())?.slice(part.start, part.end);
   }
 
@@ -161,7 +159,7 @@ export class BrowserStore implements ResponseStore {
 
   async remove(ids: readonly string[]): Promise<Undeleted> {
     const cache = await this.#cache();
-    const left = await deleteAll(ids, (id) => cache.delete(BODIES + id));
+    const left = await deleteAll(ids, (id) => cache.delete(storageUrl(id)));
     await this.#journal?.append(ids.map((id) => ({ remove: id })));
     return left;
   }
@@ -200,6 +198,18 @@ export class BrowserStore implements ResponseStore {
   #find(url: string): Promise<Response | undefined> {
     return inTime(this.#caches.match(url, { cacheName: this.#name }));
   }
+}
+
+/** Returns a key for Cache Storage, which accepts only HTTP URLs. Nothing is fetched from it. */
+export function storageUrl(name: string): string {
+  const path = `/.tidecache/${name}`;
+  const { origin } = globalThis as { origin?: string };
+  if (origin?.startsWith('http') === false) {
+    // A browser extension has its own scheme.
+    return `https://tidecache.invalid${path}`;
+  }
+  // A worker that was started from a Blob cannot resolve a relative URL.
+  return location.protocol === 'blob:' ? location.origin + path : path;
 }
 
 const idOf = ({ url }: Request): string => url.slice(url.lastIndexOf('/') + 1);
