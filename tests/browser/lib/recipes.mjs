@@ -15,7 +15,7 @@ import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
 
 /** The guide's blocks, in its order. */
-const FILES = ['cache.ts', 'api.ts', 'watch-key.ts', 'React.ts', 'Vue.ts'];
+const FILES = ['cache.ts', 'news.ts', 'api.ts', 'button.ts', 'watch-key.ts', 'React.ts', 'Vue.ts'];
 
 const TYPES = `import { fetchJson, getUser, type User } from './api.js';
 import { useCached as inReact } from './React.js';
@@ -60,13 +60,16 @@ import { TTLCache } from 'tidecache';
 import { indexedDb } from 'tidecache/persist';
 import { useCached } from './${framework}.js';
 import * as api from './api.js';
+import { onSignOutClick } from './button.js';
 import { cache } from './cache.js';
+import { getNews } from './news.js';
 const textOf = ({ value, error }) => (value?.name ?? 'nothing') + (error ? ', failed' : '');
 const add = (id, loader = api.fetchJson, options) => {
   const element = Object.assign(document.createElement('p'), { id });
   return mount(document.body.appendChild(element), id, loader, options);
 };
 Object.assign(self, api, { cache, add, TTLCache, indexedDb, texts: [], clears: 0 });
+Object.assign(self, { getNews, onSignOutClick, alert: (text) => (self.alerted = text) });
 cache.on('invalidate', ({ key }) => key ?? clears++);
 new MutationObserver(() => {
   const text = document.getElementById('/api/me')?.textContent;
@@ -113,20 +116,25 @@ async function answerApi(api, request, response, pathname) {
   if (api.isOffline) return request.socket.destroy();
   if (pathname === '/api/sign-out') {
     api.signOuts++;
-    if (api.signOutStatus !== 500) api.name = undefined;
-    return response.writeHead(api.signOutStatus).end();
+    if (api.signOutStatus === 'none') return undefined;
+    if (api.signOutStatus <= 401) api.name = undefined;
+    return response.writeHead(api.signOutStatus, { location: '/away' }).end();
   }
+  if (pathname === '/api/moved') return response.writeHead(302, { location: '/api/news' }).end();
+  if (request.method !== 'GET') api.headers = request.headers;
   if (pathname === '/api/sign-in' || request.method === 'PUT')
     api.name = (await json(request)).name;
   const name = pathname === '/api/news' ? 'News' : api.name;
   if (request.method === 'GET') api.loads++;
   if (request.method !== 'POST' && pathname !== '/api/ping') await api.gate;
-  response.writeHead(name === undefined ? 401 : 200).end(JSON.stringify({ name }));
+  if (name === undefined) return response.writeHead(api.refusal, { location: '/away' }).end();
+  response.writeHead(request.method === 'PUT' ? api.putStatus : 200).end(JSON.stringify({ name }));
 }
 
 /** Serves the app on a new origin. Its API has one user, who may be signed out or unreachable. */
 async function startApp(t, browser, script) {
-  const api = { name: 'Ada', isOffline: false, signOutStatus: 204, loads: 0, signOuts: 0 };
+  const statuses = { signOutStatus: 204, putStatus: 200, refusal: 401 };
+  const api = { name: 'Ada', isOffline: false, ...statuses, loads: 0, signOuts: 0 };
   const origin = await startOrigin(t, (request, response, { pathname }) => {
     if (pathname.startsWith('/api/')) return answerApi(api, request, response, pathname);
     const app = `${STEADY_TAB}<script type="module" src="/app.js"></script>`;
@@ -425,8 +433,6 @@ async function unconfirmedSignOut({ api, open }) {
   await until('the reload has retried the sign-out', () => api.signOuts === 1);
   await dispatch(second, 'focus');
   await until('the focus has retried the sign-out', () => api.signOuts === 2);
-  const signingIn = tab.evaluate(() => signIn({ name: 'Grace' }));
-  await assert.rejects(signingIn, /the sign-out is not confirmed yet/);
   for (const one of [tab, second]) await shows(one, 'nothing, failed');
   assert.deepEqual([api.name, api.loads], ['Ada', 1], 'nothing was loaded');
 
@@ -438,6 +444,71 @@ async function unconfirmedSignOut({ api, open }) {
   await tab.evaluate(() => signIn({ name: 'Grace' }));
   await shows(tab, 'Grace');
   assert.ok(!(await textsOf(tab)).includes('Ada'));
+}
+
+async function failedSignOuts({ api, open }) {
+  const tab = await open('/other');
+  const nameOrError = () => tab.evaluate(() => getUser().then(({ name }) => name, String));
+  for (const status of [403, 404, 419, 503, 'none']) {
+    Object.assign(api, { name: 'Ada', signOutStatus: status });
+    if (status === 'none') {
+      await tab.evaluate(
+        () => void (AbortSignal.timeout = AbortSignal.timeout.bind(AbortSignal, 1)),
+      );
+    }
+    await tab.evaluate(() => ((self.alerted = ''), onSignOutClick()));
+    assert.match(await tab.evaluate(() => alerted), /may still be signed in/);
+    assert.match(await nameOrError(), status < 500 ? /Ada/ : /not confirmed/);
+    await tab.evaluate(() => signIn({ name: 'Grace' }));
+    assert.equal(await nameOrError(), 'Grace');
+  }
+}
+
+async function refusedData({ api, open }) {
+  const tab = await open();
+  await tab.evaluate(() => void add('/api/orders'));
+  const bothShow = (text) => Promise.all([shows(tab, text), shows(tab, text, '/api/orders')]);
+  for (const refusal of [403, 302]) {
+    await bothShow('Ada');
+    const before = await clearsOf(tab);
+    Object.assign(api, { name: undefined, refusal });
+    await tab.evaluate(() => cache.expire('/api/me'));
+    await bothShow('nothing, failed');
+    await tab.evaluate(() => cache.flush());
+    assert.deepEqual([await storedKeys(tab), await clearsOf(tab)], [[], before + 1]);
+    await tab.evaluate(() => signIn({ name: 'Ada' }));
+  }
+
+  // A session that outlives a refused sign-out ends like any other.
+  api.signOutStatus = 403;
+  assert.equal(await tab.evaluate(() => signOut()), false);
+  await bothShow('Ada');
+  api.name = undefined;
+  await tab.evaluate(() => fetchJson('/api/ping').catch(() => undefined));
+  await bothShow('nothing, failed');
+  api.signOutStatus = 302;
+  assert.equal(await tab.evaluate(() => signOut()), true);
+}
+
+async function ordinaryRequests({ api, open }) {
+  const tab = await open('/other');
+  assert.deepEqual(await tab.evaluate(() => getNews().then(getNews)), { name: 'News' });
+  assert.equal(api.loads, 1);
+  const moved = await tab.evaluate(() => fetchJson('/api/moved', { redirect: 'follow' }));
+  assert.deepEqual([moved, await clearsOf(tab)], [{ name: 'News' }, 0]);
+
+  api.putStatus = 204;
+  await tab.evaluate(() => getUser().then(() => rename('Alan')));
+  assert.deepEqual(await tab.evaluate(() => getUser()), { name: 'Alan' });
+  for (const headers of [{ 'x-csrf': 'a' }, { 'content-type': 'application/merge-patch+json' }]) {
+    const init = { method: 'PUT', body: '{"name":"Ada"}', headers };
+    assert.equal(await tab.evaluate((init) => fetchJson('/api/me', init), init), null);
+    assert.deepEqual(api.headers, {
+      ...api.headers,
+      'content-type': 'application/json',
+      ...headers,
+    });
+  }
 }
 
 async function hiddenTab({ api, open }) {
@@ -506,6 +577,9 @@ export function recipeTests(project, framework, browserName, start) {
       'neither a full localStorage nor a value for guests repeats the clear': fullStorageAndGuests,
       'a sign-in clears the cache, and late answers of the last session change nothing': nextUser,
       'a sign-out clears offline, and nothing loads until it is confirmed': unconfirmedSignOut,
+      'a sign-out that fails tells the user, and never prevents a sign-in': failedSignOuts,
+      'a 403 or a redirect removes the data, with one clear': refusedData,
+      'public data, an intended redirect, a 204 and custom headers work': ordinaryRequests,
       'a hidden tab loads nothing until it is visible': hiddenTab,
       'the hook passes tags, whose invalidation reloads, also during a load': taggedLoads,
     };
