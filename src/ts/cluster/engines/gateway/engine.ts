@@ -163,7 +163,8 @@ class GatewayStore implements EngineStore {
       const anew = () => Promise.all([release(next), this.#ask('TC.CLAIM', key, args, next)]);
       return (held ?? (await anew())[1]) === 1;
     };
-    return (await this.#ask('TC.CLAIM', key, args, signal)) === 1 ? { renew, release } : undefined;
+    const take = async (next: CallSignal) => (await this.#ask('TC.CLAIM', key, args, next)) === 1;
+    return (await take(signal)) ? { renew, retake: take, release } : undefined;
   }
 
   async guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined> {

@@ -168,6 +168,11 @@ export class NatsStore implements EngineStore {
           sequence = renewed ?? sequence;
           return renewed !== undefined;
         },
+        retake: async (next) => {
+          const taken = await putIfAbsent(session, subject, NOTHING, ttl, next);
+          sequence = taken ?? sequence;
+          return taken !== undefined;
+        },
         release: (next) => session.publish(subject, NOTHING, RELEASED, next, sequence),
       };
       return sequence === undefined ? undefined : lease;
