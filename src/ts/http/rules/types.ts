@@ -1,9 +1,9 @@
 /** The public types of `tidecache/http`. */
 
+import type { ByteSize } from '../../base/byte-size.js';
 import type { EvictionPolicy } from '../../base/types.js';
 
-/** A number of bytes, or text such as `'50MB'` (a kB is 1,000 bytes). */
-export type ByteSize = number | `${number}${'B' | 'kB' | 'KB' | 'MB' | 'GB'}`;
+export type { ByteSize };
 
 /** A function like the platform's `fetch`. */
 export type FetchFunction = (

@@ -1,18 +1,13 @@
 /** Checks the options of caches and strategies once and converts them. */
 
+import { readBytes } from '../../base/byte-size.js';
 import { describe, outOfRange, wrongNumber, wrongType } from '../../base/errors.js';
 import { milliseconds } from '../../base/inputs.js';
 import { checkFunction, checkNames, readFlag, readString } from '../../base/options.js';
 import type { Duration } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
 import { HAS_STANDARD, type RuleOptions } from '../rules/rules.js';
-import type {
-  ByteSize,
-  HttpCacheOptions,
-  Plugin,
-  StorageOption,
-  StrategyOptions,
-} from '../rules/types.js';
+import type { HttpCacheOptions, Plugin, StorageOption, StrategyOptions } from '../rules/types.js';
 import { policyNames } from './records.js';
 
 /** Options of `HttpSemantics`. */
@@ -127,8 +122,6 @@ const HOOKS: readonly string[] = [
   'fetchDidFail',
   'handlerDidError',
 ] satisfies (keyof Plugin)[];
-
-const UNITS: Readonly<Record<string, number>> = { B: 1, kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9 };
 
 /**
  * Returns the checked options of a cache.
@@ -268,20 +261,6 @@ export function readUrl(url: string | URL, name: string): string {
   } catch {
     throw wrongType(`${name} is ${describe(url)}; pass a whole URL, such as 'https://a.example/b'`);
   }
-}
-
-/** Returns a size in whole bytes, at least 1. */
-export function readBytes(size: ByteSize, name: string): number {
-  const match = /^(\d+(?:\.\d+)?)(B|kB|KB|MB|GB)$/.exec(String(size));
-  if (typeof size !== 'number' && match === null) {
-    throw wrongType(`${name} is ${describe(size)}; pass a number of bytes, '500kB', '50MB', '1GB'`);
-  }
-  const bytes = match === null ? Number(size) : Number(match[1]) * UNITS[match[2]!]!;
-  // The module uses 64-bit floats for weights.
-  if (!(bytes >= 1 && bytes <= Number.MAX_SAFE_INTEGER)) {
-    throw outOfRange(`${name} is ${describe(size)}; pass a finite number of at least 1 byte`);
-  }
-  return Math.floor(bytes);
 }
 
 /** Returns the option `maxEntries`; throws unless it is a whole number of at least 1. */

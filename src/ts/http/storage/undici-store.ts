@@ -3,12 +3,13 @@
  * this class decides which ones are evicted.
  */
 
+import { readBytes } from '../../base/byte-size.js';
 import { CacheError, className } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
 import { nodeBuiltin } from '../../base/platform.js';
 import { Rules } from '../rules/rules.js';
 import type { ByteSize, HttpEvictionPolicy } from '../rules/types.js';
-import { readBytes, readCount, readPolicy } from './options.js';
+import { readCount, readPolicy } from './options.js';
 import { OVERHEAD_BYTES } from './record.js';
 import { Records, type Variant, type VariantOf } from './records.js';
 

@@ -2,12 +2,13 @@
 
 import picomatch from 'picomatch/posix.js';
 
+import { readBytes } from '../../base/byte-size.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readFlag, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
 import type { BuiltRoute } from '../flow/built-routes.js';
 import type { ByteSize } from '../rules/types.js';
-import { readBytes, readStrings } from '../storage/options.js';
+import { readStrings } from '../storage/options.js';
 import { encoded, readRoutes, type WorkerRoute } from './routes.js';
 
 /** A glob or a `RegExp` for the path of a file below `outDir`, such as `'videos/**'`. */
