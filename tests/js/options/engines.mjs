@@ -116,6 +116,8 @@ const REDIS = {
       const engine = redisEngine({ client: redisClient(sent), ...option('mine:') });
       return (await frameOf(/^SET/, sent, { engine })).split(' ')[1];
     },
+    maxValueBytes: (option) =>
+      redisEngine({ client: redisClient([]), ...option('2MB') }).capabilities,
     token: byGateway('secret'),
     tokenFor: byGateway(() => 'secret'),
     WebSocket: bySocket((options) => redisEngine({ url: 'ws://a.example', ...options })),
@@ -251,10 +253,18 @@ const SQLITE = {
       statementsOf((send) => sqliteEngine({ path: ':memory:', ...option(() => database(send)) })),
     table: ofSqlite('mine'),
     maxSize: ofSqlite(1),
+    maxValueBytes: (option) =>
+      sqliteEngine({ path: ':memory:', open: database, ...option('2MB') }).capabilities,
   },
 };
 
-const POSTGRES = { postgresEngine: { table: ofPostgres('mine'), maxSize: ofPostgres(1) } };
+const POSTGRES = {
+  postgresEngine: {
+    table: ofPostgres('mine'),
+    maxSize: ofPostgres(1),
+    maxValueBytes: (option) => postgresEngine({ pool: pool(), ...option('2MB') }).capabilities,
+  },
+};
 
 /** The stories, by entry. */
 export const ENGINES = {

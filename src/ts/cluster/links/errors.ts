@@ -247,11 +247,17 @@ export function closedError(): CacheError {
   return new CacheError('ERR_CACHE_CLOSED', 'the cache is closed; make a new one');
 }
 
-/** Returns the error for a value that is larger than a node takes. */
-export function tooLarge(key: string, bytes: number, limit: number): CacheConnectionError {
+/** Returns the error for a value that is larger than the backend takes. */
+export function tooLarge(
+  key: string,
+  bytes: number,
+  limit: number,
+  remedy?: string,
+): CacheConnectionError {
+  const advice = remedy === undefined ? '' : `; ${remedy}`;
   return new CacheConnectionError(
     'ERR_CACHE_TOO_LARGE',
-    `the value for ${describe(key)} is ${bytes} bytes long; the limit is ${limit}`,
+    `the value for ${describe(key)} is ${bytes} bytes long; the limit is ${limit}${advice}`,
     { key },
   );
 }

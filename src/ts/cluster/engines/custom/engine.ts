@@ -4,11 +4,9 @@ import { describe, kindOf, wrongNumber, wrongType } from '../../../base/errors.j
 import type { Engine } from '../../client/backend.js';
 import { hasMethods } from '../../links/addresses.js';
 import { makeEngine } from '../backend.js';
+import { VALUE_BYTES_DEFAULT, VALUE_BYTES_MIN, type ValueLimit } from '../value-limit.js';
 import type { Driver } from './driver.js';
 import { DriverStore } from './store.js';
-
-const VALUE_BYTES_MIN = 1024;
-const VALUE_BYTES_MAX = 1024 * 1024;
 
 /**
  * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads
@@ -26,7 +24,12 @@ const VALUE_BYTES_MAX = 1024 * 1024;
  */
 export function customEngine(driver: Driver): Engine {
   const { name, maxValueBytes } = readDriver(driver);
-  const limits = { watch: false, minTtlMs: 1, maxValueBytes };
+  return driverEngine(name, driver, { maxValueBytes });
+}
+
+/** Returns the engine of a driver that is built in or was checked. */
+export function driverEngine(name: string, driver: Driver, limit: ValueLimit): Engine {
+  const limits = { watch: false, minTtlMs: 1, ...limit };
   return makeEngine(name, limits, new DriverStore(name, driver));
 }
 
@@ -42,7 +45,7 @@ export function readDriver(driver: Driver): { name: string; maxValueBytes: numbe
   if (driver.close !== undefined && !hasMethods(driver, 'close')) {
     throw wrongType("the driver's close is not a function; pass one, or leave it out");
   }
-  const { name = 'custom', maxValueBytes = VALUE_BYTES_MAX } = driver;
+  const { name = 'custom', maxValueBytes = VALUE_BYTES_DEFAULT } = driver;
   if (typeof name !== 'string' || name === '') {
     throw wrongType(`the driver's name is ${describe(name)}; pass a string that is not empty`);
   }
@@ -54,5 +57,5 @@ export function readDriver(driver: Driver): { name: string; maxValueBytes: numbe
         `least ${VALUE_BYTES_MIN}`,
     );
   }
-  return { name, maxValueBytes: Math.min(maxValueBytes, VALUE_BYTES_MAX) };
+  return { name, maxValueBytes: Math.min(maxValueBytes, VALUE_BYTES_DEFAULT) };
 }

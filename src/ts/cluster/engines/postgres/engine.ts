@@ -4,8 +4,9 @@ import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkNames } from '../../../base/options.js';
 import type { Engine } from '../../client/backend.js';
 import { hasMethods } from '../../links/addresses.js';
-import { customEngine } from '../custom/engine.js';
+import { driverEngine } from '../custom/engine.js';
 import { checkIsObject, readTable, type TableOptions } from '../sql/table.js';
+import { readValueLimit } from '../value-limit.js';
 import { PostgresDriver } from './driver.js';
 import type { PostgresPool } from './pool.js';
 
@@ -19,7 +20,7 @@ export interface PostgresOptions extends TableOptions {
   readonly pool: PostgresPool;
 }
 
-const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
+const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize', 'maxValueBytes'];
 
 /**
  * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that
@@ -38,10 +39,11 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize'];
  * const cache = new DistributedCache({ engine: postgresEngine({ pool }) });
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
- * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` is out of range.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` or `maxValueBytes` is out of range.
  */
 export function postgresEngine(options: PostgresOptions): Engine {
-  return customEngine(postgresDriver(options));
+  const driver = postgresDriver(options);
+  return driverEngine(driver.name, driver, readValueLimit(options.maxValueBytes));
 }
 
 /** Returns the driver of {@link postgresEngine}. */

@@ -1,5 +1,6 @@
 /** What the tables of SQLite and PostgreSQL have in common: options, format and errors. */
 
+import type { ByteSize } from '../../../base/byte-size.js';
 import { describe, kindOf, wrongType } from '../../../base/errors.js';
 import { FORMAT, newer } from '../../../base/format.js';
 import { checkCount } from '../../../base/options.js';
@@ -20,6 +21,13 @@ export interface TableOptions {
    * @defaultValue no limit
    */
   readonly maxSize?: number | undefined;
+  /**
+   * The largest encoded value that is stored, including a header of 20 bytes and its tags: a number
+   * of bytes or a size such as `'20MB'`, from 1 KiB to 128 MiB. Raise the cache's `timeout` too,
+   * and use the same limit in all processes.
+   * @defaultValue 1 MiB
+   */
+  readonly maxValueBytes?: ByteSize | undefined;
 }
 
 /** The comment by which a table says that it is ours, and which version it has. */

@@ -4,8 +4,9 @@ import { CacheError, describe, wrongType } from '../../../base/errors.js';
 import { checkFunction, checkNames } from '../../../base/options.js';
 import { nodeBuiltin } from '../../../base/platform.js';
 import type { Engine } from '../../client/backend.js';
-import { customEngine } from '../custom/engine.js';
+import { driverEngine } from '../custom/engine.js';
 import { checkIsObject, readTable, type TableOptions } from '../sql/table.js';
+import { readValueLimit } from '../value-limit.js';
 import { SqliteFile, type SqliteDatabase } from './file.js';
 import { SqliteDriver } from './driver.js';
 
@@ -26,7 +27,13 @@ export interface SqliteOptions extends TableOptions {
   readonly open?: ((path: string) => SqliteDatabase) | undefined;
 }
 
-const NAMES: readonly (keyof SqliteOptions)[] = ['path', 'open', 'table', 'maxSize'];
+const NAMES: readonly (keyof SqliteOptions)[] = [
+  'path',
+  'open',
+  'table',
+  'maxSize',
+  'maxValueBytes',
+];
 
 /** A URL's scheme, or the `~` of a shell. Either would become the name of a folder. */
 const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
@@ -47,12 +54,13 @@ const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
  * const cache = new DistributedCache({ engine: sqliteEngine({ path: '.cache/app.db' }) });
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
- * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` is out of range.
+ * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` or `maxValueBytes` is out of range.
  * @throws {CacheError} `ERR_CACHE_UNSUPPORTED`: the runtime has no `node:sqlite`, and `open` is
  * not set.
  */
 export function sqliteEngine(options: SqliteOptions): Engine {
-  return customEngine(sqliteDriver(options));
+  const driver = sqliteDriver(options);
+  return driverEngine(driver.name, driver, readValueLimit(options.maxValueBytes));
 }
 
 /** Returns the driver of {@link sqliteEngine}. */
