@@ -48,7 +48,7 @@ const CALLS = {
   clear: (cache) => cache.clear(),
 };
 
-virtualTest('customEngine checks its driver, and near is an error', async () => {
+virtualTest('customEngine checks its driver', async () => {
   const methods = { get: hang, set: hang, delete: hang, clear: hang };
   const wrong = [
     [undefined, /without the method get/],
@@ -62,10 +62,6 @@ virtualTest('customEngine checks its driver, and near is an error', async () => 
   for (const [driver, message] of wrong) {
     assert.throws(() => customEngine(driver), { code: 'ERR_CACHE_INVALID_ARGUMENT', message });
   }
-  assert.throws(() => cacheOn({ ...methods, name: 'mine' }, { near: new TTLCache() }), {
-    code: 'ERR_CACHE_UNSUPPORTED',
-    message: /'mine' does not support the option 'near'/,
-  });
   const small = cacheOn({ ...methods, maxValueBytes: 1024 });
   await assert.rejects(small.set('k', 'x'.repeat(1024)), { code: 'ERR_CACHE_TOO_LARGE' });
   const large = customEngine({ ...methods, maxValueBytes: Infinity });

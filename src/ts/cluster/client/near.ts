@@ -1,6 +1,7 @@
 /** The local copies that answer reads of consistency `one`. The backend tracks which are valid. */
 
 import type { Freshness } from '../../base/load-rules.js';
+import { isObject } from '../../base/platform.js';
 import type { Key } from '../../base/types.js';
 import { warnOnce } from '../../base/warning.js';
 import type { NearStore } from '../links/types.js';
@@ -43,6 +44,8 @@ export class NearCopies<V> {
   /** `undefined` after {@link close}, when another cache may use it. */
   #store: Store<V> | undefined;
   readonly #release: () => void;
+  /** The versions of copies. They go by the object, since the store may be late or refuse one. */
+  readonly #versions = new WeakMap<object, string>();
   /** The start of the keys of markers. */
   readonly #stem: string;
   /** Whether the store may hold more than {@link unstored} values. */
@@ -82,6 +85,21 @@ export class NearCopies<V> {
     if (held.hasEnvelope) {
       const envelope = { value: true, created, fresh, whileRevalidate: 0, ifError: 0, tokens };
       this.#add(this.envelopes, key, envelope, 1 + tokens.size);
+    }
+  }
+
+  /** Resolves with the copy from {@link keepVersioned}, if it has the version of this entry. */
+  async getVersioned(key: Key, { found }: UnwrappedEntry): Promise<V | undefined> {
+    const copy = await this.get(key);
+    return this.#versions.get(copy as object) === found.version.join() ? copy : undefined;
+  }
+
+  /** Keeps the value of an entry with its version, if it is an object. Others are cheap to read. */
+  keepVersioned(key: Key, value: V, { found }: UnwrappedEntry, ms: number): void {
+    if (isObject(value)) {
+      this.#versions.set(value as object, found.version.join());
+      this.#hasCopies = true;
+      this.#set(key, value, ms);
     }
   }
 

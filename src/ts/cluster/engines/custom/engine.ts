@@ -11,7 +11,7 @@ import { DriverStore } from './store.js';
 /**
  * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads
  * and writes rows. The engine adds the rest: tags, stale values, timeouts, the order of a key's
- * calls, and one load for all processes. It does not support the option `near`.
+ * calls, and one load for all processes.
  *
  * A call of the cache rejects with `ERR_CACHE_CONNECTION` if the driver throws or does not answer
  * in time, and with `ERR_CACHE_DRIVER` if its answer has the wrong shape.

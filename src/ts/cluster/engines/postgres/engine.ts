@@ -25,7 +25,7 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize', '
 /**
  * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that
  * use the table share its entries, tags and loads. A hit is one query. The engine works behind
- * PgBouncer in transaction mode, and does not support the option `near`.
+ * PgBouncer in transaction mode.
  *
  * The first call creates the table. It is unlogged, so a crash or a failover of the server empties
  * it, and never brings a deleted entry back.

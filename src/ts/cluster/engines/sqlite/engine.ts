@@ -41,7 +41,7 @@ const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
 /**
  * Returns an engine that keeps a `DistributedCache` in a SQLite file. All processes that use the
  * file share its entries, tags and loads. The file is opened by the first call, and closed by
- * `cache.close()`. The engine keeps no process alive, and does not support the option `near`.
+ * `cache.close()`. The engine keeps no process alive.
  *
  * A write that has resolved survives a crash of the process. A power loss may undo the last writes
  * and deletes, but does not damage the file.
