@@ -27,6 +27,7 @@ type CommonLoadOptions<V> = Omit<Storing, 'ttl'> &
     refreshAhead?: number;
     timeout?: Duration;
     softTimeout?: Duration;
+    continueAfterTimeout?: boolean;
     shouldCache?(value: V): boolean;
     signal?: AbortSignal;
   };

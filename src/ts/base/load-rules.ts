@@ -19,6 +19,7 @@ export interface CheckedLoad<V> {
   readonly refreshAhead: number | undefined;
   readonly timeout: number;
   readonly softTimeout: number;
+  readonly continueAfterTimeout: boolean;
   readonly signal: AbortSignal | undefined;
   readonly fresh: boolean;
   /** Limits for the stale windows of an entry. */
@@ -42,6 +43,7 @@ const NAMES = /* @__PURE__ */ SET_NAMES.concat([
   'refreshAhead',
   'timeout',
   'softTimeout',
+  'continueAfterTimeout',
   'cacheErrors',
   'shouldCache',
   'fresh',
@@ -55,7 +57,7 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): C
   checkAvailability(given);
   // A function is called later, with the loaded value.
   const known = typeof given.ttl === 'function' ? { ...given, ttl: undefined } : given;
-  const { timeout, softTimeout, fresh = false, signal } = given;
+  const { timeout, softTimeout, continueAfterTimeout = false, fresh = false, signal } = given;
   const { refreshAhead, cacheErrors = false, shouldCache } = given;
   checkSignal(signal);
   checkFunction(shouldCache, 'shouldCache');
@@ -70,6 +72,7 @@ export function readLoad<V>(config: Defaults, how: LoadHow<V>, names = NAMES): C
       refreshAhead === undefined ? undefined : readFraction(refreshAhead, 'refreshAhead'),
     timeout: timeout === undefined ? Infinity : milliseconds(timeout, 'timeout'),
     softTimeout: softTimeout === undefined ? Infinity : milliseconds(softTimeout, 'softTimeout'),
+    continueAfterTimeout: readFlag(continueAfterTimeout, 'continueAfterTimeout'),
     fresh: readFlag(fresh, 'fresh'),
     signal,
     whileRevalidate: readWindow(given.staleWhileRevalidate, 'staleWhileRevalidate') ?? Infinity,
@@ -111,6 +114,8 @@ function isUsualOption(name: string, value: unknown): boolean {
     case 'staleWhileRevalidate':
     case 'staleIfError':
       return isKnownDuration(value);
+    case 'continueAfterTimeout':
+      return typeof value === 'boolean';
     case 'tags':
       // `every` would skip holes.
       return Array.isArray(value) && value.findIndex((tag) => typeof tag !== 'string') < 0;

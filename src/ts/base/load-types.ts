@@ -60,6 +60,12 @@ export interface LoadOptions<V> extends SetOptions {
   /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
   softTimeout?: Duration;
   /**
+   * Lets the load continue in the background after `timeout`, and stores its value. Pass it if the
+   * loader cannot be cancelled. Other callers join such a load for a minute, so a loader that never
+   * ends fails its key for that long. @defaultValue false
+   */
+  continueAfterTimeout?: boolean;
+  /**
    * How long an error of the loader is kept and thrown again without a load, or a function of the
    * error that returns this (`false`: not at all). @defaultValue not at all
    */

@@ -46,6 +46,15 @@ export function warnOfGenerator(value: unknown): void {
   }
 }
 
+/** Warns that a value has arrived after its load's timeout. A key may be secret, so it has none. */
+export function warnOfLateValue(): void {
+  warnOnce(
+    'a loader has returned its value after its timeout, so the value is not stored; if the ' +
+      'loader cannot be cancelled, pass continueAfterTimeout: true, or a slow source may stay ' +
+      'overloaded',
+  );
+}
+
 const LOG_INTERVAL_MS = 60_000;
 
 /** Limits the log of a repeating failure to one line a minute. */

@@ -254,6 +254,13 @@ const loads = (ask) => ({
     await elapse(50);
     return cache.get('k');
   }),
+  continueAfterTimeout: among(async (cluster, option) => {
+    await cluster.warm();
+    const cache = cluster.client();
+    const loader = () => elapse(20).then(() => 'new');
+    await Promise.allSettled([ask(cache, { timeout: 5, ...option(true) }, loader), elapse(30)]);
+    return cache.get('k');
+  }),
   softTimeout: among(async (cluster, option) => {
     await cluster.warm();
     const cache = cluster.client({ staleIfError: '1h' });

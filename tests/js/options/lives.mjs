@@ -120,6 +120,12 @@ export const loads = (ask) => ({
     const { cache } = make();
     return Promise.race([ask(cache, () => deferred().promise, option(1)), elapse(20)]);
   },
+  continueAfterTimeout: async (option, make) => {
+    const { cache } = make();
+    const loader = () => elapse(20).then(() => '1');
+    await Promise.allSettled([ask(cache, loader, { timeout: 5, ...option(true) }), elapse(30)]);
+    return cache.get('a');
+  },
   softTimeout: async (option, make) => {
     const { cache, clock } = make({ staleIfError: '2h' });
     await cache.set('a', '0');

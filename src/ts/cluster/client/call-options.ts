@@ -58,7 +58,7 @@ export interface LoadParams<V> {
   readonly rules: CheckedLoad<V>;
   readonly storing: StoreParams<V>;
   readonly reading: ReadParams;
-  /** Whether it has neither an envelope nor `softTimeout`. */
+  /** Whether it has no envelope, `softTimeout` or `continueAfterTimeout`. */
   readonly isPlain: boolean;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
   readonly loadsWhenUnavailable: boolean;
@@ -86,6 +86,7 @@ const OF_NAMESPACES = /* @__PURE__ */ OF_ENTRIES.concat(
 const OF_LOADS = /* @__PURE__ */ OF_ENTRIES.concat(OF_READS, [
   'refreshAhead',
   'softTimeout',
+  'continueAfterTimeout',
   'shouldCache',
 ]);
 
@@ -197,7 +198,7 @@ export function readLoading<V>(
     rules,
     storing: { lifetime, markers, hasEnvelope, ttlOf: lateTtl(options.ttl) },
     reading: { timeout: settings.timeout, signal: rules.signal, consistency },
-    isPlain: !hasEnvelope && rules.softTimeout === Infinity,
+    isPlain: !hasEnvelope && rules.softTimeout === Infinity && !rules.continueAfterTimeout,
     loadsWhenUnavailable,
     loadsWhenRefused: loadsWhenUnavailable && !settings.loadsWhenUnavailable,
   };

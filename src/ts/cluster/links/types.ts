@@ -276,6 +276,13 @@ export interface LoadOptions<V> extends EntryOptions {
   /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
   softTimeout?: Duration;
   /**
+   * Makes `timeout` limit this call's wait, also for another client, and not the load. The load
+   * continues in the background, and its value is stored. Pass it if the loader cannot be
+   * cancelled. Other callers join such a load for a minute, or `maxLoadTime` on an engine, so a
+   * loader that never ends fails its key for that long. @defaultValue false
+   */
+  continueAfterTimeout?: boolean;
+  /**
    * How many replicas are asked; with `'one'` a near copy may answer.
    * @defaultValue the namespace's or the cache's setting
    */
@@ -346,8 +353,8 @@ export interface DistributedStats {
   readonly unstored: number;
   /**
    * Calls that resolved although the backend or the codec failed, because of
-   * `whenUnavailable: 'load'` or because a loaded value was too large. A call for several keys
-   * counts once for each.
+   * `whenUnavailable: 'load'` or because a load could not write its lease or its value. A call for
+   * several keys counts once for each.
    */
   readonly failed: number;
   /** Calls counted in `failed` that queued a delete for retry. */

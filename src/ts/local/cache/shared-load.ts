@@ -13,8 +13,9 @@ import type { Lifetime, Prepared } from '../../base/lifetime.js';
 import type { CheckedLoad } from '../../base/load-rules.js';
 import type { Loader, LoaderContext } from '../../base/load-types.js';
 import { checkNames } from '../../base/options.js';
+import { WeakMembers } from '../../base/platform.js';
 import type { Entry, SetOptions } from '../../base/types.js';
-import { warnOfGenerator } from '../../base/warning.js';
+import { warnOfGenerator, warnOfLateValue } from '../../base/warning.js';
 import type { KeyWatch, WatchedLoad } from '../store/key-watches.js';
 import type { Store } from '../store/store.js';
 import type { Scope } from './scope.js';
@@ -92,6 +93,8 @@ export class SharedLoad<V> implements WatchedLoad {
   isInBatch = false;
   /** Whether it has its outcome, or no callers any more. */
   isEnded = false;
+  /** Whether the cache itself is one of its callers, because of `continueAfterTimeout`. */
+  isContinued = false;
   value: V | undefined;
   failure: Failure | undefined;
   /** How many callers have joined and not left. */
@@ -179,6 +182,14 @@ export class SharedLoad<V> implements WatchedLoad {
     if (this.#limit === undefined) {
       this.#overdueAt ??= this.starter.store.table.exactNow() + BACKGROUND_JOIN_MS;
     }
+  }
+
+  /** Notes that the cache has joined as a caller, which leaves when the cache closes. */
+  noteContinued(): void {
+    const { watches } = this.starter.store.table;
+    this.isContinued = true;
+    watches.continued ??= new WeakMembers();
+    watches.continued.add(this);
   }
 
   /** Whether the key was not changed since the load began. */
@@ -310,6 +321,8 @@ export class SharedLoad<V> implements WatchedLoad {
         const durationMs = now - this.#refresh.begun;
         store.callbacks.emit('refresh', { key: this.storeKey, durationMs });
       }
+    } else if (this.#isLostToTimeout()) {
+      warnOfLateValue();
     }
   }
 
@@ -362,6 +375,7 @@ export class SharedLoad<V> implements WatchedLoad {
         this.#watch.load = undefined;
       }
       store.table.watches.end(this.#watch);
+      store.table.watches.continued?.delete(this);
       if (hasFailed) {
         this.starter.noteFailure();
       }
@@ -397,6 +411,16 @@ export class SharedLoad<V> implements WatchedLoad {
    */
   #isLate(): boolean {
     return this.#limit !== undefined && Date.now() - this.#limit.begun >= this.#limit.ms;
+  }
+
+  /** Whether its last caller has timed out, or another load took its place after its timeout. */
+  #isLostToTimeout(): boolean {
+    if (this.starter.options.continueAfterTimeout) {
+      return false;
+    }
+    return this.aborted === undefined
+      ? this.#number < this.#watch.oldestLoad && this.#isLate()
+      : this.aborted.error instanceof CacheLoadError;
   }
 
   #isOverdue(): boolean {

@@ -4,6 +4,7 @@
  */
 
 import type { ChangeKind } from '../../base/extension.js';
+import type { WeakMembers } from '../../base/platform.js';
 
 /** Called with a change, its key, prefix or tag, whether a load made it, and its load's version. */
 type ChangeListener = (
@@ -18,6 +19,8 @@ export interface WatchedLoad {
   readonly storeKey: string;
   /** Whether no change of its key, and no invalidation of its caller's tags, has outdated it. */
   isValid(): boolean;
+  /** Removes a caller. The last one aborts the load. */
+  leave(reason: unknown): void;
 }
 
 /** The changes of a key since the watch began. */
@@ -61,6 +64,8 @@ export class KeyWatches {
   hasPrefixes = false;
   /** Set by `persist`. Returns the version for the value of a load that begins now. */
   nextLoadVersion: (() => number | undefined) | undefined;
+  /** The loads that `continueAfterTimeout` keeps running until the cache closes. They may hang. */
+  continued: WeakMembers<WatchedLoad> | undefined;
   readonly #tags: TagLog = { count: 0, last: new Map(), others: 0 };
   /** One watch, and all others. A load that runs alone then needs no `Map` and no hash. */
   #first: KeyWatch | undefined;

@@ -28,6 +28,7 @@ import type { Entry, RemovalReason, SetHow, SyncCache } from '../../base/types.j
 import { doubles } from '../../wasm/memory.js';
 import { BYTES, EVICTIONS, EXPIRATIONS, LRU, WEIGHT } from '../slots/board.js';
 import { ByteSlots } from '../slots/byte-slots.js';
+import { closedError } from '../slots/closed-index.js';
 import { SlotTable } from '../slots/slot-table.js';
 import type { Callbacks } from './callbacks.js';
 import { EntryTable } from './entry-table.js';
@@ -551,6 +552,9 @@ export class Store<V> implements SyncCache<V> {
   close(): void {
     if (!this.table.closed) {
       this.table.close();
+      for (const load of this.table.watches.continued ?? []) {
+        load.leave(closedError());
+      }
       // Delivers all events, because no timer will.
       this.callbacks.run(Infinity);
     }

@@ -14,6 +14,7 @@ const KEYS = ['a', 'b', 'c', 'd'];
 const OPTIONS = {
   timeout: 25,
   softTimeout: 10,
+  continueAfterTimeout: true,
   tags: ['t'],
   fresh: true,
   cacheErrors: 25,

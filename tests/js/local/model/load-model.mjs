@@ -6,6 +6,10 @@
 /** Returns the windows of a call, shortened to what it says. */
 const shortened = (window, option) => Math.min(window, option ?? Infinity);
 
+/** Returns the timeout of the load that a call starts. */
+const loadTimeout = ({ timeout = Infinity, continueAfterTimeout }) =>
+  continueAfterTimeout ? Infinity : timeout;
+
 export class LoadModel {
   now = 0;
   /** Number of a call to what it came to. */
@@ -134,7 +138,7 @@ export class LoadModel {
 
   #start(key, options, held, background) {
     const before = this.joinable.get(key);
-    let { timeout = Infinity } = options;
+    let timeout = loadTimeout(options);
     if (before !== undefined) {
       timeout += this.#isLate(before) ? before.timeout : 0;
       before.isVoid = true;
@@ -161,7 +165,11 @@ export class LoadModel {
         refreshAhead !== undefined && age >= refreshAhead * (found.fresh - found.created);
       if ((!isFresh || isDue) && !this.#busy(key, options) && !(found.until > this.now)) {
         const run = this.#start(key, options, held, true);
-        run.waiters.push({ background: true, deadline: this.now + timeout, soft: Infinity });
+        run.waiters.push({
+          background: true,
+          deadline: this.now + loadTimeout(options),
+          soft: Infinity,
+        });
       }
       this.outcomes.set(id, { value: found.value, status: isFresh ? 'hit' : 'stale' });
       return;
@@ -269,6 +277,9 @@ export class LoadModel {
       if (run.state !== 'open') continue;
       for (const waiter of [...run.waiters]) {
         if (waiter.deadline <= this.now) {
+          if (waiter.options?.continueAfterTimeout) {
+            run.waiters.push({ background: true, deadline: Infinity, soft: Infinity });
+          }
           this.#leave(run, waiter, 'ERR_CACHE_LOAD_TIMEOUT');
           this.#fail(run, waiter, 'ERR_CACHE_LOAD_TIMEOUT');
         } else if (waiter.soft <= this.now && !waiter.isServed) {

@@ -32,6 +32,7 @@ const loading = {
   refreshAhead: few(fc.constantFrom(0, 0.5, 0.9)),
   timeout: few(fc.integer({ min: 1, max: 30 })),
   softTimeout: few(fc.integer({ min: 1, max: 30 })),
+  continueAfterTimeout: few(fc.boolean()),
   cacheErrors: few(fc.integer({ min: 1, max: 30 })),
   fresh: few(fc.boolean()),
   signal: fc.boolean(),
