@@ -131,6 +131,46 @@ test('what changes while the state is on its way is not taken from it', async ()
   );
 });
 
+/** Resolves with a new cache that has copied the entries of one that expired `k` during `change`. */
+async function warmedDuring(change, isChangeFirst) {
+  const channel = new ScheduledChannel();
+  let time = 1e6;
+  const options = { clock: { now: () => time }, staleIfError: '1h' };
+  const [writer, holder] = await tabs(channel, 2, options);
+  for (const key of ['k', 'other']) await holder.getOrSet(key, () => 'old', { tags: [key] });
+  const warm = joinBy(channel.join(), { warm: true, warmTimeout: ENDLESS_TIMEOUT_MS });
+  const newcomer = new TTLCache({ ...options, channel: warm });
+  const started = newcomer.start();
+  await turn();
+  // The writer gets the hello while it has nothing to offer.
+  channel.deliver(0);
+  await change(writer);
+  const [toHolder, toNewcomer] = channel.waiting.splice(-2);
+  time += 10;
+  await holder.expire('k');
+  if (isChangeFirst) channel.waiting.push(toNewcomer);
+  channel.deliverAll();
+  await started;
+  channel.waiting.push(toHolder, ...(isChangeFirst ? [] : [toNewcomer]));
+  channel.deliverAll();
+  return newcomer;
+}
+
+for (const [method, ...args] of [
+  ['set', 'k', 'new'],
+  ['delete', 'k'],
+  ['invalidateTags', 'k'],
+  ['clear'],
+]) {
+  test(`warm: another cache's expire does not keep a value from before ${method}`, async () => {
+    for (const isChangeFirst of [true, false]) {
+      const cache = await warmedDuring((writer) => writer[method](...args), isChangeFirst);
+      assert.equal(await cache.getEntry('k', { allowStale: true }), undefined);
+      if (method === 'set' || method === 'delete') assert.equal(await cache.get('other'), 'old');
+    }
+  });
+}
+
 test('nobody there is a cold start, after the time that was given', async () => {
   const channel = joinBy(new ScheduledChannel().join(), { warm: true, warmTimeout: 10 });
   const cache = new TTLCache({ channel });

@@ -372,7 +372,8 @@ export class Member implements Extension {
       snapshot = writeSnapshot(entries, skip);
     }
     const kept = readSnapshot(snapshot);
-    const versions = kept.map(({ path }) => this.#versions.of(textOf(path)));
+    // With the version of an `expire`, an old value would win over a removal that is on its way.
+    const versions = kept.map(({ path }) => this.#versions.ofValue(textOf(path)));
     this.#post({ type: 'state', from: this.#self, to, snapshot, versions });
   }
 
@@ -474,6 +475,11 @@ class Versions {
   /** Returns the version of the last change of `key`, 0 if it is unknown. */
   of(key: string): number {
     return this.#byKey.get(key)?.changed ?? 0;
+  }
+
+  /** Returns the version of the last `set` or `delete` of `key`, 0 if it is unknown. */
+  ofValue(key: string): number {
+    return this.#byKey.get(key)?.replaced ?? 0;
   }
 
   /**
