@@ -21,6 +21,7 @@ export const NAMES = [
   'TTLLRUCache',
   'cached',
   'duration',
+  'hashKey',
   'init',
   'withCache',
 ];
@@ -205,6 +206,11 @@ export async function contract(tidecache) {
   result.layers = { hooked: await doubling.get('n'), runs, seen: await wrapped(7) };
   result.loading = await loading();
   result.duration = tidecache.duration('1.5h');
+  result.hashKey = tidecache.hashKey({
+    url: new URL('https://a.example'),
+    text: new Map([[String.fromCharCode(0xe9, 0xd800), new Date(1)]]),
+    bytes: [Uint8Array.of(1), new ArrayBuffer(1)],
+  });
 
   const failures = [
     () => cache.get(1),
@@ -247,6 +253,7 @@ export const EXPECTED = {
   layers: { hooked: 42, runs: 1, seen: 14 },
   loading: ['k1', 'k1', 'k2', 'stale', 1, 1, 0, 2, true],
   duration: 5_400_000,
+  hashKey: '31f9929828da9310b8dbf27b5993d1105506e4f36228c469d77bccb8940f4909',
   errors: [
     'CacheKeyError ERR_CACHE_INVALID_KEY CacheError',
     'CacheKeyError ERR_CACHE_KEY_NOT_FOUND CacheError',

@@ -5,6 +5,7 @@ export { TTLCache } from './cache.js';
 export { TTLFIFOCache, TTLLFUCache, TTLLRUCache } from './sized-caches.js';
 export type { SizedOptions } from './sized-caches.js';
 export { duration } from '../../base/inputs.js';
+export { hashKey } from './hash-key.js';
 export { cached, withCache } from './with-cache.js';
 export {
   CacheConflictError,

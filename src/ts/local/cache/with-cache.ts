@@ -337,9 +337,10 @@ function defaultKeys(prefix: string): (args: readonly unknown[]) => string {
 /**
  * Returns the default key for a value. Each value is written with its type and its length or an
  * end mark, so that different values never give the same key. `above` has the enclosing objects.
+ * It is a stored format, which `hashKey` also writes.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: functions, symbols, class instances, cycles.
  */
-function defaultKey(value: unknown, above: readonly object[]): string {
+export function defaultKey(value: unknown, above: readonly object[]): string {
   switch (typeof value) {
     case 'string':
       return `s${value.length}:${value}`;
