@@ -143,7 +143,7 @@ export function milliseconds(span: Duration, name: string): number {
   const ms = typeof span === 'number' ? span : (parsed.get(span) ?? readText(span, name));
   if (!(ms > 0)) {
     throw outOfRange(
-      `${name} is ${describe(span)}; pass more than 0: milliseconds, '30s', or Infinity for never`,
+      wrongDuration(span, name, "more than 0: milliseconds, '30s', or Infinity for never"),
     );
   }
   return ms;
@@ -162,9 +162,7 @@ export function readWindow(span: Duration | undefined, name: string): number | u
 function readText(text: string, name: string): number {
   const match = typeof text === 'string' ? PATTERN.exec(text) : null;
   if (match === null) {
-    throw wrongType(
-      `${name} is ${describe(text)}; pass milliseconds, or '500ms', '30s', '5m', '2h', '7d'`,
-    );
+    throw wrongType(wrongDuration(text, name, "milliseconds, or '500ms', '30s', '5m', '2h', '7d'"));
   }
   const ms = Number(match[1]) * UNITS[match[2]!]!;
   if (parsed.size === PARSED_MAX) {
@@ -172,4 +170,29 @@ function readText(text: string, name: string): number {
   }
   parsed.set(text, ms);
   return ms;
+}
+
+/**
+ * Returns the message for a wrong duration. A string that is the TTL of a call may be a cached
+ * value, as in `set(key, 60, value)` or from a callback, so it is described and never shown.
+ */
+function wrongDuration(span: Duration, name: string, expected: string): string {
+  const isTtlOfCall = name === 'ttl' || name === 'cacheErrors';
+  if (typeof span !== 'string' || !isTtlOfCall) {
+    return `${name} is ${describe(span)}; pass ${expected}`;
+  }
+  const order = name === 'ttl' ? '; the order is set(key, value, ttl)' : '';
+  return `${name} is a string ${problemOf(span)}; pass ${expected}${order}`;
+}
+
+/** Says why a string is not a duration of more than 0. */
+function problemOf(text: string): string {
+  if (PATTERN.test(text)) {
+    return 'that means 0';
+  }
+  if (/^\d+(\.\d+)?$/.test(text)) {
+    return 'without a unit';
+  }
+  const hasUnit = /^\d+(\.\d+)?[ a-z]+$/i.test(text);
+  return hasUnit ? 'with an unknown unit or a space' : 'that is not a duration';
 }
