@@ -55,6 +55,27 @@ for (const [client, open] of Object.entries(OPENERS)) {
       assert.equal(passed.length, 11);
     });
 
+    for (const [what, targetOf] of [
+      ['folder', path.dirname],
+      ['file', (file) => file],
+    ]) {
+      test(`a running cache shares the new file after its ${what} was removed`, async (t) => {
+        const file = path.join(`${newFile()}-folder`, 'app.db');
+        const cache = cacheOn(t, sqliteEngine({ path: file, open }));
+        await cache.set('price', 'old');
+        rmSync(targetOf(file), { recursive: true });
+        // This process leaves its write in the log, which closing the old file must not remove.
+        await startChild({ task: 'killed', path: file }).result;
+        assert.deepEqual(
+          [await cache.get('price'), await cache.get('last')],
+          [undefined, 'awaited'],
+        );
+        rmSync(targetOf(file), { recursive: true });
+        await cache.set('price', 'new');
+        assert.equal(await cacheOn(t, sqliteEngine({ path: file, open })).get('price'), 'new');
+      });
+    }
+
     test('a write waits for a lock while timers run and reads are answered', async (t) => {
       const { file, engine } = newPlace(t);
       const cache = cacheOn(t, engine({ open }));
@@ -191,7 +212,7 @@ test('a full disk gives an error that says so, and a delete makes room', async (
   const cache = cacheOn(t, newPlace(t).engine({ open }));
   const large = 'x'.repeat(100_000);
   await cache.set('first', large);
-  const error = { code: 'ERR_CACHE_CONNECTION', message: /because the disk is full/ };
+  const error = { code: 'ERR_CACHE_CONNECTION', message: /because the disk is full; remove it/ };
   await assert.rejects(cache.set('second', large), error);
   assert.equal(await cache.delete('first'), true);
   assert.equal(await cache.set('second', large), true);

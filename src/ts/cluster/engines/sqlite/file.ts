@@ -39,6 +39,7 @@ interface PathModule {
 
 interface FileModule {
   mkdirSync(path: string, options: { recursive: true }): unknown;
+  statSync(path: string, options: { throwIfNoEntry: false }): { readonly ino: number } | undefined;
 }
 
 interface Threads {
@@ -59,11 +60,13 @@ const LOCKED = /database (?:table |schema )?is locked|locking protocol/;
 const NO_TABLE = /no such table/;
 const DAMAGED = /malformed|not a database/;
 const READ_ONLY = /readonly database|\bEROFS\b/;
+const REMOVE = 'remove it with its -wal and -shm files';
 const PROBLEMS: readonly (readonly [RegExp, string])[] = [
-  [DAMAGED, 'is damaged, or is not a SQLite database; remove it with its -wal and -shm files'],
+  [DAMAGED, `is damaged, or is not a SQLite database; ${REMOVE}`],
   [READ_ONLY, 'is read-only; allow writing to it and its folder'],
-  [/disk is full|\bENOSPC\b/, 'cannot grow, because the disk is full; free space, or set maxSize'],
-  [/disk I\/O error/, 'cannot be read or written; check whether the disk is full or failing'],
+  // The file never shrinks, and even a delete needs room in the log.
+  [/disk is full|\bENOSPC\b/, `cannot grow, because the disk is full; ${REMOVE}, and set maxSize`],
+  [/disk I\/O error/, `cannot be read or written; check the disk, and if that is full, ${REMOVE}`],
   [/unable to open|\bEACCES\b/, 'cannot be opened; check the path, and that it is not read-only'],
 ];
 
@@ -135,17 +138,20 @@ export class Session {
   }
 }
 
-/** A file with the cache's table. It is opened by the first call, and again after a failure. */
+/** A file with the cache's table. The first call opens it, as does one after a failure or `rm`. */
 export class SqliteFile {
   readonly #path: string;
   readonly #open: (path: string) => SqliteDatabase;
   readonly #table: Table;
   readonly #paths = nodeBuiltin('path') as PathModule | undefined;
+  readonly #files = nodeBuiltin('fs') as FileModule | undefined;
   /** Jest's jsdom has no global one. */
   readonly #Channel = ((nodeBuiltin('worker_threads') ?? globalThis) as Threads).MessageChannel;
   /** `opened` has a connection; `ready` has also configured it, and checked the table. */
   #phase: 'unopened' | 'opened' | 'ready' | 'closed' = 'unopened';
   #session: Session | undefined;
+  /** Identifies the file that the session has opened. */
+  #inode: number | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
   /** The time of the statements since the event loop was last given a turn. */
   #busyMs = 0;
@@ -227,8 +233,14 @@ export class SqliteFile {
     if (this.#phase === 'closed') {
       throw new Error('the engine is closed');
     }
+    // A connection keeps a file that was removed or replaced, and would miss others' deletes.
+    const inode = this.#readInode();
+    if (inode !== this.#inode) {
+      this.#disconnect();
+    }
     if (this.#phase === 'unopened') {
       this.#session = this.#connect();
+      this.#inode = inode ?? this.#readInode();
       this.#phase = 'opened';
     }
     if (this.#phase === 'opened') {
@@ -238,10 +250,29 @@ export class SqliteFile {
     return this.#session!;
   }
 
+  /** Returns the inode of the file that has the path now, if there is one. */
+  #readInode(): number | undefined {
+    if (this.#path === IN_MEMORY) {
+      return undefined;
+    }
+    try {
+      return this.#files?.statSync(this.#path, { throwIfNoEntry: false })?.ino;
+    } catch {
+      // A process that has dropped its privileges can still use the file that it has opened.
+      return this.#inode;
+    }
+  }
+
+  #disconnect(): void {
+    const session = this.#session;
+    this.#phase = 'unopened';
+    this.#session = undefined;
+    session?.close();
+  }
+
   #connect(): Session {
-    const files = nodeBuiltin('fs') as FileModule | undefined;
     if (this.#path !== IN_MEMORY && this.#paths !== undefined) {
-      files?.mkdirSync(this.#paths.dirname(this.#path), { recursive: true });
+      this.#files?.mkdirSync(this.#paths.dirname(this.#path), { recursive: true });
     }
     const database = this.#open(this.#path);
     if (!hasMethods(database, 'exec', 'prepare', 'close')) {
@@ -265,8 +296,7 @@ export class SqliteFile {
     const isUnusable =
       DAMAGED.test(message) || READ_ONLY.test(message) || code === 'ERR_CACHE_FORMAT';
     if (this.#phase === 'opened' || (this.#phase === 'ready' && isUnusable)) {
-      this.close();
-      this.#phase = 'unopened';
+      this.#disconnect();
     }
     const problem = PROBLEMS.find(([pattern]) => pattern.test(message))?.[1];
     const text = problem === undefined ? message : `the file ${this.#path} ${problem} (${message})`;
