@@ -2,21 +2,21 @@
 
 import { onAbort, reasonOf } from './waiting.js';
 
-/** Runs at most `limit` calls at a time. The others wait in their order. */
+/** Runs at most `limit()` calls at a time. The others wait in their order. */
 export class Semaphore {
-  readonly #limit: number;
+  readonly #limit: () => number;
   /** The functions that let waiting calls go on. */
   readonly #waiting = new Set<() => void>();
   #running = 0;
 
-  constructor(limit: number) {
+  constructor(limit: () => number) {
     this.#limit = limit;
   }
 
   /** Calls `work` when it is its turn, unless the signal aborts first. */
   async run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
-    if (this.#running < this.#limit) {
+    if (this.#waiting.size === 0 && this.#running < this.#limit()) {
       this.#running++;
     } else {
       await this.#waitForTurn(signal);
@@ -43,10 +43,12 @@ export class Semaphore {
   }
 
   #passTurn(): void {
-    const [proceed] = this.#waiting;
-    if (proceed === undefined) {
-      this.#running--;
-    } else {
+    this.#running--;
+    for (const proceed of this.#waiting) {
+      if (this.#running >= this.#limit()) {
+        return;
+      }
+      this.#running++;
       this.#waiting.delete(proceed);
       proceed();
     }

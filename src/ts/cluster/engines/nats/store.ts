@@ -18,6 +18,7 @@ import type { FoundEntry } from '../../client/backend.js';
 import { startTimeout } from '../../links/timeout.js';
 import type { NodeHealth } from '../../links/types.js';
 import { NOTHING, toHex } from '../../links/wire.js';
+import { Backlog } from '../backlog.js';
 import { Opening, SILENT_MS } from '../opening.js';
 import {
   unwrapValue,
@@ -79,6 +80,7 @@ export interface SessionSource {
 
 /** The commands of a bucket. */
 export class NatsStore implements EngineStore {
+  readonly backlog = new Backlog();
   readonly #source: SessionSource;
   readonly #values = new ValueWrapper();
   readonly #opening = new Opening(() => this.#source.open());

@@ -118,7 +118,8 @@ export class PostgresDriver implements Driver {
     const version = crypto.randomUUID();
     const bytes = this.#buffers.from(value.buffer, value.byteOffset, value.length);
     const row = [this.#bytesOf(key), version, bytes, storedTtl(write.ttl)];
-    if (!(await this.#server.run(write.signal, (query) => this.#write(query, row, write)))) {
+    const send = (query: Query) => this.#write(query, row, write);
+    if (!(await this.#server.run(write.signal, 'write', send))) {
       return undefined;
     }
     this.#sweeper.noteWrite();
@@ -131,7 +132,7 @@ export class PostgresDriver implements Driver {
   }
 
   clear({ signal }: DriverCall): Promise<void> {
-    return this.#server.run(signal, async (query) => {
+    return this.#server.run(signal, 'write', async (query) => {
       // These statements name no column, so they would also empty a table that has replaced ours.
       if (!(await this.#server.hasTable(query))) {
         return;
@@ -188,7 +189,8 @@ export class PostgresDriver implements Driver {
   }
 
   #send(signal: AbortSignal, text: string, values: readonly unknown[]): Promise<Result> {
-    return this.#server.run(signal, (query) => query(text, values));
+    const access = text === this.#sql.select ? 'read' : 'write';
+    return this.#server.run(signal, access, (query) => query(text, values));
   }
 
   /** Keys are bytes, because `text` cannot hold U+0000 and depends on the database's encoding. */

@@ -1,6 +1,7 @@
 /**
  * Borrows connections from the application's pool: at most four at a time, so that a locked table
- * or a slow server never takes all of them. Other calls wait in their order.
+ * or a slow server never takes all of them. Other calls wait in their order, but a read waits
+ * behind at most four writes.
  */
 
 import { unref } from '../../../base/clock.js';
@@ -28,6 +29,9 @@ export interface Result {
 
 /** Sends a statement on a borrowed connection. Without values, it may be several statements. */
 export type Query = (text: string, values?: readonly unknown[]) => Promise<Result>;
+
+/** What a connection is borrowed for. */
+export type Access = 'read' | 'write';
 
 /** A connection of the pool. */
 interface Client {
@@ -60,7 +64,8 @@ export function isRolledBack(error: unknown): boolean {
 export class Connections {
   readonly #pool: PostgresPool;
   readonly #onLoss: () => void;
-  readonly #borrowers = new Semaphore(CONNECTIONS_MAX);
+  readonly #borrowers = new Semaphore(() => CONNECTIONS_MAX);
+  readonly #writers = new Semaphore(() => CONNECTIONS_MAX);
 
   /** `onLoss` is called when a connection breaks or is dropped during a statement. */
   constructor(pool: PostgresPool, onLoss: () => void) {
@@ -75,8 +80,9 @@ export class Connections {
   }
 
   /** Calls `work` with a connection, unless the signal aborts first. */
-  use<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
-    return this.#borrowers.run(signal, () => this.#borrow(signal, work));
+  use<T>(signal: AbortSignal, access: Access, work: (query: Query) => Promise<T>): Promise<T> {
+    const borrow = () => this.#borrowers.run(signal, () => this.#borrow(signal, work));
+    return access === 'write' ? this.#writers.run(signal, borrow) : borrow();
   }
 
   async #borrow<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {

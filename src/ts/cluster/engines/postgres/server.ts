@@ -15,7 +15,7 @@ import { isError } from '../../../base/platform.js';
 import { warnOnce } from '../../../base/warning.js';
 import type { DriverError } from '../custom/driver.js';
 import { checkComment, driverError, TABLE_COMMENT, type Table } from '../sql/table.js';
-import { Connections, isRolledBack, type PostgresPool, type Query } from './pool.js';
+import { Connections, isRolledBack, type Access, type PostgresPool, type Query } from './pool.js';
 
 /** The server's clock in milliseconds. `now()` would stand still while a statement waits. */
 export const NOW = "(date_part('epoch', clock_timestamp()) * 1000)";
@@ -68,7 +68,11 @@ export class Server {
    * Calls `work` with a connection, and again after a conflict. An error says `written: false`
    * unless a statement of `work` may have taken effect.
    */
-  async run<T>(signal: AbortSignal, work: (query: Query) => Promise<T>): Promise<T> {
+  async run<T>(
+    signal: AbortSignal,
+    access: Access,
+    work: (query: Query) => Promise<T>,
+  ): Promise<T> {
     let isUnwritten = true;
     const attempt = async (query: Query): Promise<T> => {
       if (this.#phase !== 'ready') {
@@ -84,7 +88,7 @@ export class Server {
     };
     for (let tries = 1; ; tries++) {
       try {
-        return await this.#connections.use(signal, attempt);
+        return await this.#connections.use(signal, access, attempt);
       } catch (error) {
         if (codeOf(error) === NO_TABLE && tries === 1) {
           this.#phase = 'unchecked';

@@ -1,0 +1,255 @@
+/**
+ * The queue in front of a driver. Reads and writes each have one, so a hit overtakes a burst of
+ * writes. The order of a key's calls is settled before they get here.
+ *
+ * **Window.** A request that waits inside the driver, as for a connection of its pool, delays all
+ * later ones, and may miss its deadline. So the driver gets enough requests to stay busy, and the
+ * others wait here. A driver does not say how many that is, so its answers show it:
+ *
+ * - If the n-th request under way took t, the driver answers n / t. The window is that rate times
+ *   the *target*, which is a round trip and a short wait.
+ * - If a request has filled the window and has hardly waited, the driver can take far more.
+ *
+ * **Claims** wait in a separate line, and get every third turn. Otherwise the first loaded values
+ * of a burst would wait behind all its claims, while their leases run out.
+ */
+
+import { onAbort, reasonOf } from '../../../base/waiting.js';
+import { connectionError } from '../../links/errors.js';
+import type { Backlog } from '../backlog.js';
+import type { CallSignal } from '../store.js';
+
+/** A claim takes a lease. A renewal keeps one, and never waits here. */
+export type Purpose = 'claim' | 'renewal';
+
+interface DriverRequest {
+  readonly signal: CallSignal;
+  readonly send: () => Promise<unknown>;
+  readonly resolve: (answer: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  readonly stopListening: () => void;
+  readonly madeAt: number;
+  phase: 'waiting' | 'sent' | 'ended';
+  sentAt: number;
+  /** The number of requests under way when it was sent, including it. */
+  position: number;
+  /** Whether it has filled the window, or nearly so. */
+  fillsWindow: boolean;
+}
+
+/** How many requests may wait. */
+const WAITING_MAX = 100_000;
+/** The first window has room for the concurrent calls of a `setMany`. */
+const WINDOW_START = 64;
+const WINDOW_MIN = 4;
+/** The window of a driver that has stopped answering. */
+const WINDOW_SILENT = 8;
+/** The growth of a window that is far too small. Only a window of this size can show that. */
+const LEAP = 16;
+/** The wait inside the driver that the window aims at, unless a round trip takes longer. */
+const WAIT_MS = 100;
+/** A timeout of this many round trips leaves a call the time for the window to grow. */
+const ROUND_TRIPS_TO_GROW = 8;
+/** For how long a timeout makes all requests keep to the window. */
+const STRICT_MS = 10_000;
+/** An answer this close to the end of its call may only say that the deadline has passed. */
+const DEADLINE_MARGIN_MS = 20;
+
+/** The reads or the writes of one driver. */
+export class DriverQueue {
+  readonly #name: string;
+  readonly #backlog: Backlog | undefined;
+  readonly #claims = new Line();
+  readonly #others = new Line();
+  #waiting = 0;
+  #underWay = 0;
+  #turns = 0;
+  #window = WINDOW_START;
+  #strictUntil = -1;
+  #roundTripMs = Infinity;
+  /** How long the last answer took, and when the newest request with an answer was sent. */
+  #lastMs = 0;
+  #answeredSentAt = -1;
+
+  /** Without a `backlog` nothing waits: in edge workers no request may wait for another. */
+  constructor(name: string, backlog: Backlog | undefined) {
+    this.#name = name;
+    this.#backlog = backlog;
+  }
+
+  /** How many renewals may be under way: a quarter of the window while other requests wait. */
+  get renewalsMax(): number {
+    return this.#waiting > 0 ? this.#window / 4 : Infinity;
+  }
+
+  /** Calls `send` in its turn, and settles as it does or when the signal aborts. */
+  run(signal: CallSignal, send: () => Promise<unknown>, purpose?: Purpose): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const now = performance.now();
+      const waits = purpose !== 'renewal' && this.#hasToWait(signal, now);
+      if (waits && this.#waiting >= WAITING_MAX) {
+        throw connectionError(
+          `the engine '${this.#name}' is too busy: ${WAITING_MAX} calls are waiting, so this ` +
+            'one was not sent; make fewer calls at a time',
+        );
+      }
+      const request: DriverRequest = {
+        signal,
+        send,
+        resolve,
+        reject,
+        stopListening: onAbort(signal, () => {
+          this.#giveUp(request);
+        }),
+        madeAt: now,
+        phase: 'waiting',
+        sentAt: 0,
+        position: 0,
+        fillsWindow: false,
+      };
+      this.#waiting++;
+      if (waits) {
+        (purpose === 'claim' ? this.#claims : this.#others).push(request);
+      } else {
+        this.#send(request, now);
+      }
+    });
+  }
+
+  #hasToWait({ timeoutMs = Infinity, patienceMs = 0 }: CallSignal, now: number): boolean {
+    if (this.#underWay < this.#window || this.#backlog === undefined) {
+      return false;
+    }
+    // Otherwise the call might time out here, although the driver could take the whole burst.
+    const hasTime = patienceMs > 0 || timeoutMs >= ROUND_TRIPS_TO_GROW * this.#roundTripMs;
+    return hasTime || now < this.#strictUntil;
+  }
+
+  #send(request: DriverRequest, now: number): void {
+    this.#waiting--;
+    this.#underWay++;
+    request.phase = 'sent';
+    request.sentAt = now;
+    request.position = this.#underWay;
+    request.fillsWindow = this.#underWay >= (this.#window * 7) / 8;
+    request.send().then(
+      (answer) => {
+        if (request.phase === 'sent') {
+          this.#measure(request);
+        }
+        request.resolve(answer);
+        this.#end(request);
+      },
+      (error: unknown) => {
+        request.reject(error);
+        this.#end(request);
+      },
+    );
+  }
+
+  #giveUp(request: DriverRequest): void {
+    // If later requests were answered, the driver is not congested: this one waits for a lock.
+    if (request.phase === 'sent' && request.sentAt >= this.#answeredSentAt) {
+      this.#window = Math.min(this.#window, Math.max(WINDOW_SILENT, request.position / 2));
+    }
+    this.#strictUntil = performance.now() + STRICT_MS;
+    request.reject(reasonOf(request.signal));
+    this.#end(request);
+  }
+
+  #end(request: DriverRequest): void {
+    if (request.phase === 'sent') {
+      this.#underWay--;
+    } else if (request.phase === 'waiting') {
+      this.#waiting--;
+    }
+    request.phase = 'ended';
+    request.stopListening();
+    this.#admit();
+  }
+
+  /** Sends the waiting requests that fit into the window. */
+  #admit(): void {
+    while (this.#underWay < this.#window) {
+      const isTurnOfClaims = this.#others.isEmpty || this.#turns % 3 === 0;
+      const line = isTurnOfClaims && !this.#claims.isEmpty ? this.#claims : this.#others;
+      if (line.isEmpty) {
+        return;
+      }
+      const { newest } = line;
+      const request = line.shift();
+      const now = performance.now();
+      // Without skipping, every request would start too late under lasting overload.
+      const isSkipped = this.#isTooLate(request, now) && !this.#isTooLate(newest, now);
+      if (!request.signal.aborted && !isSkipped) {
+        this.#turns++;
+        this.#send(request, now);
+      }
+    }
+  }
+
+  #isTooLate({ signal }: DriverRequest, now: number): boolean {
+    const { endsAt = Infinity, timeoutMs = Infinity, patienceMs = 0 } = signal;
+    const neededMs = Math.min(2 * this.#lastMs, (timeoutMs * 3) / 4);
+    // A call far beyond its end got an extension because the event loop was blocked.
+    return Math.abs(endsAt - now) + patienceMs < neededMs;
+  }
+
+  /** Learns from an answer. */
+  #measure(request: DriverRequest): void {
+    const { signal, madeAt, sentAt, position } = request;
+    const { endsAt = Infinity, timeoutMs = Infinity } = signal;
+    const now = performance.now();
+    const tookMs = now - sentAt;
+    this.#lastMs = tookMs;
+    this.#answeredSentAt = Math.max(this.#answeredSentAt, sentAt);
+    this.#roundTripMs = position <= WINDOW_MIN ? tookMs : Math.min(this.#roundTripMs, tookMs);
+    this.#resize(request, tookMs, timeoutMs);
+    if (position > 1 && Math.abs(endsAt - now) > DEADLINE_MARGIN_MS) {
+      this.#backlog?.noteAnswer(madeAt, now);
+    }
+  }
+
+  #resize({ position, fillsWindow }: DriverRequest, tookMs: number, timeoutMs: number): void {
+    const waitMs = Math.min(Math.max(WAIT_MS, this.#roundTripMs), timeoutMs / 4);
+    const targetMs = this.#roundTripMs + waitMs;
+    const fitting = (position * targetMs) / Math.max(tookMs, 1);
+    const hasHardlyWaited = tookMs <= 1.25 * this.#roundTripMs;
+    if (hasHardlyWaited && fillsWindow && position >= LEAP) {
+      this.#window = Math.max(this.#window, fitting, LEAP * position);
+    } else if (tookMs <= targetMs) {
+      this.#window = Math.max(this.#window, fitting);
+    } else if (fitting < this.#window) {
+      // A single slow answer may be chance, so it takes only its own place out of the window.
+      this.#window = Math.max(WINDOW_MIN, fitting, this.#window - 1);
+    }
+  }
+}
+
+/** Requests in their order. The `shift` of a long array would copy it. */
+class Line {
+  #requests: DriverRequest[] = [];
+  #head = 0;
+
+  get isEmpty(): boolean {
+    return this.#head === this.#requests.length;
+  }
+
+  get newest(): DriverRequest {
+    return this.#requests.at(-1)!;
+  }
+
+  push(request: DriverRequest): void {
+    this.#requests.push(request);
+  }
+
+  shift(): DriverRequest {
+    const request = this.#requests[this.#head++]!;
+    if (2 * this.#head >= this.#requests.length) {
+      this.#requests = this.#requests.slice(this.#head);
+      this.#head = 0;
+    }
+    return request;
+  }
+}
