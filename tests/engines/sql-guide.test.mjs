@@ -52,3 +52,13 @@ test("postgresEngine works for a role without CREATE after the guide's statement
   assert.deepEqual(rows, [{ key: 'report:2026' }]);
   await runScript('postgres', `${patient.replace('total: 42', 'total: 0')}\n${shutDown}`, env);
 });
+
+test('the examples of docs/shared.md on SQLite give what they say', async () => {
+  const examples = (await exampleModules('shared.md')).filter(({ code }) =>
+    /':memory:'|maxValueBytes/.test(code),
+  );
+  assert.ok(examples.length >= 2);
+  for (const { line, code } of examples) {
+    await runScript(`shared-${line}`, code.replace("'10s'", LONG_TIMEOUT_MS));
+  }
+});

@@ -1,4 +1,4 @@
-//! What the client guarantees on every backend (docs/cluster.md), beside a client of the npm
+//! What the client guarantees on every backend (docs/shared.md), beside a client of the npm
 //! package, which reaches an engine directly or through a gateway.
 //! tests/engines/guarantees.test.mjs has the rules for JavaScript.
 
