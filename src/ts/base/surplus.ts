@@ -43,7 +43,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   has: [selectsKeys, 'call it for each key'],
   entries: LISTING,
   items: LISTING,
-  keys: LISTING,
+  keys: [always, 'only cache.keys({ prefix }) selects keys, and it has no other option'],
   getOrThrow: [(surplus) => isNoIndex(surplus) && !setsAvailability(surplus), READING[1]],
   peek: READING,
   'sync.get': READING,

@@ -15,7 +15,7 @@ export interface CacheLike<V> {
   clear(): Promise<void>;
   getMany?(keys: Iterable<string>): Promise<Map<string, V | undefined>>;
   deleteMany?(keys: Iterable<string>): Promise<number>;
-  /** Missing in `DistributedCache`, because nodes do not list their keys. */
+  /** In an object of your own, it tells the adapters that no other process uses the cache. */
   keys?(): AsyncIterable<string>;
 }
 
@@ -24,19 +24,50 @@ export interface CacheLike<V> {
  * 0, means no deadline in a `TTLCache` that has a limit and no `defaultTtl`; in other caches it
  * means the default TTL.
  */
-export async function put<V>(
+export function put<V>(cache: CacheLike<V>, key: string, value: V, ttl = 0): Promise<boolean> {
+  if (ttl < 0) {
+    return Promise.resolve(cache.delete(key)).then(() => true);
+  }
+  return replace(cache, key, value, ttl || forEver(cache));
+}
+
+/** Stores a value with a TTL of the cache. A value that is too large removes the older one. */
+export async function replace<V>(
   cache: CacheLike<V>,
   key: string,
   value: V,
-  ttl = 0,
+  ttl: number | undefined,
 ): Promise<boolean> {
-  if (ttl < 0) {
-    await cache.delete(key);
-    return true;
-  }
-  const span = ttl || forEver(cache);
   asEntry(cache, value);
-  return span === undefined ? cache.set(key, value) : cache.set(key, value, span);
+  try {
+    return await (ttl === undefined ? cache.set(key, value) : cache.set(key, value, ttl));
+  } catch (error) {
+    await removeIfTooLarge(error, () => cache.delete(key));
+    throw error;
+  }
+}
+
+/**
+ * Calls `remove` if a write has failed because its value is too large. Libraries swallow that
+ * error, so their callers would go on reading the value that they believe replaced.
+ */
+export async function removeIfTooLarge(
+  error: unknown,
+  remove: () => Promise<unknown>,
+): Promise<void> {
+  const failure = Object(error) as Error & { code?: unknown };
+  if (failure.code !== 'ERR_CACHE_TOO_LARGE') {
+    return;
+  }
+  try {
+    await remove();
+  } catch {
+    // The error of the write says that the older value remains.
+    return;
+  }
+  const { message, stack = '' } = failure;
+  failure.message = message.replace(/; an older value.*/, '');
+  failure.stack = stack.replace(message, () => failure.message);
 }
 
 /** Returns the TTL for an entry without a deadline; `undefined` for the cache's default. */
@@ -61,16 +92,44 @@ export function fitKey(cache: object, key: string): string {
   return hooks[Symbol.for('tidecache.fitKey')]?.(key.slice(0, key.indexOf(':') + 1), key) ?? key;
 }
 
+/** Yields at least the keys with a prefix. */
+type Lister = (prefix: string) => AsyncIterable<string>;
+
+/** Only a `DistributedCache` has this method. It returns a lister if the backend can list. */
+const LISTER = /* @__PURE__ */ Symbol.for('tidecache.lister');
+
+/** Whether only this process uses a cache. An application's own object says so by having `keys`. */
+export function isLocal(cache: CacheLike<unknown>): boolean {
+  return cache.keys !== undefined && Reflect.get(cache, LISTER) === undefined;
+}
+
+/** Whether {@link keysBelow} works. */
+export function canList(cache: CacheLike<unknown>): boolean {
+  return listerOf(cache) !== undefined;
+}
+
 /** Returns the keys with the prefix `start`. */
 export async function keysBelow(cache: CacheLike<unknown>, start: string): Promise<string[]> {
-  if (cache.keys === undefined) {
-    throw new TypeError('this cache does not list its keys; pass a TTLCache');
+  const list = listerOf(cache);
+  if (list === undefined) {
+    throw new TypeError(
+      'this cache does not list its keys; pass a TTLCache, or a cache on a Redis client or on SQL',
+    );
   }
   const keys: string[] = [];
-  for await (const key of cache.keys()) {
+  for await (const key of list(start)) {
     if (key.startsWith(start)) {
       keys.push(key);
     }
   }
   return keys;
+}
+
+function listerOf(cache: CacheLike<unknown>): Lister | undefined {
+  if (isLocal(cache)) {
+    return () => cache.keys!();
+  }
+  const lister = (cache as { [LISTER]?: () => unknown })[LISTER]?.();
+  // A Proxy for tracing may return a Promise instead.
+  return typeof lister === 'function' ? (lister as Lister) : undefined;
 }

@@ -4,7 +4,7 @@
  */
 
 import { warnOnce } from '../../base/warning.js';
-import { asEntry, put, type CacheLike } from './cache-like.js';
+import { put, replace, type CacheLike } from './cache-like.js';
 
 /** Returns a TTL in milliseconds, or 0 for none. It may be a number as text. */
 export function readTtl(ttl: unknown, unit: 'seconds' | 'milliseconds'): number {
@@ -25,7 +25,7 @@ export async function putForKeyv(
 ): Promise<boolean> {
   if (ttl && (typeof ttl === 'object' || Number.isNaN(Number(ttl)))) {
     try {
-      return await cache.set(key, asEntry(cache, value), ttl as number);
+      return await replace(cache, key, value, ttl as number);
     } catch (error) {
       // A TTL that is understood but out of range, such as `'0s'`, stays an error.
       if ((error as Error).name !== 'TypeError') {

@@ -9,7 +9,7 @@
  */
 
 import { LogLimiter, say, warnOnce } from '../../base/warning.js';
-import { keysBelow, type CacheLike } from './cache-like.js';
+import { canList, isLocal, keysBelow, type CacheLike } from './cache-like.js';
 import { putForKeyv } from './host-ttl.js';
 
 /** An item of Keyv's `setMany`. */
@@ -51,7 +51,8 @@ export interface KeyvStore {
  * it gets the default. `disconnect` does not close the cache. Create a separate store for each Keyv
  * 5 instance, even over the same cache: `clear` removes the entries of all that share a store.
  *
- * A `DistributedCache` cannot list keys. Pass a namespace of it, which `clear` removes as a whole.
+ * Pass a namespace of a `DistributedCache`, which `clear` removes as a whole. Where the cache can
+ * list keys, Keyv's own namespaces work too: `clear` then deletes only the keys with that prefix.
  */
 export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   const namespaces = new Namespaces(cache);
@@ -59,7 +60,7 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
   const set = setterOf(cache, namespaces);
   const store: KeyvStore = {
     // Keyv 5 offers `iterator` only if one of these names a server that it knows.
-    opts: { dialect: 'tidecache', url: cache.keys === undefined ? '' : 'lists keys as redis does' },
+    opts: { dialect: 'tidecache', url: canList(cache) ? 'lists keys as redis does' : '' },
     get namespace() {
       return namespaces.last;
     },
@@ -97,14 +98,18 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
         await cache.clear();
         return;
       }
-      const keys = await keysOf(cache);
-      await store.deleteMany(keys.filter((key) => namespaces.has(key)));
+      await store.deleteMany(await keysToClear(cache, namespaces));
     },
     disconnect: () => Promise.resolve(),
     async *iterator<Value>(namespace?: string) {
       const listing = deletions.watch(namespace);
-      for (const key of await keysOf(cache)) {
-        const value = namespaces.lists(key, namespace) ? await cache.get(key) : undefined;
+      const keys = await keysToList(cache, namespaces, namespace);
+      let batch: Map<string, unknown> | undefined;
+      for (const [at, key] of keys.entries()) {
+        if (at % BATCH_KEYS === 0 && !isLocal(cache)) {
+          batch = await readListed(cache, keys.slice(at, at + BATCH_KEYS));
+        }
+        const value = batch === undefined ? await cache.get(key) : batch.get(key);
         if (value !== undefined) {
           yield listing.pair(key, value as Awaited<Value>);
         }
@@ -147,15 +152,58 @@ function setterOf(cache: CacheLike<unknown>, namespaces: Namespaces): KeyvStore[
   };
 }
 
-/** Returns all keys. Warns if there is no list, because cache-manager swallows the error. */
-function keysOf(cache: CacheLike<unknown>): Promise<string[]> {
-  if (cache.keys === undefined) {
-    warnOnce(
-      "this cache does not list its keys, so Keyv's clear() and iterator() fail; for clear(), " +
-        "use keyvStore(cache.namespace('NAME')) without Keyv's option namespace",
-    );
+/** How many values are read, or keys deleted, concurrently in a `DistributedCache`. */
+const BATCH_KEYS = 64;
+
+const REMEDY =
+  "for clear(), use keyvStore(cache.namespace('NAME')) without Keyv's option namespace";
+
+/** Returns the keys that `clear` deletes. Those of other processes differ only by their prefix. */
+async function keysToClear(cache: CacheLike<unknown>, namespaces: Namespaces): Promise<string[]> {
+  if (isLocal(cache)) {
+    return (await keysOf(cache, '')).filter((key) => namespaces.has(key));
   }
-  return keysBelow(cache, '');
+  const prefix = namespaces.isShared ? undefined : namespaces.prefixOf(namespaces.last);
+  const keys = await keysOf(cache, prefix);
+  if (keys.length === 0 && !namespaces.hasSeenKeys) {
+    // Only its keys show whether a Keyv has `useKeyPrefix: false`.
+    warnOnce(`Keyv's clear() found no key with its prefix; if its keys have none, then ${REMEDY}`);
+  }
+  return keys.filter((key) => namespaces.has(key));
+}
+
+/** Returns the keys that the iterator of a namespace yields. */
+async function keysToList(
+  cache: CacheLike<unknown>,
+  namespaces: Namespaces,
+  name: string | undefined,
+): Promise<string[]> {
+  const ownsAll = isLocal(cache) || namespaces.isAll;
+  const keys = await keysOf(cache, namespaces.prefixOf(name) ?? (ownsAll ? '' : undefined));
+  return keys.filter((key) => namespaces.lists(key, name));
+}
+
+/** Returns the keys with a prefix. Warns if it cannot, because cache-manager swallows the error. */
+async function keysOf(cache: CacheLike<unknown>, prefix: string | undefined): Promise<string[]> {
+  const failure = `so Keyv's clear() and iterator() fail; ${REMEDY}`;
+  if (!canList(cache)) {
+    warnOnce(`this cache does not list its keys, ${failure}`);
+  } else if (prefix === undefined) {
+    const message = `this cache does not list its keys for a store without one prefix, ${failure}`;
+    warnOnce(message);
+    throw new TypeError(message);
+  }
+  return keysBelow(cache, prefix ?? '');
+}
+
+/** The `getMany` of a `DistributedCache`, which this entry of the package does not import. */
+interface SharedCache {
+  getMany(keys: string[], options: { whenUnavailable: 'fail' }): Promise<Map<string, unknown>>;
+}
+
+/** Reads the values of a listing. An outage rejects, or Keyv 6's `clear` would skip these keys. */
+function readListed(cache: CacheLike<unknown>, keys: string[]): Promise<Map<string, unknown>> {
+  return (cache as SharedCache).getMany(keys, { whenUnavailable: 'fail' });
 }
 
 /** One run of `iterator`. */
@@ -171,7 +219,8 @@ interface Listing {
  *
  * For a namespace, Keyv 6 does not call the store's `clear`. It lists the keys without reading a
  * value, unlike its `iterator`, and then awaits a `delete` of each. After such a listing each key
- * is still deleted at once, but only the last `delete` waits, for all of them.
+ * is still deleted at once, but only the last `delete` waits, for all of them. In a
+ * `DistributedCache` the last of each batch waits, since a long queue of requests would time out.
  */
 class Deletions {
   readonly #cache: CacheLike<unknown>;
@@ -218,10 +267,25 @@ class Deletions {
     // The last call reports the failure.
     deleted.catch(() => undefined);
     clear.begun.push(deleted);
-    if (key === clear.last) {
-      await Promise.all(clear.begun);
+    const endsBatch = clear.begun.length === BATCH_KEYS && !isLocal(this.#cache);
+    if (key === clear.last || endsBatch) {
+      try {
+        await Promise.all(clear.begun.splice(0));
+      } catch (error) {
+        // Keyv gives up, so later deletes of the remaining keys are the application's own.
+        this.#forget(clear);
+        throw error;
+      }
     }
     return true;
+  }
+
+  #forget(failed: object): void {
+    for (const [key, clear] of this.#clears) {
+      if (clear === failed) {
+        this.#clears.delete(key);
+      }
+    }
   }
 }
 
@@ -237,18 +301,20 @@ class Namespaces {
   keyvs = 0;
   /** The namespace that was set last. */
   last: string | undefined;
+  /** Whether {@link note} has been called. */
+  hasSeenKeys = false;
   readonly #all: Set<string>;
   /** `undefined` stands for keys without a namespace. */
   readonly #own = new Set<string | undefined>([undefined]);
-  readonly #canList: boolean;
+  readonly #isLocal: boolean;
   /** Whether the cache is a namespace of a `DistributedCache`. */
   readonly #isPart: boolean;
 
   constructor(cache: CacheLike<unknown>) {
     this.#all = known.get(cache) ?? new Set();
     known.set(cache, this.#all);
-    this.#canList = cache.keys !== undefined;
-    this.#isPart = !this.#canList && Reflect.get(cache, Symbol.for('tidecache.namespace')) === true;
+    this.#isLocal = isLocal(cache);
+    this.#isPart = !this.#isLocal && Reflect.get(cache, Symbol.for('tidecache.namespace')) === true;
   }
 
   /** Adds the namespace of a Keyv. If there is only one Keyv, it replaces the previous one. */
@@ -266,6 +332,7 @@ class Namespaces {
   /** Detects keys without a namespace, as with `useKeyPrefix: false`. Returns the key's text. */
   note(given: string): string {
     const key = textOf(given);
+    this.hasSeenKeys = true;
     if (this.last !== undefined && !key.startsWith(`${this.last}:`) && this.of(key) === undefined) {
       this.#own.add(undefined);
     }
@@ -280,6 +347,12 @@ class Namespaces {
       }
     }
     return undefined;
+  }
+
+  /** Returns the prefix of all keys of a namespace; `undefined` if some of them have none. */
+  prefixOf(name: string | undefined): string | undefined {
+    const hasBareKeys = name === this.last && this.#own.has(undefined);
+    return !name || hasBareKeys ? undefined : `${name}:`;
   }
 
   /** Whether a key belongs to a Keyv that uses the store. */
@@ -305,10 +378,10 @@ class Namespaces {
 
   /**
    * Whether `clear` may clear the whole cache: no other namespaces are known, or there is no
-   * namespace and the cache cannot list its keys.
+   * namespace and the cache is not local.
    */
   get isAll(): boolean {
-    const isUnnamed = this.last === undefined && !this.#canList;
+    const isUnnamed = this.last === undefined && !this.#isLocal;
     const isOwnPart = this.#isPart && [...this.#all].every((name) => this.#own.has(name));
     return isOwnPart || (this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed));
   }

@@ -13,7 +13,7 @@ import { checkNames, readFlag } from '../../base/options.js';
 import { buffers, isA, isBuffer, nodeBuiltin, nodeGlobals } from '../../base/platform.js';
 import { KeyedQueue } from '../../base/single-flight.js';
 import { LogLimiter, say } from '../../base/warning.js';
-import type { CacheLike } from './cache-like.js';
+import { isLocal, removeIfTooLarge, type CacheLike } from './cache-like.js';
 import {
   outageOf,
   outside,
@@ -193,7 +193,7 @@ class Pages {
       Promise.all(tags.map((tag) => this.#records.get(TAG + tag))),
     ]);
     // Next has checked a file against all revalidations of this process.
-    const isChecked = held === undefined && this.#cache.keys !== undefined;
+    const isChecked = held === undefined && isLocal(this.#cache);
     if (!isChecked && !(await this.#markers.cover(markers, lastModified, epoch))) {
       return null;
     }
@@ -219,8 +219,22 @@ class Pages {
       if (value === null) {
         await this.#entries.keep(NOT_FOUND + key, entry);
       }
-      await this.#entries.keep(KEY + key, value === null ? 404 : entry);
+      try {
+        await this.#entries.keep(KEY + key, value === null ? 404 : entry);
+      } catch (error) {
+        await removeIfTooLarge(error, () => this.#storeMiss(key));
+        throw error;
+      }
     });
+  }
+
+  /**
+   * Replaces an entry by a `notFound` without its record, which every version reads as a miss.
+   * After a plain delete, other instances would serve the build's file, which is older still.
+   */
+  async #storeMiss(key: string): Promise<void> {
+    await this.#entries.delete(NOT_FOUND + key);
+    await this.#entries.keep(KEY + key, 404);
   }
 
   /** Resolves with the entry for a value; with `undefined` if the key is to be removed instead. */
@@ -274,7 +288,7 @@ class Pages {
       return undefined;
     }
     // The record of another instance's revalidation may have expired for an old page.
-    this.#lifetimeMs ??= this.#cache.keys === undefined ? await this.#probeLifetime() : Infinity;
+    this.#lifetimeMs ??= isLocal(this.#cache) ? Infinity : await this.#probeLifetime();
     const isKnown = this.#now() - page.lastModified < this.#lifetimeMs;
     return isKnown ? { ...page, tags: tagsOf(page.value) } : undefined;
   }
@@ -470,9 +484,17 @@ class Results {
     const bytes = await new Response(entry.value).arrayBuffer().catch(() => undefined);
     if (bytes !== undefined && entry.expire !== 0) {
       const epoch = await this.#outage.attempt(() => this.#markers.prepare(entry.tags));
-      await (epoch === undefined
-        ? this.#entries.delete(RESULT + key)
-        : this.#entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch }));
+      const remove = () => this.#entries.delete(RESULT + key);
+      if (epoch === undefined) {
+        await remove();
+        return;
+      }
+      try {
+        await this.#entries.keep(RESULT + key, { ...entry, value: new Uint8Array(bytes), epoch });
+      } catch (error) {
+        await removeIfTooLarge(error, remove);
+        throw error;
+      }
     }
   }
 

@@ -1,6 +1,6 @@
 /** A driver for unstorage 1, the storage layer of Nitro and Nuxt. */
 
-import { keysBelow, put, type CacheLike } from './cache-like.js';
+import { isLocal, keysBelow, put, type CacheLike } from './cache-like.js';
 import { readTtl } from './host-ttl.js';
 
 /** Options that unstorage passes to `setItem`. The TTL is in seconds, as in its other drivers. */
@@ -32,8 +32,8 @@ export interface UnstorageDriver<C> {
  * ```
  *
  * Without `ttl` an item has no deadline if the cache has a limit and no `defaultTtl` was set; else
- * it gets the default. Listing needs a cache with `keys`, and so does clearing a part. unstorage's
- * `dispose` does not close the cache.
+ * it gets the default. Listing needs a cache whose `keys` works, and so does clearing a part.
+ * unstorage's `dispose` does not close the cache.
  */
 export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): UnstorageDriver<C> {
   const set = async (key: string, value: unknown, options?: UnstorageSetOptions): Promise<void> => {
@@ -54,7 +54,13 @@ export function unstorageDriver<C extends CacheLike<unknown>>(cache: C): Unstora
     removeItem: remove,
     getKeys: (base = '') => keysBelow(cache, base),
     async clear(base = '') {
-      await (base === '' ? cache.clear() : Promise.all((await keysBelow(cache, base)).map(remove)));
+      if (base === '') {
+        await cache.clear();
+        return;
+      }
+      const keys = await keysBelow(cache, base);
+      // `deleteMany` limits its requests, which would time out if all were sent concurrently.
+      await (isLocal(cache) ? Promise.all(keys.map(remove)) : cache.deleteMany!(keys));
     },
   };
 }

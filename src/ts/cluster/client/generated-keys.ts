@@ -1,6 +1,7 @@
 /**
- * Keys and tags that cached functions and adapters generate. Their user cannot shorten them, so one
- * that the cache would refuse is replaced by a hash.
+ * Hashes in place of keys and tags that the cache would refuse: of all with `hashLongKeys`, and
+ * always of those that cached functions and adapters generate, which their user cannot shorten.
+ * These names are stored formats; tests/golden/long-keys.json has examples.
  */
 
 import { hasLoneSurrogate } from '../../base/bytes-io.js';
@@ -8,7 +9,13 @@ import { sha256 } from '../../base/sha256.js';
 import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
 import { TAG_BYTES_MAX } from './envelope.js';
 
+/** How much of a long key stays, so that the prefixes of listings and tokens still match. */
+const START_BYTES = 940;
+const HASH_MARK = '#sha256:';
+const HASH_DIGITS = 64;
+
 const encoder = /* @__PURE__ */ new TextEncoder();
+const decoder = /* @__PURE__ */ new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Whether a key can be sent in the namespace whose keys begin with `namespace`. */
 export function isSendable(namespace: string, key: string): boolean {
@@ -18,6 +25,23 @@ export function isSendable(namespace: string, key: string): boolean {
 /** Returns `key`, which begins with `prefix`, or its hash below that prefix. */
 export function fitKey(namespace: string, prefix: string, key: string): string {
   return isSendable(namespace, key) ? key : prefix + hashOf(key);
+}
+
+/** Returns a key with its namespace as `hashLongKeys` stores it: itself, or its short name. */
+export function storedName(key: string): string {
+  return fits(key, KEY_BYTES_MAX) ? key : `${startOf(key)}\uFFFF${hashOf(key)}`;
+}
+
+/** Whether a key ends like the short name of a longer one. */
+export function isShortName(key: string): boolean {
+  return key.endsWith(`\uFFFF${HASH_MARK}`, key.length - HASH_DIGITS);
+}
+
+/** Returns the start of a key that its short name keeps, with U+FFFD for half a surrogate pair. */
+export function startOf(key: string): string {
+  const bytes = new Uint8Array(START_BYTES);
+  const { written } = encoder.encodeInto(key, bytes);
+  return decoder.decode(bytes.subarray(0, written));
 }
 
 /** Returns `tag` or its hash. */
@@ -32,5 +56,5 @@ function fits(text: string, bytesMax: number): boolean {
 
 /** JSON escapes lone surrogates, which would all be the same in UTF-8. */
 function hashOf(text: string): string {
-  return `#sha256:${sha256(encoder.encode(JSON.stringify(text)))}`;
+  return HASH_MARK + sha256(encoder.encode(JSON.stringify(text)));
 }

@@ -57,6 +57,7 @@ export const SHARED_NAMES: readonly (keyof SharedOptions)[] = [
   'logger',
   'enabled',
   'reservedPrefix',
+  'hashLongKeys',
   'whenUnavailable',
   'consistency',
   'types',

@@ -13,6 +13,7 @@ import type { DistributedEvents, DistributedStats } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
 import type { Inherited } from './call-options.js';
 import { TAG_BYTES_MAX } from './envelope.js';
+import { isShortName, storedName } from './generated-keys.js';
 import { checkText, encodedKey } from './settings.js';
 
 /** The counters of a client. */
@@ -117,7 +118,18 @@ export class Scope<V> {
         `the key ${describe(key)} starts like the keys of tags and namespaces; ` + 'use another';
       throw new CacheKeyError('ERR_CACHE_INVALID_KEY', message, { key });
     }
-    return encodedKey(this.prefix + key);
+    const name = this.prefix + key;
+    return this.settings.hashLongKeys ? { key: storedName(name) } : encodedKey(name);
+  }
+
+  /** Throws for the short name of a long key: its value would be served for the long key. */
+  checkWritable(key: Key): void {
+    if (this.settings.hashLongKeys && isShortName(key)) {
+      const message =
+        `the key ${describe(key)} is the short name of a longer key, and can only be read or ` +
+        'deleted; write or load with the whole key';
+      throw new CacheKeyError('ERR_CACHE_INVALID_KEY', message, { key });
+    }
   }
 
   /** Returns the namespaces as `tidecache/metrics` lists them; always the same object. */

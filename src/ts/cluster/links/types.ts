@@ -129,6 +129,13 @@ export interface SharedOptions extends Pick<
    */
   reservedPrefix?: string;
   /**
+   * Lets any string be a key or a tag. A key above 1,024 bytes is stored as its start and its
+   * SHA-256, and a tag above 512 bytes as its SHA-256; so are those with half a surrogate pair. Set
+   * it in all processes, since the others cannot even delete such a key. It hides nothing: the
+   * start of a key stays readable. @defaultValue `false`
+   */
+  hashLongKeys?: boolean;
+  /**
    * What calls do while the nodes or the engine are unavailable; namespaces, cached functions and
    * adapters inherit it. `'fail'`: they reject. `'load'`: reads are misses, loaders run, and writes
    * and removals resolve. The client then retries a delete of the key, tag or namespace until it is

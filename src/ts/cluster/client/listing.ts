@@ -1,0 +1,67 @@
+/**
+ * `keys` of a distributed cache. The backend lists names, among them those of stale and invalidated
+ * entries and of running loads. Only a read tells these apart, so each name is read.
+ */
+
+import { CacheError, CacheSerializationError } from '../../base/errors.js';
+import type { Key } from '../../base/types.js';
+import { readReading } from './call-options.js';
+import { mapLimited } from './concurrency.js';
+import { Target, type Entries } from './entries.js';
+import { isSendable, startOf } from './generated-keys.js';
+import type { Scope } from './scope.js';
+import { RESERVED } from './settings.js';
+
+/** Yields each live key with a prefix once. It bypasses `whenUnavailable`, so an outage rejects. */
+export async function* liveKeys<V>(
+  entries: Entries<V>,
+  scope: Scope<V>,
+  prefix: string,
+): AsyncIterableIterator<Key> {
+  const { backend, outage } = entries;
+  outage.beginCall();
+  if (backend.list === undefined) {
+    throw new CacheError(
+      'ERR_CACHE_UNSUPPORTED',
+      'keys needs a Redis client, SQLite, PostgreSQL or a driver with listKeys; to remove a ' +
+        'group of entries, use a tag or a namespace',
+    );
+  }
+  if (!scope.settings.enabled) {
+    return;
+  }
+  const start = scope.prefix + prefix;
+  // A backend takes only a prefix that could be a key, so it may get the beginning of this one.
+  const sendable = startOf(start.replace(/\p{Surrogate}.*/su, ''));
+  const seen = new Set<Key>();
+  for await (const names of backend.list(sendable, scope.settings.timeout)) {
+    const keys = names
+      .filter((name) => name.startsWith(start) && isOfApplication(scope, name))
+      .map((name) => name.slice(scope.prefix.length));
+    const areLive = await mapLimited(keys, (key) => isLive(entries, new Target(scope, key)));
+    for (const [at, key] of keys.entries()) {
+      if (areLive[at] === true && !seen.has(key)) {
+        seen.add(key);
+        yield key;
+      }
+    }
+  }
+}
+
+/** Whether a name can be a key of this scope. Other clients may have another `reservedPrefix`. */
+function isOfApplication<V>(scope: Scope<V>, name: string): boolean {
+  const isInternal = scope.prefix === '' && name.includes(RESERVED);
+  return !isInternal && isSendable('', name);
+}
+
+async function isLive<V>(entries: Entries<V>, target: Target<V>): Promise<boolean> {
+  try {
+    return entries.isLive(await entries.look(target, readReading(target.scope.settings), {}));
+  } catch (error) {
+    // What another application has stored under the cache's prefix is no entry.
+    if (error instanceof CacheSerializationError) {
+      return false;
+    }
+    throw error;
+  }
+}
