@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import http from 'node:http';
 import { text } from 'node:stream/consumers';
 
-/** The chunks of every answer. A prompt `cut off`, `broken` or `refused` changes how it ends. */
+/** The chunks of every answer. The prompts `cut off`, `broken`, `refused` and `empty` change it. */
 export const CHUNKS = ['The ', 'tide ', 'is ', 'high.'];
 
 /** Returns the embedding of a text. */
@@ -38,7 +38,7 @@ export class ModelServer {
     // How many tokens were issued. The API accepts those from `firstValid` on.
     this.tokens = 0;
     this.firstValid = 1;
-    // A stream waits for this after its first chunk, and a 401 before it is sent.
+    // A stream waits for this after its first chunk, and a transcript or a 401 before it is sent.
     this.hold = async () => undefined;
   }
 
@@ -53,6 +53,11 @@ export class ModelServer {
       await this.#complete(JSON.parse(body), response);
     } else if (request.url === '/v1/embeddings') {
       this.#embed(JSON.parse(body), response);
+    } else if (request.url === '/v1/audio/transcriptions') {
+      const [, words] = /filename=.*?\r\n\r\n(.*?)\r\n/s.exec(body);
+      this.prompts.push(words);
+      await this.hold();
+      sendJson(response, { text: words });
     } else if (request.url === '/token') {
       sendJson(response, { access_token: `${++this.tokens}`, expires_in: 1000 });
     } else {
@@ -63,7 +68,7 @@ export class ModelServer {
     }
   }
 
-  async #complete({ model, messages, stream }, response) {
+  async #complete({ model, messages, stream, response_format: format }, response) {
     const prompt = messages[0].content;
     this.prompts.push(prompt);
     if (prompt === 'refused') {
@@ -72,8 +77,13 @@ export class ModelServer {
     }
     const head = { id: 'chat-1', created: 1, model };
     const reason = prompt === 'cut off' ? 'length' : 'stop';
+    const chunks = prompt === 'empty' ? [''] : CHUNKS;
     if (!stream) {
-      const message = { role: 'assistant', content: CHUNKS.join('') };
+      // The value of a schema's field is its position.
+      const fields = Object.keys(format?.json_schema.schema.properties ?? {});
+      const object = Object.fromEntries(fields.map((name, at) => [name, at]));
+      const content = format ? JSON.stringify(object) : chunks.join('');
+      const message = { role: 'assistant', content };
       const choices = [{ index: 0, message, finish_reason: reason }];
       sendJson(response, { ...head, choices, usage: USAGE });
       return;
@@ -83,10 +93,10 @@ export class ModelServer {
       response.write(`data: ${JSON.stringify({ ...head, choices })}\n\n`);
     };
     response.writeHead(200, { 'content-type': 'text/event-stream' });
-    send({ role: 'assistant', content: CHUNKS[0] });
+    send({ role: 'assistant', content: chunks[0] });
     await this.hold(response);
     if (prompt !== 'broken') {
-      for (const content of CHUNKS.slice(1)) send({ content });
+      for (const content of chunks.slice(1)) send({ content });
       send({}, reason);
       response.write('data: [DONE]\n\n');
     }

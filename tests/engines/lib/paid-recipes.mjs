@@ -38,7 +38,11 @@ Object.assign(process.env, {
 });
 const realFetch = fetch;
 globalThis.fetch = (url, init) => {
-  assert.equal(new URL(url).origin, server.url, 'an SDK has ignored its base URL');
+  // Before an upload, OpenAI's SDK tries `fetch` on an empty data URL.
+  assert.ok(
+    url === 'data:,' || new URL(url).origin === server.url,
+    'an SDK has ignored its base URL',
+  );
   return realFetch(url, init);
 };
 
@@ -46,13 +50,14 @@ globalThis.fetch = (url, init) => {
 async function start(t, ...changes) {
   server.reset();
   let code = GUIDE;
-  const patience = ["defaultTtl: '30d',", `defaultTtl: '30d', timeout: ${LONG_TIMEOUT_MS},`];
+  const patience = ["timeout: '10s',", `timeout: ${LONG_TIMEOUT_MS},`];
   for (const [before, instead] of [patience, ...changes]) {
     assert.ok(code.includes(before), `the guide no longer has ${before}`);
     code = code.replace(before, instead);
   }
+  code = code.replace("timeout: '30s'", `timeout: ${LONG_TIMEOUT_MS}`);
   const folder = mkdtempSync(`${folders}/`);
-  await write(folder, { 'guide.mjs': `${code}\nexport { cache, t as trpc, tokens };\n` });
+  await write(folder, { 'guide.mjs': `${code}\nexport { cache, t as trpc, tokens, z };\n` });
   process.chdir(folder);
   const guide = await import(pathToFileURL(path.join(folder, 'guide.mjs')).href);
   t.after(() => guide.cache.close());
@@ -86,6 +91,66 @@ test('a completion that fails or is cut off is not stored', async (t) => {
     await ask('cut off');
   }
   assert.equal(server.prompts.length, 8);
+});
+
+test('an empty answer is not stored', async (t) => {
+  const { complete, generate, streamAnswer, transcribe } = await start(t);
+  for (let round = 0; round < 2; round++) {
+    for (const ask of [complete, generate, streamAnswer]) await ask('empty', () => undefined);
+    await transcribe(new File([], 'silence.mp3'));
+  }
+  assert.equal(server.prompts.length, 8);
+});
+
+test("another provider does not get the first one's answers", async (t) => {
+  const first = await start(t);
+  const sameFile = [
+    "'.cache/calls.db'",
+    JSON.stringify(path.join(first.folder, '.cache/calls.db')),
+  ];
+  await first.cache.connect();
+  const second = await start(t, sameFile, ['openai.baseURL', "openai.baseURL + '/'"]);
+  for (const guide of [first, second, first, second]) {
+    await guide.complete('why');
+    await guide.generate('why');
+    await guide.streamAnswer('why', () => undefined);
+    await guide.extract('why', guide.z.object({}));
+    await guide.transcribe(new File(['why'], 'a.mp3'));
+    await guide.embed(['why']);
+  }
+  assert.deepEqual([server.prompts.length, server.inputs.length], [10, 2]);
+});
+
+test('schemas with other fields, or another order of them, get their own answers', async (t) => {
+  const { extract, z } = await start(t);
+  const [a, b] = [z.number().optional(), z.number().optional()];
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(await extract('why', z.object({ a })), { a: 0 });
+    assert.deepEqual(await extract('why', z.object({ a, b })), { a: 0, b: 1 });
+    assert.deepEqual(await extract('why', z.object({ b, a })), { a: 1, b: 0 });
+    await extract('cut off', z.object({ a }));
+  }
+  assert.equal(server.prompts.length, 5);
+});
+
+test('each upload gets its own transcript, and one above 1 MiB is stored', async (t) => {
+  const { transcribe } = await start(t);
+  const long = 'tide '.repeat(300_000);
+  for (const words of ['one', 'two', long, 'one', 'two', long]) {
+    assert.equal(await transcribe(new File([words], 'upload.mp3')), words);
+  }
+  assert.equal(server.prompts.length, 3);
+});
+
+test('a transcript that arrives after the timeout is paid once', async (t) => {
+  const { transcribe } = await start(t, ["timeout: '30s'", 'timeout: file.waitMs']);
+  const upload = (waitMs) => Object.assign(new File(['late'], 'upload.mp3'), { waitMs });
+  const answer = deferred();
+  server.hold = () => answer.promise;
+  await assert.rejects(transcribe(upload(100)), { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+  answer.resolve();
+  assert.equal(await transcribe(upload(LONG_TIMEOUT_MS)), 'late');
+  assert.equal(server.prompts.length, 1);
 });
 
 test("the AI SDK's result class cannot be stored", async (t) => {
