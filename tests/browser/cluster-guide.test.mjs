@@ -1,7 +1,7 @@
 /** The examples of docs/guides/nodes.md with the packed package, each in the runtime that it names. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { copyFile } from 'node:fs/promises';
+import { copyFile, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -38,6 +38,7 @@ function example(what) {
   return examples
     .find(({ reason }) => reason === `needs ${what}`)
     .code.replace('new CacheNode({', `$& maxTimeout: ${LONG_TIMEOUT_MS},`)
+    .replace("timeout: '5s',", '')
     .replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
 }
 
@@ -67,6 +68,27 @@ test('three web workers answer when one has ended, and take a new one in its pla
   assert.equal((await page.textContent('body')).trim(), 'high');
   // This read rejects unless all three nodes answer.
   assert.equal(await page.evaluate("cache.has('other', { consistency: 'all' })"), false);
+});
+
+test('two tabs share the node of a shared worker, without a bundler', async (t) => {
+  const unbundled = (what) =>
+    example(what).replace(/^import .*/m, example('a page without a bundler'));
+  await write(path.join(project, 'dist'), {
+    'tabs.html': '<body><script type="module" src="/tabs.js"></script></body>',
+    'tabs.js': unbundled('a page with a shared worker'),
+    'shared-node.js': unbundled('a shared worker'),
+    'vendor/cluster.js': await readFile(path.join(project, 'node_modules/tidecache/cluster.js')),
+  });
+  const context = await browser.newContext();
+  t.after(() => context.close());
+  const visit = async () => {
+    const page = await context.newPage();
+    await page.goto(`${site.url}/tabs.html`);
+    return until('the page shows the value', async () => (await page.textContent('body')).trim());
+  };
+  const first = await visit();
+  assert.match(first, /^[\da-f-]{36}$/);
+  assert.equal(await visit(), first);
 });
 
 for (const [runtime, { program }, flags] of [
@@ -164,11 +186,15 @@ test('a page reads from three nodes by tickets while one restarts, and keeps nea
 
   const page = await browser.newPage();
   await page.context().addCookies([{ name: 'user', value: 'ada', url: site.url }]);
+  let tickets = 0;
   await page.route(/\/ticket\?/, async (route) => {
+    tickets++;
     const response = await ask(route.request().url(), await route.request().headerValue('cookie'));
     await route.fulfill({ status: response.status, body: await response.text() });
   });
   await open(page, main, 'cache, readTide');
+  assert.equal(tickets, 0, 'the script ends without the network');
+  assert.equal(await page.evaluate("cache.get('tide')"), 'high', 'the first call connects');
   await untilInPage(page, () => globalThis.cache.nodes.every(({ state }) => state === 'up'));
   assert.equal(await page.evaluate('readTide().then(readTide)'), 'high');
   assert.equal(await page.evaluate('cache.getStats().nearHits'), 1);
