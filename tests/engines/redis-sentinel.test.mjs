@@ -4,6 +4,7 @@ import { test } from 'node:test';
 
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
+import { keysOf } from '../lib/cluster/listed-rows.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
@@ -42,6 +43,7 @@ test('Sentinel leads every library to the new master', async (t) => {
     await cache.clear();
     assert.equal(await cache.get('k'), undefined);
     await cache.set('k', 'held');
+    assert.deepEqual(await keysOf(cache), ['k']);
     assert.equal(cache.nodes[0].state, 'up');
   }
   await servers.servers[0].stop('SIGKILL');

@@ -42,6 +42,13 @@ const METHODS = {
   'TTLCache.expire': { whenUnavailable },
   'TTLCache.clear': { whenUnavailable },
   'TTLCache.getEntry': entries((cache) => cache),
+  'TTLCache.keys': {
+    prefix: async (option, make) => {
+      const { cache } = make();
+      await cache.set('a', '1');
+      return cache.keys(option('b')).next();
+    },
+  },
   'TTLCache.set': lives((cache, options) => cache.set('a', '1', options)),
   'TTLCache.setMany': lives((cache, options) => cache.setMany({ a: '1' }, options)),
   'TTLCache.touch': {
