@@ -98,6 +98,22 @@ for (const [entry, http] of Object.entries({ full, lite })) {
   }
 }
 
+for (const [entry, http] of Object.entries({ full, lite })) {
+  for (const name of ['CacheFirst', 'NetworkFirst', 'StaleWhileRevalidate']) {
+    test(`${entry}: ${name} serves 'manual' what a proxy has followed for that mode`, async (t) => {
+      const { origin } = await startAccount(t);
+      const cache = http.createCache({ storage: 'memory' });
+      const get = cache.fetch(() => fetch(`${origin.url}/account`), new http[name]());
+      const ask = async (redirect) => (await get('http://proxy.test/', { redirect })).text();
+      await ask('manual');
+      await cache.settled();
+      await origin.stop();
+      assert.deepEqual([await ask('manual'), await ask('follow')], ['/sign-in', '/sign-in']);
+      await assert.rejects(ask('error'), TypeError);
+    });
+  }
+}
+
 test("the redirect of fetchOptions replaces the request's", async (t) => {
   const { ask, origin } = await startAccount(t);
   const using = (redirect) => new CacheFirst({ fetchOptions: { redirect } });

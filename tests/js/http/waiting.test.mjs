@@ -57,6 +57,47 @@ test('a stream that might be shared is waited for, but not for ever', async (t) 
   assert.equal(await beginning(await second), '2');
 });
 
+test('fetch warns once on a server when ten waits for one response have run out', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const warningsAfter = async (waits, { leave = false } = {}) => {
+    const origin = endless({ 'cache-control': 'max-age=60' });
+    const get = createCache({ storage: 'memory' }).fetch(origin.fetch);
+    const clients = new AbortController();
+    const send = () => get(`${URL_A}?secret`, { signal: clients.signal });
+    await get(`${URL_A}?secret`);
+    const waiting = Promise.allSettled(Array.from({ length: waits }, send));
+    await rest();
+    if (leave) clients.abort();
+    t.mock.timers.tick(10_000);
+    await waiting;
+    return mock.callCount();
+  };
+  assert.deepEqual([await warningsAfter(9), await warningsAfter(9)], [0, 0]);
+  assert.equal(await warningsAfter(10, { leave: true }), 0);
+  for (const ofBrowsers of ['document', 'importScripts']) {
+    globalThis[ofBrowsers] = undefined;
+    assert.equal(await warningsAfter(10).finally(() => delete globalThis[ofBrowsers]), 0);
+  }
+  assert.deepEqual([await warningsAfter(10), await warningsAfter(20)], [1, 1]);
+  assert.match(mock.calls[0].arguments[0], /long polls and streams.*http.md#protect-the-origin/);
+  assert.doesNotMatch(mock.calls[0].arguments[0], /secret|origin\.test/);
+});
+
+test('fetch also warns when ten waits for a head have run out', async (t) => {
+  // Each entry warns only once.
+  const lite = await load('tidecache/http/lite');
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const stalled = () => new Promise(() => {});
+  const get = lite.createCache({ storage: 'memory' }).fetch(stalled, new lite.CacheFirst());
+  for (let count = 0; count <= 10; count++) void get(URL_A);
+  await rest();
+  t.mock.timers.tick(10_000);
+  await rest();
+  assert.equal(mock.callCount(), 1);
+});
+
 test('a request for a part waits briefly for a stream, whatever earlier ones did', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const part = { headers: { range: 'bytes=0-0' } };

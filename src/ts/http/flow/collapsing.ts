@@ -7,6 +7,7 @@ import { outsideRequest } from '../../base/platform.js';
 import { endFlight } from '../../base/single-flight.js';
 import { abortable, within } from '../../base/waiting.js';
 import type { StoredHead } from '../rules/rules.js';
+import { warnOfWaits } from '../rules/wait-warning.js';
 import { STORAGE_WAIT_MS } from '../storage/timeouts.js';
 import { unless } from './bodies.js';
 
@@ -26,6 +27,10 @@ export class Turn {
   isWriting = false;
   /** Whether its request was aborted. In workerd, other requests cannot read that signal. */
   isAborted = false;
+  /** Whether it was ended because its body has taken too long. */
+  isTimedOut = false;
+  /** How many requests have waited for it until their time was up. */
+  waitsRunOut = 0;
   /** Called when other requests start to wait for the body. */
   onAwaited = nothing;
   /** Announces the head that is being stored, so that requests that cannot use it stop waiting. */
@@ -118,7 +123,12 @@ export class Collapsing {
           await other.ended;
         }
       });
-      await abortable(within(ms, Promise.race([other.ended, used])), options?.signal);
+      const waiting = within(ms, Promise.race([other.ended, used]), () => 'run out');
+      const result = await abortable(waiting, options?.signal);
+      if (result === 'run out' || other.isTimedOut) {
+        other.waitsRunOut++;
+        warnOfWaits(other.waitsRunOut, 'docs/http.md');
+      }
       // After an abort one of the waiting requests takes the turn, and the others wait for it.
       const turn = other.isAborted ? await this.enter(key, options) : new Turn();
       return Object.assign(turn, { hasWaited: true });

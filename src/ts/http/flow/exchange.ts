@@ -259,6 +259,10 @@ export class Exchange {
     if (record.finalUrl === undefined && record.isOpaque !== true) {
       return true;
     }
+    // A custom network, such as a proxy's, may follow redirects in each mode.
+    if (this.redirect === 'manual' && record[FOR_MANUAL] === true) {
+      return true;
+    }
     return followsRedirects({ mode: this.request.mode, redirect: this.redirect });
   }
 

@@ -20,7 +20,6 @@ import { ENDLESS, usualType, type Answer } from './network.js';
 import {
   mustNotCopy,
   isConstructibleStatus,
-  isRedirect,
   isWorker,
   NULL_BODY,
   responseOf,
@@ -111,6 +110,7 @@ function share(exchange: Exchange, answer: Answer, body: SplitBody): Turn {
   const ended = exchange.watch(answer, body);
   if (ended && turn) {
     unless(ended, waitMsFor(answer.headers), () => {
+      turn.isTimedOut = true;
       turn.leave();
       body.setPace(state.isClosing ? 'store' : 'caller');
     });
@@ -407,7 +407,7 @@ function recordOf(
   const range = fieldOf(exchange.head.headers, 'range') ?? '';
   // An opaque response hides its status.
   const isPart = isOpaque ? range !== '' : answer.status === 206;
-  const isForManual = isRedirect(answer.status) && exchange.redirect === 'manual';
+  const isForManual = exchange.redirect === 'manual';
   return {
     ...head,
     id: newId(key, answer.askedAt),

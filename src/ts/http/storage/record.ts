@@ -10,7 +10,7 @@ export const META = 'x-tidecache-meta';
 /** The key of a record's place in the order of requests. JSON and clones leave a symbol out. */
 export const ORDER: unique symbol = /* @__PURE__ */ Symbol();
 
-/** The key of a mark on a redirect. Like {@link ORDER}, it is not stored. */
+/** The key of the mark for the mode `manual`. Like {@link ORDER}, it is not stored. */
 export const FOR_MANUAL: unique symbol = /* @__PURE__ */ Symbol();
 
 /** The metadata of a stored response: plain data that can be cloned and written as JSON. */
@@ -39,7 +39,7 @@ export interface StoredRecord extends StoredHead {
   readonly isOpaque?: true;
   /** The {@link nextOrder} of its request, if this context has sent it. */
   readonly [ORDER]?: number;
-  /** Whether it is a redirect that this context has fetched with the mode `manual`. */
+  /** Whether this context has fetched it with the redirect mode `manual`. */
   readonly [FOR_MANUAL]?: true;
 }
 
