@@ -192,7 +192,7 @@ async function slow(start, t, fields, held = 1) {
 }
 
 function testSlowHandlers(start) {
-  test('routeCache: once one wait for a load has run out, nobody waits for it', async (t) => {
+  test('routeCache: once a load has been overtaken, nobody waits for it', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(30_000);
     const first = site.get();
@@ -201,7 +201,9 @@ function testSlowHandlers(start) {
     const second = site.get();
     await site.isAt(2);
     t.mock.timers.tick(4_000);
-    assert.deepEqual([await first, await second].sort(), ['2', '3']);
+    assert.equal(await first, '2');
+    t.mock.timers.tick(1_000);
+    assert.equal(await second, '3');
     t.mock.timers.tick(15_000);
     assert.deepEqual([await site.get(), await site.get()], ['4', '5']);
     await site.finish();
@@ -216,6 +218,7 @@ function testSlowHandlers(start) {
     await site.isAt(1);
     t.mock.timers.tick(10_000);
     await waiting;
+    t.mock.timers.tick(1_000);
     await site.cache.invalidateTags('a');
     const other = await counting(start, t, [{ cache: site.cache, ttl: '1h', tags: ['a'] }]);
     assert.deepEqual([await other({}), await site.get()], ['1', '1']);

@@ -10,7 +10,14 @@ import test from 'node:test';
 
 import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../../lib/time/virtual-time.mjs';
-import { HANDLER_MS_MAX, MESSAGES_MS, VISITORS, WAIT_MS, withSite } from './lib/route-site.mjs';
+import {
+  GRACE_MS,
+  HANDLER_MS_MAX,
+  MESSAGES_MS,
+  VISITORS,
+  WAIT_MS,
+  withSite,
+} from './lib/route-site.mjs';
 
 const SEEDS = amount(3, longer(10, 500));
 
@@ -109,7 +116,7 @@ async function slowHandler(site) {
   const others = await sendEvery(2_000, 10, () => site.send(route));
   await allEnded([first, ...others]);
   for (const { process, sentAt, foundAt } of others) {
-    const givenUpAt = others.find((other) => other.process === process).sentAt + WAIT_MS;
+    const givenUpAt = others.find((other) => other.process === process).sentAt + WAIT_MS + GRACE_MS;
     const lateMs = foundAt - Math.max(sentAt, givenUpAt);
     assert.ok(lateMs <= MESSAGES_MS, `a request has waited ${lateMs} ms for an overdue load`);
   }
@@ -126,7 +133,7 @@ async function slowHandler(site) {
 
 /**
  * Requests wait for a handler in another language, and then for one in theirs. The first of them
- * runs out of time. Later ones keep waiting, until that second handler has taken ten seconds.
+ * runs out of time. Later ones keep waiting, since nobody overtakes that second handler.
  */
 async function secondWait(site) {
   for (const handlerMs of [7_000, 25_000]) {
@@ -142,11 +149,30 @@ async function secondWait(site) {
     if (handlerMs < WAIT_MS) {
       assert.equal(runsOf(later), 0, 'requests have not waited for a healthy handler');
     } else {
-      const beganAt = Math.min(...early.map(({ foundAt }) => foundAt));
-      const lateMs = later.at(-1).foundAt - beganAt - WAIT_MS;
-      assert.ok(lateMs <= MESSAGES_MS, `a request has waited ${lateMs} ms for an overdue load`);
+      later.forEach(checkFullWait);
     }
   }
+}
+
+function checkFullWait({ isCached, sentAt, foundAt }) {
+  const waitedMs = foundAt - sentAt;
+  assert.ok(isCached || waitedMs >= WAIT_MS, `a handler has run after a wait of ${waitedMs} ms`);
+}
+
+/** The database stalls. Handlers end together when it is back, or fail before. */
+async function stall(site) {
+  const { random } = site;
+  const route = site.newRoute();
+  const first = site.send(route, { handlerMs: 15_000 + random.below(15_000) });
+  await first.found;
+  const endsAt = first.foundAt + first.handlerMs;
+  const others = await sendEvery(1_500, 10, () => {
+    const handlerMs = Math.max(1, endsAt - Date.now() - WAIT_MS);
+    return site.send(route, random.happens(0.3) ? { response: 'error' } : { handlerMs });
+  });
+  await allEnded([first, ...others]);
+  others.forEach(checkFullWait);
+  await hitsFollow(site, route);
 }
 
 /** From now on all requests are anonymous, and their responses storable. */
@@ -193,7 +219,8 @@ const EPISODES = {
   'requests with If-None-Match alone fill the cache': returningBrowsers,
   'after a disconnect nobody waits for a second handler': disconnect,
   'a process waits only once for a slow handler': slowHandler,
-  'a load is overdue after ten seconds, also if its requests have waited before': secondWait,
+  'a wait that runs out during a second load ends no other wait': secondWait,
+  'requests keep waiting while the database stalls': stall,
 };
 
 for (const kind of ['one process', 'two processes']) {

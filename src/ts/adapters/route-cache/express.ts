@@ -141,14 +141,27 @@ function requestOf(request: Request, response: Response): PageRequest {
 /** Lets a run see the response. */
 function watch(request: NodeRequestLike, response: Response, run: Run): void {
   const isGone = (): boolean => request.socket.destroyed || response.destroyed === true;
+  run.isClientGone = isGone;
   if (response.headersSent || isGone()) {
     run.disconnect();
   } else if (run.isLoading || run.hasFallback) {
     run.hideValidators(request.headers);
-    new ResponseRecorder(response, run, isGone).start();
+    new ResponseRecorder(response, run).start();
   } else {
     response.writeHead = reportingHead(response.writeHead, run);
   }
+  if (run.slowLoad !== undefined) {
+    response.end = reportingEnd(response, run);
+  }
+}
+
+/** Returns an `end` that tells the run. Node has no event for that after a disconnect. */
+function reportingEnd(response: Response, run: Run): Methods['end'] {
+  const { end } = response;
+  return (...given) => {
+    void run.onHandlerEnd(response.statusCode);
+    return end.apply(response, given);
+  };
 }
 
 /** Returns a `writeHead` for a response of which only the head matters. */
@@ -164,7 +177,6 @@ function reportingHead(writeHead: Methods['writeHead'], run: Run): Methods['writ
 class ResponseRecorder {
   readonly #response: Response;
   readonly #run: Run;
-  readonly #isGone: () => boolean;
   /** The methods of Node and of earlier middleware. */
   readonly #outer: Methods;
   readonly #before: FieldMap;
@@ -176,11 +188,10 @@ class ResponseRecorder {
   /** The calls of a failed response that are held back; `'replaced'` once a stale one was sent. */
   #held: [Method, unknown[]][] | 'replaced' | undefined;
 
-  constructor(response: Response, run: Run, isGone: () => boolean) {
+  constructor(response: Response, run: Run) {
     const { writeHead, write, end } = response;
     this.#response = response;
     this.#run = run;
-    this.#isGone = isGone;
     this.#outer = { writeHead, write, end };
     this.#before = fieldsOf(response);
   }
@@ -255,7 +266,7 @@ class ResponseRecorder {
   #write(method: 'write' | 'end', given: unknown[]): unknown {
     const run = this.#run;
     const [chunk, encoding] = given;
-    if (this.#isGone()) {
+    if (run.isClientGone()) {
       // The handler may cut its body short.
       run.disconnect();
     }

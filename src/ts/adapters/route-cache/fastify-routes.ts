@@ -134,6 +134,9 @@ function lookUp(request: Request, reply: FastifyReplyLike, done: () => void): vo
     const isSent = (reply as { sent?: boolean }).sent === true;
     if (found instanceof Run) {
       watch(request, reply, found, isSent);
+      if (found.slowLoad !== undefined) {
+        reportEnd(request, reply, found);
+      }
     } else if (found !== undefined && !isSent) {
       const head = headOfHit(found, asked, FieldMap.ofNode(reply.getHeaders()));
       // `send` would guess a type and serialize a string.
@@ -155,6 +158,7 @@ function fill(reply: FastifyReplyLike, cached: CachedResponse, { status, headers
 function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: boolean): void {
   const raw = reply.raw as FastifyReplyLike['raw'] & { getHeaders?(): NodeFields };
   const { socket } = request.raw;
+  run.isClientGone = () => socket.destroyed;
   if (isSent || socket.destroyed) {
     run.disconnect();
     return;
@@ -194,6 +198,19 @@ function watch(request: Request, reply: FastifyReplyLike, run: Run, isSent: bool
       run.end();
     };
     return run.isLoading ? copy(payload, run, end) : payload;
+  };
+}
+
+/** Tells a run when the handler's reply is complete. */
+function reportEnd(request: Request, reply: FastifyReplyLike, run: Run): void {
+  afterCall(reply.raw, 'end', () => run.onHandlerEnd(reply.statusCode));
+  // Compression turns a complete payload into a stream, which never ends after a disconnect.
+  const next = request[ON_SEND];
+  request[ON_SEND] = (payload) => {
+    if (typeof payload === 'string' || ArrayBuffer.isView(payload)) {
+      void run.onHandlerEnd(reply.statusCode);
+    }
+    return next === undefined ? payload : next(payload);
   };
 }
 

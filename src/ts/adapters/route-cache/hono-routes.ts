@@ -1,5 +1,6 @@
 /** `routeCache` for Hono; the shared logic is in `page-cache.ts`. */
 
+import { setTimer } from '../../base/clock.js';
 import { copyRequest } from '../../http/rules/copy-request.js';
 import { FieldMap } from '../field-map.js';
 import {
@@ -12,8 +13,10 @@ import {
   type HonoContext,
 } from '../hono-context.js';
 import type { HandlerResponse, Head } from '../heads.js';
+import { GRACE_MS } from './load-waits.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import {
+  BODY_BYTES_MAX,
   headOfHit,
   isEventStream,
   VALIDATORS,
@@ -121,8 +124,10 @@ async function runHandler(
   outer: Outer,
 ): Promise<void> {
   const isAnswered = Boolean(context.finalized);
+  run.isClientGone = () => isGone(context);
   if (run.isLoading) {
-    watchClient(context, run);
+    // The handler may cut its body short when the client leaves.
+    onDisconnect(context, run.disconnect);
   }
   const result = await (run.isRefill ? withoutValidators(context, next) : next()).catch(
     (error: unknown) => {
@@ -147,6 +152,11 @@ async function runHandler(
   } else if (run.isLoading) {
     record(context, run, { status, headers: FieldMap.of(context.res.headers), before }, outer);
   } else {
+    if (run.slowLoad !== undefined) {
+      // A body that fails overtakes nothing.
+      const reporting = reportEnd(context, run).catch(() => undefined);
+      keepAlive(context, reporting);
+    }
     whenFinal(context, () => {
       run.onHead(sentHead(context));
     });
@@ -169,17 +179,60 @@ async function withoutValidators(context: Context, next: () => Promise<unknown>)
   }
 }
 
-/** Ends the load when the client leaves, since the handler may then cut its body short. */
-function watchClient(context: Context, run: Run): void {
+/** Calls `listener` when the client leaves, or immediately if it has left. */
+function onDisconnect(context: Context, listener: () => void): void {
   const outgoing = outgoingOf(context) as
-    { destroyed?: boolean; once?(event: 'close', listener: () => void): void } | undefined;
+    { once?(event: 'close', listener: () => void): void } | undefined;
   if (outgoing?.once !== undefined) {
-    outgoing.once('close', run.disconnect);
+    outgoing.once('close', listener);
   } else {
-    context.req.raw.signal.addEventListener('abort', run.disconnect);
+    context.req.raw.signal.addEventListener('abort', listener);
   }
-  if (outgoing?.destroyed ?? context.req.raw.signal.aborted) {
-    run.disconnect();
+  if (isGone(context)) {
+    listener();
+  }
+}
+
+function isGone(context: Context): boolean {
+  const outgoing = outgoingOf(context) as { destroyed?: boolean } | undefined;
+  return outgoing?.destroyed ?? context.req.raw.signal.aborted;
+}
+
+/** Keeps workerd from cancelling `work` when the response has been sent. */
+function keepAlive(context: Context, work: Promise<unknown>): void {
+  if (outgoingOf(context) === undefined) {
+    executionOf(context)?.waitUntil?.(work);
+  }
+}
+
+/**
+ * Tells a run when the handler's body is complete, or too large to be worth waiting for. It reads
+ * a copy, since nobody reads the body for a client that has left.
+ */
+async function reportEnd(context: Context, run: Run): Promise<void> {
+  const { res } = context;
+  if (isEventStream(FieldMap.of(res.headers))) {
+    return;
+  }
+  const reader = res.clone().body?.getReader();
+  const copy = { bytes: 0, isCancelled: false };
+  // The client's cancellation reaches the handler's stream only if the copy is cancelled too.
+  const cancel = (): void => {
+    copy.isCancelled = true;
+    reader?.cancel().catch(() => undefined);
+  };
+  onDisconnect(context, () => setTimer(cancel, GRACE_MS));
+  void run.slowLoad?.done?.then(cancel);
+  while (copy.bytes <= BODY_BYTES_MAX) {
+    const part = await reader?.read();
+    if (part?.done !== false) {
+      break;
+    }
+    copy.bytes += part.value.length;
+  }
+  if (!copy.isCancelled) {
+    cancel();
+    await run.onHandlerEnd(res.status);
   }
 }
 
@@ -210,7 +263,7 @@ function record(context: Context, run: Run, made: HandlerResponse, outer: Outer)
         run.end();
         return run.done;
       });
-      (outgoingOf(context) ? undefined : executionOf(context))?.waitUntil?.(storing);
+      keepAlive(context, storing);
     }
   });
 }

@@ -7,7 +7,7 @@ import { setTimer } from '../../base/clock.js';
 import { IN_REQUEST, type InRequestContext } from '../../base/common-cache.js';
 import type { Loaded, LoaderContext } from '../../base/load-types.js';
 import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
-import type { Waiter } from './load-waits.js';
+import type { AwaitedLoad, Waiter } from './load-waits.js';
 import type { PageEntries } from './page-entries.js';
 import { fits, readPage, type CachedResponse, type Variant } from './pages.js';
 import type { Lookup } from './route-options.js';
@@ -24,9 +24,10 @@ export const WAIT_MS = 10_000;
  * - a `Variant`: the key has a stale response for other requests, and this says for which;
  * - `'again'`: the load that it has waited for has brought nothing, and it may wait for another;
  * - `'failed'`: likewise, but it must not wait again, as after an error or a disconnect;
- * - `'late'`: it has stopped waiting, because its time is up or the load is overdue.
+ * - `'late'`: it has stopped waiting, because its time is up or the load is overdue;
+ * - `'stale'`: it has stopped waiting to look for a stale response, and may wait again.
  */
-export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late';
+export type Step = Run | CachedResponse | Variant | 'again' | 'failed' | 'late' | 'stale';
 
 /** A loader may also return the variant of a stale response that it does not renew. */
 const shouldCache = (value: unknown): boolean => ArrayBuffer.isView(value);
@@ -46,7 +47,7 @@ type Phase =
   | { readonly name: 'new' | 'refreshing' | 'given up' | 'answered' };
 
 /** One call of `getOrSet` for a request. */
-export class LoadAttempt implements Waiter {
+export class LoadAttempt implements Waiter, AwaitedLoad {
   readonly key: string;
   readonly #entries: PageEntries;
   readonly #lookup: Lookup;
@@ -59,6 +60,10 @@ export class LoadAttempt implements Waiter {
     this.key = lookup.key;
     this.#entries = entries;
     this.#lookup = lookup;
+  }
+
+  get done(): Promise<void> | undefined {
+    return this.#done;
   }
 
   /** Resolves with the cache's answer, with a run, or with `'late'` at the deadline. */
@@ -85,9 +90,15 @@ export class LoadAttempt implements Waiter {
     });
   }
 
-  giveUp(): void {
+  giveUp(step: 'late' | 'stale'): void {
     // The timer is left to run out, since workerd lets no request clear the timer of another.
-    this.#endWait('late', { name: 'given up' });
+    this.#endWait(step, { name: 'given up' });
+  }
+
+  async overtake(): Promise<void> {
+    if (this.#phase.name === 'given up') {
+      await this.#entries.waits.recordOvertaking(this);
+    }
   }
 
   #limitWait(deadline: number): void {
@@ -97,28 +108,16 @@ export class LoadAttempt implements Waiter {
     const waitMs = Math.min(WAIT_MS, deadline - Date.now());
     this.#entries.waits.add(this);
     this.#clearTimer = setTimer(() => {
-      this.#onDeadline(waitMs);
+      this.#onDeadline();
     }, waitMs);
   }
 
-  /**
-   * Ends the wait. A request that has first waited for another load has had less time for this one,
-   * which may be healthy. So a load is overdue only when this call has lasted {@link WAIT_MS}.
-   */
-  #onDeadline(waitedMs: number): void {
-    if (this.#phase.name !== 'waiting') {
-      return;
-    }
-    this.giveUp();
-    const runOut = (): void => {
-      if (this.#phase.name === 'given up') {
-        this.#entries.waits.runOut(this);
-      }
-    };
-    if (waitedMs < WAIT_MS) {
-      setTimer(runOut, WAIT_MS - waitedMs);
-    } else {
-      runOut();
+  /** Ends this request's wait. The others go on, unless its handler overtakes the load. */
+  #onDeadline(): void {
+    if (this.#phase.name === 'waiting') {
+      this.#lookup.slowLoad = this;
+      this.#entries.waits.recordRunOut(this);
+      this.giveUp('late');
     }
   }
 

@@ -130,7 +130,9 @@ export class PageCache<R extends object> {
           passed.run = step;
           return step;
         }
-        if (step === 'again') {
+        if (step === 'stale') {
+          isLate = true;
+        } else if (step === 'again') {
           joinsLeft--;
         } else if (step === 'failed' || step === 'late') {
           joinsLeft = 0;
@@ -164,9 +166,15 @@ export class PageCache<R extends object> {
     const entries = this.#entries;
     const isUnstored = entries.uncacheable.isUnstored(lookup);
     const isOverdue = !isUnstored && entries.waits.isOverdue(lookup.key);
-    return isUnstored || isOverdue
-      ? this.#read(lookup, isOverdue)
-      : new LoadAttempt(entries, lookup).start(deadline);
+    if (isUnstored || isOverdue) {
+      return this.#read(lookup, isOverdue);
+    }
+    const attempt = new LoadAttempt(entries, lookup);
+    if (!entries.waits.hasFallback(lookup.key)) {
+      return attempt.start(deadline);
+    }
+    const reading = this.#read(lookup, true);
+    return reading.then((step) => (step instanceof Run ? attempt.start(deadline) : step));
   }
 
   /** Looks a key up without a load. In place of a load that is late, a stale response will do. */
@@ -181,9 +189,12 @@ export class PageCache<R extends object> {
       entries.waits.recordHit(lookup.key);
       return cached;
     }
+    if (isLate && isWithin(cached, 'ifError')) {
+      entries.waits.recordFallback(lookup.key);
+      return cached;
+    }
     // `#find` needs a response that does not fit, to look for the request's own variant.
-    const isAnswer = !fits(cached, lookup) || (isLate && isWithin(cached, 'ifError'));
-    return isAnswer ? cached : new Run(entries, lookup, cached);
+    return fits(cached, lookup) ? new Run(entries, lookup, cached) : cached;
   }
 }
 

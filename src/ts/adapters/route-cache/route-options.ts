@@ -7,6 +7,7 @@ import { readTags } from '../../base/lifetime.js';
 import { checkFunction, checkNames } from '../../base/options.js';
 import { isError } from '../../base/platform.js';
 import type { Duration } from '../../base/types.js';
+import type { AwaitedLoad } from './load-waits.js';
 import {
   hasAmbiguousQuery,
   keyOf,
@@ -68,6 +69,8 @@ export interface Lookup extends Visitor {
   readonly rules: Rules;
   /** The key of its URL, and then that of its variant. */
   key: string;
+  /** The load for which its wait has run out, while its own handler can overtake that. */
+  slowLoad?: AwaitedLoad | undefined;
 }
 
 /** Applies the options to a request. `outer` is of the last `routeCache` before. May throw. */

@@ -35,6 +35,7 @@ import { warnOnce } from '../../base/warning.js';
 import { members } from '../../http/rules/fields.js';
 import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import { hasNonce, isFailure, type HandlerResponse, type Head } from '../heads.js';
+import type { AwaitedLoad } from './load-waits.js';
 import type { PageEntries } from './page-entries.js';
 import {
   BODY_BYTES_MAX,
@@ -109,6 +110,8 @@ export class Run {
   readonly done: Promise<unknown> | undefined;
   /** Whether the handler must not see the validators of the request. */
   readonly isRefill: boolean;
+  /** Set by the adapter. Only some frameworks still send a head after a disconnect. */
+  isClientGone = (): boolean => false;
   readonly #entries: PageEntries;
   readonly #lookup: Lookup;
   readonly #stale: CachedResponse | undefined;
@@ -141,6 +144,11 @@ export class Run {
   /** The request as it came. */
   get request(): Pick<PageRequest, 'method' | 'headers'> {
     return this.#lookup;
+  }
+
+  /** Set if the request's wait has run out. The adapter then also calls {@link onHandlerEnd}. */
+  get slowLoad(): AwaitedLoad | undefined {
+    return this.#lookup.slowLoad;
   }
 
   /** Whether the response may still be stored. If not, only the head that is sent matters. */
@@ -200,7 +208,8 @@ export class Run {
       warnOfCookies(lookup, whole, lookup.rules.ttl);
       this.#finish({ name: 'uncacheable', status: status === 304 ? 304 : 'other' });
     } else if (Date.now() - this.#began >= LOAD_MS_MAX) {
-      this.#finish({ name: 'too slow' });
+      // After a stall, the queries of clients that have left end late. They must not stop loads.
+      this.#finish({ name: this.isClientGone() ? 'disconnected' : 'too slow' });
     } else if (status === 304) {
       this.#finish({ name: this.#confirmAnonymous() ? 'not modified' : 'abandoned' });
     } else if (phase.name !== 'loading') {
@@ -237,6 +246,18 @@ export class Run {
     }
     if (phase.name === 'recording') {
       this.#finish(this.#encode(phase));
+    }
+  }
+
+  /**
+   * Notes that the handler has made its whole response, even if the client has left. A head alone
+   * may precede the slow work. Only the first call counts. Resolves when no timer is left.
+   */
+  async onHandlerEnd(status: number): Promise<void> {
+    const { slowLoad } = this;
+    this.#lookup.slowLoad = undefined;
+    if (status < 500) {
+      await slowLoad?.overtake();
     }
   }
 

@@ -24,6 +24,8 @@ const { FieldMap } = fields;
 const DELAY_MS_MAX = 150;
 /** How long a request waits for the handlers of others at most. */
 export const WAIT_MS = 10_000;
+/** How long after it was overtaken a load is overdue. */
+export const GRACE_MS = 1_000;
 /** The response of a handler that takes longer is not stored. */
 export const HANDLER_MS_MAX = 60_000;
 /** What the messages of a lookup may add to that: ten round trips. */
@@ -219,6 +221,7 @@ class Site {
     const chunks = [`${index} `, request.response === 'too large' ? LARGE : ''];
     if (!isCutShort) chunks.push('end');
     await this.#transmit(run, head, head.status === 304 ? [] : chunks);
+    void run.onHandlerEnd(head.status);
     if (this.#isAnonymous(request) && isUncacheable(request)) {
       route.hadUncacheable = true;
       route.hadTooLarge ||= request.response === 'too large';
