@@ -176,7 +176,7 @@ function readText(text: string, name: string): number {
  * Returns the message for a wrong duration. A string that is the TTL of a call may be a cached
  * value, as in `set(key, 60, value)` or from a callback, so it is described and never shown.
  */
-function wrongDuration(span: Duration, name: string, expected: string): string {
+function wrongDuration(span: unknown, name: string, expected: string): string {
   const isTtlOfCall = name === 'ttl' || name === 'cacheErrors';
   if (typeof span !== 'string' || !isTtlOfCall) {
     return `${name} is ${describe(span)}; pass ${expected}`;
