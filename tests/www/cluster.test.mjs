@@ -45,12 +45,24 @@ async function writeFirst(page) {
     .waitFor();
 }
 
-test('a write is on every node, and a read finds it', async () => {
+test('a write is on every node, and what a read finds is shown next to the buttons', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
     await waitForHeld(page, ['v1', 'v1', 'v1']);
     assert.match(await act(page, 'Read', /^read: /), /^read: v1, \d+ ms$/);
+    assert.match(await page.textContent('.outcome'), /^read: v1/);
+    for (const width of [1280, 390]) {
+      await page.setViewportSize({ width, height: 844 });
+      for (const [name, result] of [
+        ['Read', '.outcome'],
+        ['Kill c', '.log'],
+      ]) {
+        const pressed = await button(page, name).boundingBox();
+        const shown = await page.locator(result).boundingBox();
+        assert.ok(Math.abs(shown.y - pressed.y) < 250, `${result} at a width of ${width}`);
+      }
+    }
   });
 });
 

@@ -31,6 +31,7 @@ test('the panel opens with a run, and has the code of the policy that it recomme
     const [, label] = /^(?:Take|Stay with) ([\w-]+)\./.exec(verdict);
     const code = await page.textContent('.code pre');
     assert.ok(code.includes(`evictionPolicy: '${label.toLowerCase()}'`), `${verdict}\n${code}`);
+    assert.ok(await page.isEnabled('.copy'));
   });
 });
 
@@ -166,7 +167,7 @@ test('a workload runs, and its numbers can be taken along', async () => {
   });
 });
 
-test('a run can be cancelled, and says so', async () => {
+test('a run can be cancelled, says so, and names no best policy', async () => {
   await visit('policies', async (page) => {
     await slide(page, 'requests', 100);
     await page.getByRole('button', { name: 'Run' }).click();
@@ -174,5 +175,7 @@ test('a run can be cancelled, and says so', async () => {
     await waitForText(page, '.told', /^Cancelled\.$/);
     await until('its worker has ended', () => page.workers().length === 0);
     await waitForText(page, '.verdict', /^The run has not finished/);
+    assert.doesNotMatch(await page.textContent('.code pre'), /evictionPolicy/);
+    assert.ok(await page.isDisabled('.copy'));
   });
 });

@@ -69,6 +69,7 @@ test("the first screen has the README's install line, and code that fits a phone
   const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
   const work = async (page) => {
     assert.equal(await page.textContent('.command'), /^npm install .*$/m.exec(readme)[0]);
+    assert.match(await page.textContent('.lead'), /Rust core compiled to WebAssembly[^]*crate/);
     assert.equal(await page.textContent('.code .keyword'), 'import');
     assert.equal(await page.textContent('.code .string'), "'tidecache'");
     const heights = await page.$eval('.code pre', (pre) =>

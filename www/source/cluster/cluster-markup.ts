@@ -35,9 +35,9 @@ export const CLUSTER_MARKUP = `
           <p class="note">The state as the client sees it, which replica of the key the node is, and
             the version that it stores.</p>
         </section>
-        <section class="card" aria-labelledby="holds-title">
-          <h2 id="holds-title">What is guaranteed now</h2>
-          <p class="holds" role="status"></p>
+        <section class="card" aria-labelledby="log-title">
+          <h2 id="log-title">What happened</h2>
+          <div role="log" aria-live="off" aria-labelledby="log-title"><ol class="log"></ol></div>
         </section>
       </div>
     </div>
@@ -51,6 +51,7 @@ export const CLUSTER_MARKUP = `
           <button type="button" class="read-one">Read</button>
           <button type="button" class="keep" aria-pressed="true">Repeat</button>
         </div>
+        <p class="note outcome"></p>
       </fieldset>
       <dl class="counts">
         <div><dt>repairs</dt><dd class="repairs">0</dd></div>
@@ -67,16 +68,14 @@ export const CLUSTER_MARKUP = `
       </fieldset>
     </form>
     <div>
-      <div class="halves">
-        <section class="card" aria-labelledby="log-title">
-          <h2 id="log-title">What happened</h2>
-          <div role="log" aria-live="off" aria-labelledby="log-title"><ol class="log"></ol></div>
-        </section>
-        <section class="card" aria-labelledby="code-title">
-          <h2 id="code-title">The code for this cluster</h2>
-          ${CODE_BOX}
-        </section>
-      </div>
+      <section class="card" aria-labelledby="holds-title">
+        <h2 id="holds-title">What is guaranteed now</h2>
+        <p class="holds" role="status"></p>
+      </section>
+      <section class="card" aria-labelledby="code-title">
+        <h2 id="code-title">The code for this cluster</h2>
+        ${CODE_BOX}
+      </section>
       <section class="card real-nodes" aria-labelledby="real-title">${REAL_NODES_MARKUP}</section>
     </div>
   </div>`;

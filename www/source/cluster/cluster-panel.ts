@@ -14,7 +14,7 @@ import { CLUSTER_MARKUP } from './cluster-markup';
 import { guarantee, nodeName, World, type Quorums, type WorldNode } from './cluster-world';
 import { watchRealNodes } from './real-nodes';
 
-const LOG_LINES = 10;
+const LOG_LINES = 8;
 const PACE_MS = 700;
 
 /** The panel at the address `#/cluster`. */
@@ -82,6 +82,7 @@ export class ClusterPanel extends Panel {
     this.#counts = { failed: 0, wrong: 0 };
     this.#written = 0;
     this.#isReady = false;
+    write(this.find('.outcome'), '');
     showCode(this.find('.code pre'), codeFor(quorums));
     try {
       this.#world = new World(quorums, (id, direction) => {
@@ -89,7 +90,9 @@ export class ClusterPanel extends Panel {
         this.#drawing?.send(id, direction, kind, label);
       });
     } catch (error) {
-      write(this.find('.holds'), `These quorums are refused: ${describe(error)}`);
+      const refusal = `These quorums are refused: ${describe(error)}`;
+      write(this.find('.holds'), refusal);
+      this.#log(refusal, 'trouble');
       return;
     }
     this.#showGuarantee(quorums, 0);
@@ -214,14 +217,14 @@ export class ClusterPanel extends Panel {
     try {
       const found = await work(world);
       if (this.#world === world) {
-        this.#log(`${what}: ${found}, ${took()}`);
+        this.#showOutcome(`${what}: ${found}, ${took()}`);
       }
     } catch (error) {
       if (this.#world !== world) {
         return;
       }
       this.#counts.failed++;
-      this.#log(`${what}: ${failure(error)}, ${took()}`, 'trouble');
+      this.#showOutcome(`${what}: ${failure(error)}, ${took()}`, 'trouble');
     }
     if (this.#underWay === underWay) {
       this.#underWay = { kind: 'quiet', label: '' };
@@ -284,6 +287,14 @@ export class ClusterPanel extends Panel {
         ? undefined
         : await node.alone.get(key).catch(() => undefined);
     return { id, fate, state, held: held === undefined ? '' : `v${held}` };
+  }
+
+  /** Shows how a request ended, below the buttons for requests and in the log. */
+  #showOutcome(text: string, kind = ''): void {
+    const outcome = this.find('.outcome');
+    write(outcome, text);
+    outcome.classList.toggle('trouble', kind === 'trouble');
+    this.#log(text, kind);
   }
 
   #log(text: string, kind = ''): void {

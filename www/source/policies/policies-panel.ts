@@ -203,7 +203,8 @@ export class PoliciesPanel extends Panel {
     const counts = `${ids.length.toLocaleString('en')} requests, ${keys.toLocaleString('en')} keys`;
     write(this.find('.told'), `${name}: ${counts}${cut}.`);
     write(this.find('.verdict'), 'Running.');
-    showCode(this.find('.code pre'), codeFor('lru', sizes));
+    showCode(this.find('.code pre'), '// The code appears when the comparison has ended.');
+    this.find<HTMLButtonElement>('.copy').disabled = true;
     // All that will be there has its place from the beginning.
     this.#draw();
     // Written like this, the bundler finds the worker's file.
@@ -221,6 +222,7 @@ export class PoliciesPanel extends Panel {
         const { policy, words } = verdict(results);
         write(this.find('.verdict'), words.replace(/\s+/g, ' ').replaceAll(' %', '\u00a0%'));
         showCode(this.find('.code pre'), codeFor(policy, sizes));
+        this.find<HTMLButtonElement>('.copy').disabled = false;
       }
     };
     worker.onerror = ({ message }) => {

@@ -44,8 +44,9 @@ export class StartPanel extends Panel {
   protected readonly markup = `
     <section class="promise">
       <h1>Cache slow queries, API calls and HTTP responses.</h1>
-      <p class="lead">Tidecache is a TypeScript library with a Rust core and no dependencies, for
-        Node, browsers and service workers. It caches in memory, on Redis or on its own nodes.</p>
+      <p class="lead">Tidecache is a Rust core compiled to WebAssembly, with a TypeScript API of
+        Promise-returning classes for Node and browsers. It is also a Rust crate. It caches in
+        memory, on Redis or on its own nodes.</p>
     </section>
     <section class="card tide" aria-labelledby="tide-title">
       <div class="reading">
