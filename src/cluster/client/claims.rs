@@ -132,7 +132,7 @@ impl Client {
                     Ok(Turn::Load(target)) => return leader.offer(target),
                     Ok(Turn::Serve(served)) => return leader.finish(FlightEnd::Served(served)),
                     // The calls start over, each with its own timeout.
-                    Err(_) => return,
+                    Err(error) => return client.report_load_failure(&error),
                 }
             }
         })
@@ -146,19 +146,20 @@ impl Client {
         has_answered: bool,
     ) -> Result<Target, ClientError> {
         let loads_when_unavailable = self.inner.breaker.is_some();
-        self.report_unavailable(&error);
-        match &error {
+        let may_load = match &error {
             ClientError::Value { .. } if loads_when_unavailable => {
                 self.report_undecodable(&error);
-                Ok(Target::Occupied)
+                return Ok(Target::Occupied);
             }
-            ClientError::Quorum(failure) if has_answered && failure.is_write => {
-                Ok(Target::Unavailable)
-            }
-            ClientError::Engine(_) if has_answered => Ok(Target::Unavailable),
-            _ if loads_when_unavailable && error.is_unavailable() => Ok(Target::Unavailable),
-            _ => Err(error),
+            ClientError::Quorum(failure) if has_answered && failure.is_write => true,
+            ClientError::Engine(_) if has_answered => true,
+            _ => loads_when_unavailable && error.is_unavailable(),
+        };
+        if !may_load {
+            return Err(error);
         }
+        self.report_load_failure(&error);
+        Ok(Target::Unavailable)
     }
 }
 

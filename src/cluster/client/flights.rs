@@ -218,6 +218,14 @@ impl Target {
         matches!(self, Self::Missing(_) | Self::Stale { lease: Some(_), .. })
     }
 
+    /// Returns the failure because of which the load runs without a real lease or guard.
+    pub(super) fn lease_failure(&self) -> Option<ClientError> {
+        match self {
+            Self::Missing(lease) | Self::Stale { lease: Some(lease), .. } => lease.failure(),
+            _ => None,
+        }
+    }
+
     pub(super) const fn has_fallback(&self) -> bool {
         matches!(self, Self::Stale { has_fallback: true, .. } | Self::Freed { has_fallback: true })
     }

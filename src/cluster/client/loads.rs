@@ -47,8 +47,8 @@ impl Client {
     ///
     /// The timeout applies to each request, not to running or awaiting a loader. If the call that
     /// loads is dropped, another call loads. A value is returned but not stored if the key was
-    /// written or deleted during the load, or if the cache rejects it. `load` must not wait for its
-    /// own key, and runs only while this future is polled.
+    /// written or deleted during the load, or if the cache rejects it, which logs a warning. `load`
+    /// must not wait for its own key, and runs only while this future is polled.
     ///
     /// Within [`stale_while_revalidate`](super::ClientBuilder::stale_while_revalidate), the call
     /// that refreshes an entry waits for its `load`, and all others get the stale value
@@ -159,15 +159,7 @@ impl Client {
                 Begun::Value(value, None) => Ok(value),
                 Begun::Value(value, Some(leader)) => {
                     let (client, load) = (self.clone(), Box::pin(load));
-                    in_background(async move {
-                        if let Ok(Turn::Load(target)) =
-                            client.claim(leader.key(), Wait::new(false)).await
-                        {
-                            let _ = client
-                                .run(Permit { leader, target, was_misfit: false }, load)
-                                .await;
-                        }
-                    })?;
+                    in_background(async move { client.refresh(leader, load).await })?;
                     Ok(value)
                 }
                 Begun::Load(permit) => {
@@ -177,6 +169,23 @@ impl Client {
                     Handover { run, alone }.await.map(|it| self.count_loaded(it))
                 }
             }
+        }
+    }
+
+    /// Refreshes a stale entry, unless another client does. No caller waits for its errors.
+    async fn refresh<T: Serialize + DeserializeOwned, E: Send + Sync + 'static>(
+        &self,
+        leader: Member,
+        load: impl Future<Output = Result<T, E>>,
+    ) {
+        let target = match self.claim(leader.key(), Wait::new(false)).await {
+            Ok(Turn::Load(target)) => target,
+            Ok(Turn::Serve(_) | Turn::Wait(_)) => return,
+            Err(error) => return self.report_load_failure(&error),
+        };
+        let permit = Permit { leader, target, was_misfit: false };
+        if let Err(LoadError::Client(error)) = self.run(permit, load).await {
+            self.report_load_failure(&error);
         }
     }
 
@@ -232,12 +241,23 @@ impl Client {
     }
 
     /// With `load_when_unavailable`, warns of a failure of the cache, at most once a minute.
-    pub(super) fn report_unavailable(&self, error: &ClientError) {
+    fn report_unavailable(&self, error: &ClientError) {
         if self.inner.breaker.is_some()
             && error.is_unavailable()
             && self.inner.unavailable_warnings.take(platform::now().instant)
         {
             platform::warn(&format!("tidecache: {error}. {UNAVAILABLE}"));
+        }
+    }
+
+    /// Warns of a load's failed claim or write that no caller gets, at most once a minute.
+    pub(super) fn report_load_failure(&self, error: &ClientError) {
+        if self.inner.breaker.is_some() && error.is_unavailable() {
+            self.report_unavailable(error);
+        } else if !matches!(error, ClientError::Closed)
+            && self.inner.load_warnings.take(platform::now().instant)
+        {
+            platform::warn(&format!("tidecache: {error}. {LOAD_FAILURE}"));
         }
     }
 
@@ -373,7 +393,7 @@ impl Client {
             // Only a missing key gets a lease, which protects new writes.
             Need::Delete => {
                 if let Err(error) = self.backend().delete(key, self.timeout).await {
-                    self.report_unavailable(&error);
+                    self.report_load_failure(&error);
                     return Ok(Turn::Load(Target::Unavailable));
                 }
                 true
@@ -404,6 +424,9 @@ impl Client {
         Permit { leader, mut target, was_misfit }: Permit,
         load: impl Future<Output = Result<T, E>>,
     ) -> Result<(T, bool), LoadError<E>> {
+        if let Some(error) = target.lease_failure() {
+            self.report_load_failure(&error);
+        }
         let tags = self.prepare(&leader, &mut target).await?;
         let (key, step) = (leader.key(), self.inner.flights.next_step());
         let ending = self.ending(key, target.has_lease());
@@ -462,8 +485,7 @@ impl Client {
         match &stored {
             Ok(Some(true)) => ending.set_stored(),
             Err(error) if !error.is_unavailable() => ending.note = Some(NOTE_EMPTY),
-            Err(error) => self.report_unavailable(error),
-            Ok(_) => {}
+            Ok(_) | Err(_) => {}
         }
         if !matches!(stored, Ok(Some(true))) {
             count(&self.inner.counts.unstored);
@@ -476,7 +498,11 @@ impl Client {
             Err(error @ (ClientError::TtlTooLong { .. } | ClientError::InvalidArgument(_))) => {
                 Err(error)
             }
-            _ => Ok(()),
+            Err(error) => {
+                self.report_load_failure(&error);
+                Ok(())
+            }
+            Ok(_) => Ok(()),
         }
     }
 
@@ -494,12 +520,7 @@ impl Client {
         }
         let (value, life) = self.wrap(value.clone(), whole_ttl(self.ttl)?, tags);
         let write = match &target {
-            Target::Missing(lease) => {
-                if let Some(error) = lease.failure() {
-                    self.report_unavailable(&error);
-                }
-                lease.fill(value, life, self.timeout)
-            }
+            Target::Missing(lease) => lease.fill(value, life, self.timeout),
             Target::Stale { held, .. } => {
                 self.backend().replace(key, *held, value, life, self.timeout)
             }
@@ -634,5 +655,7 @@ type Tokens = Vec<(String, u64)>;
 
 const UNAVAILABLE: &str =
     "With load_when_unavailable loaders run instead; this is logged at most once a minute";
+const LOAD_FAILURE: &str = "A load could not claim its key or store its value, so later calls may \
+    load again; this is logged at most once a minute";
 const UNDECODABLE: &str =
     "With load_when_unavailable such entries are misses; stats().undecodable counts them";

@@ -119,6 +119,7 @@ struct Inner {
     /// One limit for each kind of failure that the option hides, so that neither hides the other.
     unavailable_warnings: WarningLimit,
     undecodable_warnings: WarningLimit,
+    load_warnings: WarningLimit,
 }
 
 /// The backend of a client.
@@ -159,6 +160,7 @@ impl Client {
             breaker: loads_when_unavailable.then(Breaker::new),
             unavailable_warnings: WarningLimit::default(),
             undecodable_warnings: WarningLimit::default(),
+            load_warnings: WarningLimit::default(),
         });
         Self { inner, timeout, ttl: options.default_ttl, consistency, tags: Arc::new([]) }
     }

@@ -60,10 +60,13 @@ impl EngineBackend {
     ) -> Result<Option<Box<dyn Lease>>, ClientError> {
         let mut load = Load::new(self, key)?;
         match load.claim(limit).await {
+            Ok(true) => {}
+            Ok(false) => return Ok(None),
             // An engine that is full or read-only grants no leases, so each client loads.
-            Ok(true) | Err(ClientError::Engine(_)) => Ok(Some(Box::new(load))),
-            denied => denied.map(|_| None),
+            Err(error @ ClientError::Engine(_)) => load.failure.set(Some(error)),
+            Err(error) => return Err(error),
         }
+        Ok(Some(Box::new(load)))
     }
 }
 

@@ -3,6 +3,7 @@
 mod failovers;
 mod faults;
 pub(crate) mod peer;
+mod warnings;
 
 use std::time::Duration;
 
