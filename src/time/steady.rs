@@ -38,8 +38,12 @@ impl<C: Clock> SteadyClock<C> {
     }
 
     /// Whether it is before `deadline`. Reads the exact time only if the coarse one is too close.
-    #[inline]
+    #[allow(clippy::inline_always)] // Each hit calls it.
+    #[inline(always)]
     pub(crate) fn is_before(&self, deadline: Instant) -> bool {
+        if deadline == Instant::NEVER {
+            return true;
+        }
         let recent = self.recent();
         deadline > recent && (deadline > recent + self.clock.lag() || deadline > self.now())
     }

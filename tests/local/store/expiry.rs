@@ -283,6 +283,19 @@ impl Clock for Running {
 }
 
 #[test]
+fn a_hit_reads_the_clock_only_if_the_entry_has_a_ttl() {
+    let clock = ManualClock::new();
+    let mut cache = CacheBuilder::new().build_with_clock(Running(clock.clone())).expect("sound");
+    cache.insert("lasting", 1);
+    cache.insert_with_ttl("expiring", 2, SECOND);
+    let before = clock.now();
+    assert_eq!(cache.get("lasting"), Some(&1));
+    assert_eq!((cache.peek("lasting"), clock.now()), (Some(&1), before));
+    clock.advance(SECOND);
+    assert_eq!(cache.get("expiring"), None);
+}
+
+#[test]
 fn a_pass_ends_though_entries_die_meanwhile() {
     let clock = ManualClock::new();
     let mut cache = CacheBuilder::new().build_with_clock(Running(clock.clone())).expect("sound");
