@@ -94,3 +94,24 @@ test('memory is steady under full load', () =>
     console.log(`# SEED=${SEED} ${JSON.stringify({ ...counts, before, after, sockets, entries })}`);
     assert.ok(after < before * 1.1 + SLACK_BYTES, `${before} bytes have become ${after}`);
   }));
+
+test('an idle WebSocket takes at most 32 KiB, also after a large value', () =>
+  withNative({ flags: [] }, async (native) => {
+    const value = 'v'.repeat(200_000);
+    const clients = [];
+    const connect = async (count) => {
+      for (let opened = 0; opened < count; opened++) {
+        const client = await Client.open(native.ws);
+        clients.push(client);
+        client.send('SET', 'report', value);
+        client.send('GET', 'report');
+        const [, found] = await client.take(2);
+        assert.ok(found === value);
+      }
+      return memoryOf(native);
+    };
+    const before = await connect(10);
+    const each = ((await connect(150)) - before) / 150;
+    for (const { socket } of clients) socket.terminate();
+    assert.ok(each <= 32 * 1024, `a connection takes ${each} bytes`);
+  }));

@@ -10,48 +10,31 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures::{SinkExt, StreamExt};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, sleep_until, timeout};
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
-use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Control, Data, OpCode};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
+use super::message_stream::MessageStream;
 use super::session::ClientSession;
 use super::tcp::{HANDSHAKE, STUCK};
 use crate::cluster::session::{SessionStatus, Trust};
 use crate::cluster::wire::Protocol;
-use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::node::shards::worker::Worker;
 
-type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+type WebSocket = MessageStream<TokioIo<Upgraded>>;
 
 /// Serves the connection of an HTTP upgrade until it ends.
 pub(crate) async fn serve(worker: Rc<Worker>, from: IpAddr, upgrade: OnUpgrade, trust: Trust) {
     let Ok(Ok(upgraded)) = timeout(HANDSHAKE, upgrade).await else { return };
-    let config = WebSocketConfig::default()
-        .max_message_size(Some(FRAME_BYTES_MAX))
-        .max_frame_size(Some(FRAME_BYTES_MAX))
-        .write_buffer_size(0);
-    let io = TokioIo::new(upgraded);
-    let mut socket = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
+    let mut socket = MessageStream::new(TokioIo::new(upgraded));
     let code = match ClientSession::open(&worker, from, trust, Protocol::Resp3) {
         None => CloseCode::Again,
         Some(session) => run(session, &mut socket).await,
     };
-    let frame = CloseFrame { code, reason: "".into() };
     // A client that does not read does not answer the close frame either.
-    let _ = timeout(CLOSE_TIMEOUT, async {
-        if socket.close(Some(frame)).await.is_ok() {
-            while let Some(Ok(_)) = socket.next().await {}
-        } else {
-            // The peer has closed first; send the reply to that.
-            let _ = socket.flush().await;
-        }
-    })
-    .await;
+    let _ = timeout(CLOSE_TIMEOUT, socket.close(code)).await;
 }
 
 /// What a connection waits for.
@@ -85,7 +68,7 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
             SocketEvent::Timeout if heartbeat.is_expired(Instant::now()) => return CloseCode::Away,
             SocketEvent::Timeout => {
                 heartbeat.pinged_at = Instant::now();
-                if !send(socket, Message::Ping(Vec::new().into())).await {
+                if !send(socket, OpCode::Control(Control::Ping), Vec::new()).await {
                     return CloseCode::Away;
                 }
                 continue;
@@ -94,7 +77,7 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
         }
         loop {
             if !out.is_empty()
-                && !send(socket, Message::Binary(std::mem::take(&mut out).into())).await
+                && !send(socket, OpCode::Data(Data::Binary), std::mem::take(&mut out)).await
             {
                 return CloseCode::Policy;
             }
@@ -140,13 +123,12 @@ async fn next_event(
             return Poll::Ready(SocketEvent::Pushes);
         }
         if !session.is_full()
-            && let Poll::Ready(message) = socket.poll_next_unpin(context)
+            && let Poll::Ready(message) = socket.poll_message(context)
         {
             return Poll::Ready(match message {
-                Some(Ok(message)) => SocketEvent::Message(message),
-                Some(Err(Error::Capacity(_))) => SocketEvent::Closed(CloseCode::Size),
-                Some(Err(_)) => SocketEvent::Closed(CloseCode::Protocol),
-                None => SocketEvent::Closed(CloseCode::Normal),
+                Ok(message) => SocketEvent::Message(message),
+                Err(Error::Capacity(_)) => SocketEvent::Closed(CloseCode::Size),
+                Err(_) => SocketEvent::Closed(CloseCode::Protocol),
             });
         }
         if session.worker.is_draining() && !session.has_partial_command() && !session.is_waiting() {
@@ -158,8 +140,8 @@ async fn next_event(
 }
 
 /// Sends a message; returns whether the client has read it in time.
-async fn send(socket: &mut WebSocket, message: Message) -> bool {
-    matches!(timeout(STUCK, socket.send(message)).await, Ok(Ok(())))
+async fn send(socket: &mut WebSocket, opcode: OpCode, payload: Vec<u8>) -> bool {
+    matches!(timeout(STUCK, socket.send(opcode, payload)).await, Ok(Ok(())))
 }
 
 /// A silent peer is pinged at this interval.
