@@ -1,5 +1,5 @@
 //! The caches that take part, each as its documentation makes it, with its own hasher, and with a
-//! TTL of five minutes where it has one.
+//! TTL of five minutes where it has one, unless its name ends with "without TTL".
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -29,6 +29,8 @@ pub(crate) fn with(who: &str, entries: usize, visitor: impl Visitor) {
     if let Some(named) = who.strip_prefix("tidecache:") {
         let (policy, is_ticking) =
             named.strip_suffix(" ticking").map_or((named, false), |policy| (policy, true));
+        let (policy, has_ttl) =
+            policy.strip_suffix(" without TTL").map_or((policy, true), |policy| (policy, false));
         let kind = match policy {
             "lru" => PolicyKind::Lru,
             "sieve" => PolicyKind::Sieve,
@@ -37,7 +39,8 @@ pub(crate) fn with(who: &str, entries: usize, visitor: impl Visitor) {
             "adaptive" => PolicyKind::Adaptive,
             _ => panic!("no policy {policy}"),
         };
-        let builder = Cache::builder().policy(kind).max_entries(entries).default_ttl(TTL);
+        let builder = Cache::builder().policy(kind).max_entries(entries);
+        let builder = if has_ttl { builder.default_ttl(TTL) } else { builder };
         if is_ticking {
             let clock = TickingClock::start(TICK).expect("there is a thread");
             return visitor.visit(builder.build_with_clock(clock).expect("it has a limit"));

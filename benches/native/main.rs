@@ -8,7 +8,8 @@
 //! a miss; both by Zipf's law, exponent 0.99. *evict*: inserts of new keys into a full cache.
 //! *sweep*: one `advance` after the other through thirty days, in microseconds.
 //!
-//! `native shared ROUNDS` and `native weights [FILE...]` measure the caches that threads share.
+//! `native shared ROUNDS`, `native weigher ROUNDS` and `native weights [FILE...]` measure the
+//! caches that threads share.
 
 mod clock;
 mod contestant;
@@ -26,6 +27,9 @@ fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     match &words[..] {
         [part, rounds] if part == "shared" => return shared::run(rounds.parse().expect("rounds")),
+        [part, rounds] if part == "weigher" => {
+            return weights::run_speeds(rounds.parse().expect("rounds"));
+        }
         [part, files @ ..] if part == "weights" => return weights::run(files),
         _ => {}
     }

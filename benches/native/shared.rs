@@ -15,13 +15,14 @@ use futures::executor::block_on;
 
 use crate::load::{fraction, mix, zipf};
 
-const CAPACITY: usize = 100_000;
+pub(crate) const CAPACITY: usize = 100_000;
 const TTL: Duration = Duration::from_secs(300);
 /// A measurement ends when one thread has made so many requests, or after `LIMIT`.
 const REQUESTS: u64 = 500_000;
 const LIMIT: Duration = Duration::from_millis(60);
 
-trait Key: Hash + Eq + Clone + Send + Sync + 'static {
+/// A type of keys.
+pub(crate) trait Key: Hash + Eq + Clone + Send + Sync + 'static {
     const NAME: &str;
     fn of(id: u64) -> Self;
 }
@@ -42,7 +43,7 @@ impl Key for String {
 
 /// Which keys are asked for.
 #[derive(Clone, Copy)]
-enum Keys {
+pub(crate) enum Keys {
     /// Zipf's law over a million keys: about a third are misses.
     Zipf,
     /// This part of the requests is for new keys, the rest for 20,000 hot ones.
@@ -51,7 +52,7 @@ enum Keys {
 
 impl Keys {
     /// Returns the requests of one thread; each `series` has other new keys.
-    fn draw<K: Key>(self, series: u64, count: u64) -> Vec<K> {
+    pub(crate) fn draw<K: Key>(self, series: u64, count: u64) -> Vec<K> {
         let id = |serial| match self {
             Self::Zipf => zipf(fraction(serial), 1e6),
             Self::Misses(part) if fraction(serial) < part => serial,
@@ -62,10 +63,10 @@ impl Keys {
 }
 
 /// Runs the requests of each thread for at most some time, and returns the calls a second.
-type Contestant<K> = Box<dyn Fn(&[Vec<K>], Duration) -> f64>;
+pub(crate) type Contestant<K> = Box<dyn Fn(&[Vec<K>], Duration) -> f64>;
 
 /// The calls of blocking caches never wait, so their `await` compiles to a plain call.
-fn contestant<K: Key>(call: impl AsyncFn(&K) -> u64 + Sync + 'static) -> Contestant<K> {
+pub(crate) fn contestant<K: Key>(call: impl AsyncFn(&K) -> u64 + Sync + 'static) -> Contestant<K> {
     Box::new(move |requests, limit| {
         let (gate, has_ended) = (Barrier::new(requests.len()), AtomicBool::new(false));
         let work = async |keys: &[K]| {
@@ -166,20 +167,30 @@ fn run_cases<K: Key>(has_ttl: bool, rounds: u64) {
             }
         }
         for threads in [1, 2] {
-            let round = |round: u64| {
-                let series = |thread| keys.draw(2 + (round * 2 + threads) * 2 + thread, REQUESTS);
-                let requests: Vec<Vec<K>> = (0..threads).map(series).collect();
-                let mut speeds = [0.0; 3];
-                for who in (round..round + 3).map(|turn| turn as usize % 3) {
-                    speeds[who] = all[who](&requests, LIMIT).round();
-                }
-                speeds
-            };
-            let (speeds, key): (Vec<_>, _) = ((0..rounds).map(round).collect(), K::NAME);
+            let (speeds, key) = (measure(&all, keys, threads, rounds), K::NAME);
             println!(
                 "{{\"call\":{call:?},\"requests\":{requests:?},\"key\":{key:?},\
                  \"threads\":{threads},\"hasTtl\":{has_ttl},\"rounds\":{speeds:?}}}"
             );
         }
     }
+}
+
+/// Returns the calls a second of each contestant in each round. The series 0 and 1 are not used.
+pub(crate) fn measure<K: Key>(
+    all: &[Contestant<K>; 3],
+    keys: Keys,
+    threads: u64,
+    rounds: u64,
+) -> Vec<[f64; 3]> {
+    let round = |round: u64| {
+        let series = |thread| keys.draw(2 + (round * 2 + threads) * 2 + thread, REQUESTS);
+        let requests: Vec<Vec<K>> = (0..threads).map(series).collect();
+        let mut speeds = [0.0; 3];
+        for who in (round..round + 3).map(|turn| turn as usize % 3) {
+            speeds[who] = all[who](&requests, LIMIT).round();
+        }
+        speeds
+    };
+    (0..rounds).map(round).collect()
 }

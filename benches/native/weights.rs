@@ -1,4 +1,4 @@
-//! Hit ratios with a weigher, beside `quick_cache` and moka: a line of JSON for each case.
+//! Hit ratios and speed with a weigher, beside `quick_cache` and moka: a line of JSON per case.
 //!
 //! A miss inserts. A key's weight does not depend on how popular it is. Without files of requests,
 //! each a key of 32 bits in little-endian order, it generates four workloads.
@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::fs;
 
 use crate::load::{fraction, zipf};
+use crate::shared::{CAPACITY, Keys, contestant, measure};
 
 const REQUESTS: u64 = 150_000;
 
@@ -22,7 +23,62 @@ impl quick_cache::Weighter<u64, u32> for ValueIsWeight {
     }
 }
 
-/// Measures and prints all cases.
+type Caches = (
+    tidecache::sync::Cache<u64, u32>,
+    quick_cache::sync::Cache<u64, u32, ValueIsWeight>,
+    moka::sync::Cache<u64, u32>,
+);
+
+/// Returns caches for a weight of `room`, which is about so many `entries`.
+fn caches(entries: usize, room: u64) -> Caches {
+    let ours = tidecache::sync::Cache::builder().max_weight(room);
+    let ours = ours.weigher(|_, weight: &u32| u64::from(*weight)).build();
+    let quick = quick_cache::sync::Cache::with_weighter(entries, room, ValueIsWeight);
+    let moka = moka::sync::Cache::builder().max_capacity(room);
+    (ours.expect("it has a weigher"), quick, moka.weigher(|_, weight| *weight).build())
+}
+
+/// Measures and prints the case "get and insert" of `shared.rs` with a weigher, and its hit ratios.
+pub(crate) fn run_speeds(rounds: u64) {
+    let warm_up: Vec<u64> = Keys::Zipf.draw(0, 1_500_000);
+    let counted: Vec<u64> = Keys::Zipf.draw(1, 300_000);
+    for (weights, least, most) in WEIGHTS {
+        // Computing a weight would take about as long as a call.
+        let table: [u32; 256] =
+            std::array::from_fn(|at| (least * (most / least).powf(at as f64 / 255.0)) as u32);
+        let mean = u64::from(table.iter().sum::<u32>()) / table.len() as u64;
+        let (ours, quick, moka) = caches(CAPACITY, CAPACITY as u64 * mean);
+        let mut hit_ratios = Vec::new();
+        macro_rules! warmed {
+            ($cache:ident) => {{
+                let request = move |key: u64| {
+                    let is_hit = $cache.get(&key).is_some();
+                    if !is_hit {
+                        $cache.insert(key, table[key as usize % table.len()]);
+                    }
+                    is_hit
+                };
+                let count_hits = |keys: &[u64]| keys.iter().filter(|&&key| request(key)).count();
+                count_hits(&warm_up);
+                hit_ratios.push(count_hits(&counted) as f64 / counted.len() as f64);
+                contestant(async move |&key: &u64| {
+                    request(key);
+                    1
+                })
+            }};
+        }
+        let all = [warmed!(ours), warmed!(quick), warmed!(moka)];
+        for threads in [1, 2] {
+            let speeds = measure(&all, Keys::Zipf, threads, rounds);
+            println!(
+                "{{\"weights\":{weights:?},\"threads\":{threads},\"hitRatios\":{hit_ratios:?},\
+                 \"rounds\":{speeds:?}}}"
+            );
+        }
+    }
+}
+
+/// Measures and prints the hit ratios of all workloads.
 pub(crate) fn run(files: &[String]) {
     for file in files {
         let bytes = fs::read(file).expect("the file of requests can be read");
@@ -49,13 +105,7 @@ fn run_cases(name: &str, keys: &[u64]) {
         let total: u64 = distinct.iter().map(|&key| u64::from(weigh(key))).sum();
         for percent in [2, 20] {
             let room = total * percent / 100;
-            let ours = tidecache::sync::Cache::builder().max_weight(room);
-            let ours = ours.weigher(|_, weight: &u32| u64::from(*weight)).build();
-            let ours = ours.expect("it has a weigher");
-            let entries = distinct.len() * percent as usize / 100;
-            let quick = quick_cache::sync::Cache::with_weighter(entries, room, ValueIsWeight);
-            let moka = moka::sync::Cache::builder().max_capacity(room);
-            let moka = moka.weigher(|_, weight| *weight).build();
+            let (ours, quick, moka) = caches(distinct.len() * percent as usize / 100, room);
             // The part of the requests that hit, and their part of the requested weight.
             macro_rules! ratios {
                 ($cache:ident $(, $after_insert:expr)?) => {{

@@ -14,22 +14,28 @@ import { geometricMean, median } from '../lib/statistics.mjs';
 
 const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A figure is the
 median of the rounds; above 1 tidecache is faster. quick_cache has no TTL, also where the others have one.`;
+const WEIGHER = `sync::Cache with a weigher and room for 100,000 entries of the mean weight: get, and insert after a
+miss, by Zipf's law. Million calls a second; in brackets the requests that hit, counted on one thread.`;
 const WEIGHTS = `Hit ratios of sync::Cache with a weigher, on generated requests; in brackets the part of the
 requested weight that hit. The room is a part of the weight of all keys.`;
 const ONE_THREAD = `tidecache::Cache, keys and values of 8 bytes, CPU time of the thread. hit and mix: by Zipf's law,
 exponent 0.99; mix: get, and insert after a miss, over four times as many keys as fit. evict: insert
 of new keys into a full cache. Every crate with its own hasher, as its documentation makes it. Ours
-has a TTL in every cell, of the peers mini-moka and moka. 'ticking': ours with TickingClock, which is
+has a TTL unless its name says otherwise, and so have mini-moka and moka.
+'ticking': ours with TickingClock, which is
 a millisecond late, or as its thread is; without that word ours asks the system for each operation.`;
 
 /** In the order in which the program prints their figures. */
 const CACHES = ['tidecache', 'quick_cache', 'moka'];
 const WITH_TTL = ['mini-moka', 'moka'];
+/** The rows of the documentation, for the first policies of both lists below. */
+const SHOWN = ['`tidecache::Cache`', '`tidecache::Cache` without a TTL'];
 /** What the cache for one thread is compared with, by default and with `--full`. */
-const FEW = { policies: ['lru'], peers: ['lru', 'mini-moka'], sizes: [100_000] };
+const FEW = { policies: ['lru', 'lru without TTL'], peers: ['lru', 'mini-moka'], sizes: [100_000] };
 const ALL = {
   policies: [
     'lru',
+    'lru without TTL',
     'lru ticking',
     'sieve ticking',
     'w-tinylfu ticking',
@@ -46,6 +52,7 @@ export async function runNative(options) {
   const program = await buildProgram(onProgress);
   const parts = [];
   if (pattern.test('shared')) parts.push(speeds(await program('shared', rounds)));
+  if (pattern.test('weigher')) parts.push(weigherSpeeds(await program('weigher', rounds)));
   if (pattern.test('weights')) parts.push(hitRatios(await program('weights')));
   const compared = extent === 'full' ? ALL : FEW;
   const measure = await buildNative(onProgress);
@@ -59,12 +66,14 @@ export async function runNative(options) {
   };
 }
 
+const millions = ({ rounds }) =>
+  CACHES.map((_, who) => figure(median(rounds.map((round) => round[who])) / 1e6));
+const ratio = (one, peer) => Number(quotient(millions(one)[0], millions(one)[peer]));
+const percent = (share) => (100 * share).toFixed(1);
+
 function speeds(measured) {
   const nameOf = ({ call, requests, key, threads, hasTtl }) =>
     `${call}, ${requests}, ${key}, threads ${threads}${hasTtl ? ', TTL' : ''}`;
-  const millions = ({ rounds }) =>
-    CACHES.map((_, who) => figure(median(rounds.map((round) => round[who])) / 1e6));
-  const ratio = (one, peer) => Number(quotient(millions(one)[0], millions(one)[peer]));
   printHead('native: shared', SHARED);
   printTable(
     ['million calls a second', ...CACHES, 'to quick_cache', 'to moka'],
@@ -88,9 +97,24 @@ function speeds(measured) {
   return { table: printTable(heads, rows), cases };
 }
 
+function weigherSpeeds(measured) {
+  const nameOf = ({ weights, threads }) => `${weights}, threads ${threads}`;
+  printHead('native: weigher', WEIGHER);
+  const heads = [
+    'with a weigher: million calls a second (hits)',
+    ...CACHES,
+    'times as fast as quick_cache',
+  ];
+  const rows = measured.map((one) => [
+    nameOf(one),
+    ...millions(one).map((speed, who) => `${speed} (${percent(one.hitRatios[who])} %)`),
+    ratio(one, 1).toFixed(2),
+  ]);
+  return { table: printTable(heads, rows), cases: [] };
+}
+
 function hitRatios(measured) {
   const nameOf = ({ requests, weights, percent }) => `${requests}, ${weights}, room ${percent} %`;
-  const percent = (ratio) => (100 * ratio).toFixed(1);
   const means = (some) =>
     CACHES.map((_, who) => {
       const mean = (at) => some.reduce((sum, { ratios }) => sum + ratios[who][at], 0) / some.length;
@@ -142,11 +166,13 @@ async function runOneThread(options, { policies, peers, sizes }, measure) {
     }),
   );
   printTotals(reports);
-  const shown = reports.slice(0, peers.length);
-  if (shown.some(({ total }) => total === undefined)) return [];
-  const heads = ['times as fast as', ...shown.map(({ peer }) => peer)];
-  const means = shown.map(({ total }) => total.geometricMean.toFixed(2));
-  return [{ detail: { heads, rows: [['`tidecache::Cache`', ...means]] }, cases: [] }];
+  if (reports.some(({ total }) => total === undefined)) return [];
+  const means = reports.map(({ total }) => total.geometricMean.toFixed(2));
+  const shown = SHOWN.map((name, at) => [
+    name,
+    ...means.slice(at * peers.length, (at + 1) * peers.length),
+  ]);
+  return [{ detail: { heads: ['times as fast as', ...peers], rows: shown }, cases: [] }];
 }
 
 /** One `advance` after the other while a million entries die. */
