@@ -7,6 +7,9 @@ use crate::time::{Clock, Instant};
 /// A clock that follows tokio's time, so that tests can pause and advance it for a cache and its
 /// [`sweep`](super::sweep). It counts from its creation.
 ///
+/// A thread outside the runtime reads the real time instead, so a test that starts its own threads
+/// needs a [`ManualClock`](crate::ManualClock).
+///
 /// ```
 /// use std::sync::{Arc, Mutex};
 /// use std::time::Duration;

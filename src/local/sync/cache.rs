@@ -273,6 +273,9 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
 
     /// Changes the entry limit and evicts until the entries fit. With zero the cache holds nothing.
     ///
+    /// The table does not shrink, and eviction chooses worse in a sparse one. For a much lower
+    /// limit, such as a tenth, build a new cache.
+    ///
     /// # Errors
     ///
     /// Never fails: every number is accepted.
