@@ -18,6 +18,7 @@ import type {
   WriteOptions,
 } from '../links/types.js';
 import { finite, readTtl, type CacheConfig, type Call, type ReadParams } from './options.js';
+import { PATIENCE_MS, PATIENT_TIMEOUT_MS } from './patience.js';
 import { markersOf, type Settings } from './settings.js';
 
 /** The checked options `whenUnavailable` and `consistency`. */
@@ -90,6 +91,9 @@ const OF_LOADS = /* @__PURE__ */ OF_ENTRIES.concat(OF_READS, [
   'shouldCache',
 ]);
 
+/** A load's timeout cannot interrupt its read or its claim. This one has room for both to wait. */
+const PATIENT_LOAD_MS_MIN = 3 * PATIENCE_MS;
+
 const READS = { one: READ_ONE, quorum: READ_QUORUM, all: READ_ALL };
 
 /**
@@ -121,7 +125,8 @@ export function readRead(
   other?: string,
 ): CheckedRead {
   if (options === undefined) {
-    const { timeout, consistency, loadsWhenUnavailable } = settings;
+    const { consistency, loadsWhenUnavailable } = settings;
+    const timeout = defaultTimeout(settings, loadsWhenUnavailable);
     return { timeout, signal: undefined, consistency, loadsWhenUnavailable };
   }
   checkNames(options, other === undefined ? OF_READS : [...OF_READS, other]);
@@ -194,11 +199,14 @@ export function readLoading<V>(
   const { lifetime, markers, hasEnvelope: isNeeded } = layoutOf(settings, rules.lifetime);
   // The envelope has the TTL, of which `refreshAhead` is a part.
   const hasEnvelope = isNeeded || rules.refreshAhead !== undefined;
+  const isPlain = !hasEnvelope && rules.softTimeout === Infinity && !rules.continueAfterTimeout;
+  const callMs = isPlain ? Infinity : Math.min(rules.timeout, rules.softTimeout);
+  const timeout = defaultTimeout(settings, loadsWhenUnavailable || callMs < PATIENT_LOAD_MS_MIN);
   return {
     rules,
     storing: { lifetime, markers, hasEnvelope, ttlOf: lateTtl(options.ttl) },
-    reading: { timeout: settings.timeout, signal: rules.signal, consistency },
-    isPlain: !hasEnvelope && rules.softTimeout === Infinity && !rules.continueAfterTimeout,
+    reading: { timeout, signal: rules.signal, consistency },
+    isPlain,
     loadsWhenUnavailable,
     loadsWhenRefused: loadsWhenUnavailable && !settings.loadsWhenUnavailable,
   };
@@ -253,11 +261,19 @@ function callOf(settings: Inherited<unknown>, options: ReadOptions): CheckedRead
   const { consistency, loadsWhenUnavailable } = availabilityOf(settings, options);
   const { timeout, signal } = options;
   return {
-    timeout: timeout === undefined ? settings.timeout : finite(timeout, 'timeout'),
+    timeout:
+      timeout === undefined
+        ? defaultTimeout(settings, loadsWhenUnavailable)
+        : finite(timeout, 'timeout'),
     signal: readSignal(signal),
     consistency,
     loadsWhenUnavailable,
   };
+}
+
+/** Returns the timeout of a call that passes none for the backend. */
+function defaultTimeout({ isPatient, timeout }: CacheConfig<unknown>, isUrgent: boolean): number {
+  return isPatient === true && !isUrgent ? PATIENT_TIMEOUT_MS : timeout;
 }
 
 /** The nearest setting wins. */

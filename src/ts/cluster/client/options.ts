@@ -31,6 +31,8 @@ export interface CacheConfig<V> {
   readonly minTtl: number;
   readonly maxTtl: number;
   readonly timeout: number;
+  /** Whether calls without a `timeout` may wait for their turn (`patience.ts`). */
+  readonly isPatient?: boolean;
   /** How long the lease of a load is renewed and waited for. */
   readonly maxLoadMs: number;
   /** Whether writes can have a condition. */
