@@ -16,15 +16,14 @@ import {
   REDUCERS,
   REVIVERS,
   stringifyValue,
-  WRITING,
   type Converters,
   type Encoded,
-  type TypedCodec,
 } from '../../base/codec.js';
 import { describe, kindOf, wrongType } from '../../base/errors.js';
 import { buffers, isA, isBuffer } from '../../base/platform.js';
 import { hasMethods } from '../links/addresses.js';
 import type { ValueType } from '../links/types.js';
+import { DefaultCodec, warnOfBuffer, writingWith } from './default-codec.js';
 
 /** The names that the default codec writes by itself. */
 const RESERVED = [
@@ -44,14 +43,14 @@ class Falsy {
 const unwrapped = (value: unknown): unknown => (value instanceof Falsy ? value.data : value);
 
 /** The default codec with further types. */
-export class ValueTypes implements TypedCodec {
+export class ValueTypes extends DefaultCodec {
   readonly #types: readonly (readonly [name: string, type: ValueType])[];
   readonly #revivers: Converters;
   readonly #hasBuffer: boolean;
-  readonly #ofAdapters = new WeakSet();
 
   /** Checks the option. @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` */
   constructor(types: unknown) {
+    super();
     if (!isObject(types) || Symbol.iterator in types) {
       throw wrongType(`types is ${kindOf(types)}; pass { NAME: { is, encode, decode } }`);
     }
@@ -67,20 +66,19 @@ export class ValueTypes implements TypedCodec {
     });
   }
 
-  /** Lets the next write of an adapter's entry use types only if it fails without them. */
-  preferPlain(entry: unknown): void {
-    if (isObject(entry)) {
-      this.#ofAdapters.add(entry);
-    }
-  }
-
-  toEncoded(value: unknown): Encoded {
-    if (isObject(value) && this.#ofAdapters.delete(value)) {
+  /** An adapter's entry uses types only if it fails without them. */
+  override toEncoded(value: unknown): Encoded {
+    const isOfAdapter = this.takeMark(value);
+    if (isOfAdapter) {
       try {
         return encodeStructured(value);
       } catch {
         // The application has passed an instance of a class to the adapter.
       }
+    }
+    const mayWarn = !isOfAdapter && !this.#hasBuffer;
+    if (mayWarn) {
+      warnOfBuffer(value);
     }
     const isBinary = ArrayBuffer.isView(value) || isA(value, 'ArrayBuffer');
     const isBare = isBinary
@@ -88,10 +86,10 @@ export class ValueTypes implements TypedCodec {
       : !isObject(value);
     return isBare
       ? encodeStructured(value)
-      : { bytes: new TextEncoder().encode(this.#stringify(value)), flags: STRUCTURED };
+      : { bytes: new TextEncoder().encode(this.#stringify(value, mayWarn)), flags: STRUCTURED };
   }
 
-  fromEncoded(encoded: Encoded): unknown {
+  override fromEncoded(encoded: Encoded): unknown {
     const value = decodeStructured(encoded, READING, this.#revivers);
     // Bytes alone do not say whether they were a `Buffer`, which is a `Uint8Array` too.
     return this.#hasBuffer && encoded.flags === BYTES
@@ -99,20 +97,28 @@ export class ValueTypes implements TypedCodec {
       : value;
   }
 
-  #stringify(value: unknown): string {
+  #stringify(value: unknown, mayWarn: boolean): string {
     const typed = new Set<unknown>();
     let isRepeated = false as boolean;
+    let lastData: unknown;
     const reducers = this.#converters(REDUCERS, (name, type, item) => {
       if (!is(name, type, item)) {
         return false;
       }
       typed.add(item);
       const data = inType(name, () => type.encode(item));
+      lastData = data;
       return data ? data : new Falsy(data);
+    });
+    const writing = writingWith((view) => {
+      // A `Buffer` that a type has returned goes to that type's `decode`, not to the caller.
+      if (mayWarn && view !== lastData) {
+        warnOfBuffer(view);
+      }
     });
     const text = stringifyValue(value, reducers, {
       operations: {
-        ...WRITING.operations,
+        ...writing.operations,
         typeOf: (item) => plain.typeOf(unwrapped(item)),
         toPrimitive: (item) => unwrapped(item) as never,
         identify(item: unknown) {
