@@ -7,7 +7,7 @@ import { describe, outOfRange } from '../../base/errors.js';
 export const VALUE_BYTES_MIN = 1024;
 /** The default limit. */
 export const VALUE_BYTES_DEFAULT = 1024 * 1024;
-/** The highest limit. PostgreSQL sends a value in hexadecimal, which has to fit into a string. */
+/** The highest limit. PostgreSQL sends a value as text, which has to fit into a string. */
 const VALUE_BYTES_MAX = 128 * 1024 * 1024;
 
 /** The limit of an engine's values. */

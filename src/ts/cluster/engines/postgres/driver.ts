@@ -16,7 +16,7 @@ import { codeOf, LOCK_MS, LOCK_TIMEOUT, NO_PERMISSION, NOW, Server } from './ser
 
 /** Node's `Buffer`, which `pg` needs too. */
 interface Buffers {
-  from(text: string, encoding: 'utf8' | 'hex'): Uint8Array;
+  from(text: string, encoding: 'utf8' | 'base64'): Uint8Array;
   from(buffer: ArrayBufferLike, offset: number, length: number): Uint8Array;
 }
 
@@ -56,9 +56,11 @@ function statementsOf({ quoted: table }: Table) {
   const expired = "expires <= date_part('epoch', now()) * 1000";
   return {
     // One text for each row, see `Result`: the key's position from 1, TTL, value and version.
+    // Base64 is read faster than hexadecimal. It has line breaks, which `Buffer` ignores.
     select: `
       SELECT concat_ws(' ',
-        array_position($1::bytea[], key), expires - ${NOW}, encode(value, 'hex'), version) AS answer
+        array_position($1::bytea[], key), expires - ${NOW}, encode(value, 'base64'), version
+      ) AS answer
       FROM ${table} WHERE key = ANY($1::bytea[])`,
     upsert: inTime(upsert),
     // For `ifAbsent`: an expired row counts as none.
@@ -103,11 +105,11 @@ export class PostgresDriver implements Driver {
     const { rows } = await this.#send(signal, this.#sql.select, [this.#bytesOfAll(keys)]);
     const found = keys.map((): DriverRow | undefined => undefined);
     for (const { answer } of rows) {
-      const [position, leftMs, hex, version] = answer!.split(' ');
+      const [position, leftMs, base64, version] = answer!.split(' ');
       const at = Number(position) - 1;
       const ttl = remainingTtl(Number(leftMs));
       if (ttl > 0) {
-        found[at] = { value: this.#buffers.from(hex!, 'hex'), version: version!, ttl };
+        found[at] = { value: this.#buffers.from(base64!, 'base64'), version: version!, ttl };
         this.#sweeper.noteHit(keys[at]!);
       }
     }
