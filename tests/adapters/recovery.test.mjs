@@ -1,0 +1,122 @@
+/**
+ * With the settings of its guide, every way to load recovers from a stall of the database.
+ * A few rows run in CI, and all of them in `cargo xtask soak seeds`.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import process from 'node:process';
+import test from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+import { WORKLOADS } from '../lib/pressure/simulation.mjs';
+import { forSeeds, longer } from '../lib/random.mjs';
+import { HTTP_WAYS, LOADING_WAYS } from './lib/recovery-ways.mjs';
+
+const ROW = fileURLToPath(new URL('lib/recovery-row.mjs', import.meta.url));
+
+const SERVER_GUIDE = { timeout: '2s', continueAfterTimeout: true };
+/** For queries that take longer than the server guide's timeout even without a stall. */
+const SHARED_GUIDE = { timeout: '10s', continueAfterTimeout: true };
+const ORIGIN_GUIDE = { connectionTimeoutMillis: 2000 };
+const WINDOWS = { staleWhileRevalidate: '10m', staleIfError: '1h' };
+const HTTP_WINDOWS = { staleWindows: 'stale-while-revalidate=600, stale-if-error=3600' };
+
+const SCENARIOS = Object.keys(WORKLOADS).flatMap((workload) =>
+  [15_000, 60_000].map((stallMs) => ({ workload, stallMs })),
+);
+const MANY_KEYS = { workload: 'many keys', stallMs: 60_000 };
+const SLOW_QUERIES = { workload: 'slow queries', stallMs: 60_000 };
+
+const ALL_ROWS = [
+  ...Object.keys(LOADING_WAYS).flatMap((way) => [
+    ...SCENARIOS.map((scenario) => {
+      const settings = scenario.workload === 'slow queries' ? SHARED_GUIDE : SERVER_GUIDE;
+      return { way, settings, ...scenario };
+    }),
+    { way, settings: { ...SERVER_GUIDE, ...WINDOWS }, ...MANY_KEYS },
+  ]),
+  ...Object.keys(HTTP_WAYS).flatMap((way) => [
+    ...SCENARIOS.map((scenario) => ({ way, settings: ORIGIN_GUIDE, ...scenario })),
+    { way, settings: { ...ORIGIN_GUIDE, ...HTTP_WINDOWS }, ...SLOW_QUERIES },
+  ]),
+];
+
+const FEW_ROWS = [
+  { way: 'getOrSet in memory', settings: SERVER_GUIDE, ...MANY_KEYS },
+  { way: 'getOrSetMany in memory', settings: { ...SERVER_GUIDE, ...WINDOWS }, ...MANY_KEYS },
+  { way: 'withCache from four clients', settings: SHARED_GUIDE, ...SLOW_QUERIES },
+  { way: 'routeCache of express in memory', settings: ORIGIN_GUIDE, ...SLOW_QUERIES },
+  { way: 'cache.fetch', settings: ORIGIN_GUIDE, ...SLOW_QUERIES },
+];
+
+/** Rows with the guides of 0.6.0, and the figure that shows that they do not recover. */
+const FAILING_ROWS = [
+  [{ way: 'getOrSet in memory', settings: { timeout: '2s' }, ...MANY_KEYS }, 'down'],
+  [
+    { way: 'withCache in memory', settings: { timeout: '2s', ...WINDOWS }, ...MANY_KEYS },
+    'outdated',
+  ],
+  ...longer(
+    [],
+    [
+      [{ way: 'routeCache of express in memory', settings: {}, ...SLOW_QUERIES }, 'down'],
+      [{ way: 'cache.fetch', settings: {}, ...SLOW_QUERIES }, 'down'],
+    ],
+  ),
+];
+
+/** Resolves with the result of `simulate`, which needs its own process. */
+async function run(row) {
+  const { stdout } = await promisify(execFile)(process.execPath, [ROW, JSON.stringify(row)]);
+  return JSON.parse(stdout);
+}
+
+function titleOf({ way, settings, workload, stallMs }) {
+  const names = Object.keys(settings).join(', ') || 'defaults';
+  return `${way} (${names}), with ${workload} and a stall of ${stallMs / 1000} s,`;
+}
+
+/** A batch has two keys that expire separately, so it is compared with itself without a timeout. */
+function yardstickOf(row) {
+  const isBatch = row.way.startsWith('getOrSetMany');
+  return { ...row, way: isBatch ? 'getOrSetMany in memory' : 'a map of Promises', settings: {} };
+}
+
+for (const row of longer(FEW_ROWS, ALL_ROWS)) {
+  test(`${titleOf(row)} recovers`, (t) =>
+    forSeeds(1, async (_, seed) => {
+      const { judged, down, outdated, calls, failed } = await run({ ...row, seed });
+      t.diagnostic(`${calls} queries, ${failed} failed requests`);
+      assert.ok(judged > 100, 'there was too little traffic');
+      assert.deepEqual({ down, outdated }, { down: 0, outdated: 0 });
+      if (!row.settings.continueAfterTimeout) return;
+      const ratio = calls / (await run({ ...yardstickOf(row), seed })).calls;
+      t.diagnostic(`${ratio.toFixed(2)} times the fewest queries`);
+      assert.ok(ratio <= 1.3, `${ratio} times the fewest queries`);
+    }));
+}
+
+for (const [row, figure] of FAILING_ROWS) {
+  test(`the simulation finds that in 0.6.0, ${titleOf(row)} stays ${figure}`, async () => {
+    const result = await run({ ...row, release: '0.6.0', seed: 1 });
+    assert.ok(result[figure] > result.judged / 2, JSON.stringify(result));
+  });
+}
+
+test('the guides pass the settings that the rows use', async () => {
+  const pages = {
+    'guides/server.md': SERVER_GUIDE,
+    'shared.md': SHARED_GUIDE,
+    'guides/routes.md': ORIGIN_GUIDE,
+    'http.md': ORIGIN_GUIDE,
+  };
+  for (const [page, settings] of Object.entries(pages)) {
+    const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
+    const plain = text.replaceAll(/['_]/g, '');
+    for (const [name, value] of Object.entries(settings)) {
+      assert.ok(plain.includes(`${name}: ${value}`), `${page} lacks ${name}: ${value}`);
+    }
+  }
+});
