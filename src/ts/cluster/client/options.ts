@@ -186,7 +186,7 @@ export function readTtl(ttl: Duration, name: string, maxTtl: number): number {
   const ms = milliseconds(ttl, name);
   if (ms > maxTtl) {
     throw outOfRange(
-      `${name} is ${describe(ttl)}; pass at most maxTtl, ${maxTtl} ms, or raise maxTtl here and ` +
+      `${name} is ${ms}; pass at most maxTtl, ${maxTtl} ms, or raise maxTtl here and ` +
         'on the nodes (tidecache-node: --max-ttl)',
     );
   }

@@ -131,7 +131,7 @@ test('what changes while the state is on its way is not taken from it', async ()
   );
 });
 
-/** Resolves with a new cache that has copied the entries of one that expired `k` during `change`. */
+/** Resolves with a new cache, warmed by one that expired `k` during `change`. */
 async function warmedDuring(change, isChangeFirst) {
   const channel = new ScheduledChannel();
   let time = 1e6;
