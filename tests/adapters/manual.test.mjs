@@ -6,12 +6,14 @@ import { pathToFileURL } from 'node:url';
 
 import { exampleModules } from '../lib/manual/manual.mjs';
 import { write } from '../lib/projects/project.mjs';
-import { until } from '../lib/wait.mjs';
+import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { project } from './lib/apps.mjs';
 
 /** By what an example needs: a function that returns the `Cache-Status` of its app's page. */
 const ASK = {
   'needs unstorage': undefined,
+  'needs a Redis client': undefined,
   'needs hono': `async () => {
     const response = await app.request('/');
     await response.text();
@@ -21,6 +23,7 @@ const ASK = {
 };
 
 const examples = await exampleModules('adapters.md');
+const onRedis = examples.find(({ reason }) => reason === 'needs a Redis client');
 
 test('each example that needs a framework is known here', () => {
   assert.deepEqual(
@@ -29,7 +32,24 @@ test('each example that needs a framework is known here', () => {
   );
 });
 
-for (const { reason, line, code } of examples) {
+test('the Keyv of the example on Redis takes a long key, and clears it', async (t) => {
+  const server = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => server.stop());
+  const code = `import Redis from 'ioredis';
+    export const client = new Redis(${server.port}, '127.0.0.1');
+    ${onRedis.code.replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`)}
+    export { keyv };`;
+  await write(project, { 'manual-redis.mjs': code });
+  const { client, keyv } = await import(pathToFileURL(path.join(project, 'manual-redis.mjs')).href);
+  t.after(() => client.disconnect());
+  const key = 'k'.repeat(2000);
+  await keyv.set(key, 1);
+  assert.equal(await keyv.get(key), 1);
+  await keyv.clear();
+  assert.equal(await keyv.get(key), undefined);
+});
+
+for (const { reason, line, code } of examples.filter((one) => one !== onRedis)) {
   test(`the example that ${reason} does what it says`, async () => {
     const file = `manual-${line}.mjs`;
     await write(project, { [file]: `${code}\nexport const ask = ${ASK[reason]};\n` });

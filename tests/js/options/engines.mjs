@@ -195,6 +195,14 @@ const ENGINE = {
   customEngine: {
     name: (option) => customEngine(driverWith(option('mine'))).name,
     maxValueBytes: (option) => customEngine(driverWith(option(2048))).capabilities,
+    listKeys(option) {
+      const engine = customEngine(driverWith(option(() => ({ keys: [] }))));
+      const cache = new DistributedCache({ engine });
+      return cache
+        .keys()
+        .next()
+        .finally(() => cache.close());
+    },
     async close(option) {
       let closes = 0;
       const engine = customEngine(driverWith(option(() => closes++)));
@@ -208,6 +216,7 @@ const ENGINE = {
   'CheckDriverOptions.disconnect': {
     name: 'it is what the program gives',
     maxValueBytes: 'it is what the program gives',
+    listKeys: 'it is what the program gives',
     close: 'it is what the program gives',
   },
 };

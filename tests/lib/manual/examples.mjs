@@ -5,7 +5,7 @@
  * that:
  *
  * - `no-run REASON`: it is not run (it needs a page, a server, a database);
- * - `continued`: it goes on where the block before it ended.
+ * - `continued`: it goes on where the last block that is run ended.
  *
  * What a reader can do without stands in a comment before the block, `<!-- setup: CODE -->`. At the
  * end of a line, `// => VALUE` is checked: the value as JavaScript reads it, or as Node prints it;
@@ -32,10 +32,11 @@ export function examplesOf(text) {
       found.push({ line, language, code: body, reason });
       continue;
     }
-    const before = word === 'continued' ? found.pop() : undefined;
-    if (word === 'continued' && before?.reason !== undefined) {
+    const lastRun = found.findLastIndex((example) => example.reason === undefined);
+    if (word === 'continued' && lastRun === -1) {
       throw new Error(`line ${line}: what it continues is not run`);
     }
+    const [before] = word === 'continued' ? found.splice(lastRun, 1) : [];
     found.push({
       line: before?.line ?? line,
       language: [language, before?.language].includes('ts') ? 'ts' : 'js',
