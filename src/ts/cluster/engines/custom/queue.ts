@@ -6,9 +6,9 @@
  * later ones, and may miss its deadline. So the driver gets enough requests to stay busy, and the
  * others wait here. A driver does not say how many that is, so its answers show it:
  *
- * - If the n-th request under way took t, the driver answers n / t. The window is that rate times
- *   the *target*, which is a round trip and a short wait.
- * - If a request has filled the window and has hardly waited, the driver can take far more.
+ * - If n requests were answered while one took t, the driver answers n / t. The window is that rate
+ *   times the *target*, which is a round trip and a short wait.
+ * - If the first window of a burst is answered in one round trip, the driver can take far more.
  *
  * **Claims** wait in a separate line, and get every third turn. Otherwise the first loaded values
  * of a burst would wait behind all its claims, while their leases run out.
@@ -33,8 +33,9 @@ interface DriverRequest {
   sentAt: number;
   /** The number of requests under way when it was sent, including it. */
   position: number;
-  /** Whether it has filled the window, or nearly so. */
-  fillsWindow: boolean;
+  /** The window and the number of answers when it was sent. */
+  window: number;
+  answersBefore: number;
 }
 
 /** How many requests may wait. */
@@ -44,7 +45,7 @@ const WINDOW_START = 64;
 const WINDOW_MIN = 4;
 /** The window of a driver that has stopped answering. */
 const WINDOW_SILENT = 8;
-/** The growth of a window that is far too small. Only a window of this size can show that. */
+/** The growth of a window that is far too small. */
 const LEAP = 16;
 /** The wait inside the driver that the window aims at, unless a round trip takes longer. */
 const WAIT_MS = 100;
@@ -66,6 +67,9 @@ export class DriverQueue {
   #turns = 0;
   #window = WINDOW_START;
   #strictUntil = -1;
+  #answers = 0;
+  #answersWhenIdle = 0;
+  /** The mean time of the requests that had hardly any ahead of them. */
   #roundTripMs = Infinity;
   /** How long the last answer took, and when the newest request with an answer was sent. */
   #lastMs = 0;
@@ -79,7 +83,7 @@ export class DriverQueue {
 
   /** How many renewals may be under way: a quarter of the window while other requests wait. */
   get renewalsMax(): number {
-    return this.#waiting > 0 ? this.#window / 4 : Infinity;
+    return this.#waiting > 0 ? this.#window / 4 : this.#window;
   }
 
   /** Calls `send` in its turn, and settles as it does or when the signal aborts. */
@@ -106,7 +110,8 @@ export class DriverQueue {
         phase: 'waiting',
         sentAt: 0,
         position: 0,
-        fillsWindow: false,
+        window: 0,
+        answersBefore: 0,
       };
       this.#waiting++;
       if (waits) {
@@ -132,7 +137,11 @@ export class DriverQueue {
     request.phase = 'sent';
     request.sentAt = now;
     request.position = this.#underWay;
-    request.fillsWindow = this.#underWay >= (this.#window * 7) / 8;
+    request.window = this.#window;
+    request.answersBefore = this.#answers;
+    if (request.position === 1) {
+      this.#answersWhenIdle = this.#answers;
+    }
     request.send().then(
       (answer) => {
         if (request.phase === 'sent') {
@@ -204,20 +213,27 @@ export class DriverQueue {
     const tookMs = now - sentAt;
     this.#lastMs = tookMs;
     this.#answeredSentAt = Math.max(this.#answeredSentAt, sentAt);
-    this.#roundTripMs = position <= WINDOW_MIN ? tookMs : Math.min(this.#roundTripMs, tookMs);
+    this.#answers++;
+    if (this.#roundTripMs === Infinity) {
+      this.#roundTripMs = tookMs;
+    } else if (position <= WINDOW_MIN) {
+      this.#roundTripMs += (tookMs - this.#roundTripMs) / WINDOW_MIN;
+    }
     this.#resize(request, tookMs, timeoutMs);
     if (position > 1 && Math.abs(endsAt - now) > DEADLINE_MARGIN_MS) {
       this.#backlog?.noteAnswer(madeAt, now);
     }
   }
 
-  #resize({ position, fillsWindow }: DriverRequest, tookMs: number, timeoutMs: number): void {
+  #resize({ window, answersBefore }: DriverRequest, tookMs: number, timeoutMs: number): void {
     const waitMs = Math.min(Math.max(WAIT_MS, this.#roundTripMs), timeoutMs / 4);
-    const targetMs = this.#roundTripMs + waitMs;
-    const fitting = (position * targetMs) / Math.max(tookMs, 1);
-    const hasHardlyWaited = tookMs <= 1.25 * this.#roundTripMs;
-    if (hasHardlyWaited && fillsWindow && position >= LEAP) {
-      this.#window = Math.max(this.#window, fitting, LEAP * position);
+    const targetMs = Math.min(this.#roundTripMs + waitMs, (this.#roundTripMs + timeoutMs) / 2);
+    const answers = this.#answers - answersBefore;
+    const fitting = (answers * targetMs) / Math.max(tookMs, this.#roundTripMs, 1);
+    const isFirstWindow = answersBefore === this.#answersWhenIdle;
+    const isMostlyAnswered = answers >= 0.75 * Math.max(window, WINDOW_START);
+    if (isFirstWindow && isMostlyAnswered && tookMs <= 1.25 * this.#roundTripMs) {
+      this.#window = Math.max(this.#window, fitting, LEAP * window);
     } else if (tookMs <= targetMs) {
       this.#window = Math.max(this.#window, fitting);
     } else if (fitting < this.#window) {

@@ -1,0 +1,229 @@
+/** Bursts on a slow driver with a pool, in virtual time. A miss is never wrong: count the loads. */
+import '../lib/untracked.mjs';
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { DistributedCache } from '../../pkg/cluster.js';
+import { customEngine } from '../../pkg/engine.js';
+import { forSeeds, longer, told } from '../lib/random.mjs';
+import { loadSource } from '../lib/source.mjs';
+import { block, elapse, inVirtualTime, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
+import { MemoryDriver } from './lib/memory-driver.mjs';
+import { PooledDriver } from './lib/pooled-driver.mjs';
+
+const LOAD = { whenUnavailable: 'load' };
+/** Calls that share a timer may overrun a timeout of a second by this much. */
+const SLACK_MS = 20;
+
+const keysOf = (count, prefix = 'k') => Array.from({ length: count }, (_, at) => prefix + at);
+const each = (keys, call) => Promise.all(keys.map((key) => call(key)));
+const outcomeOf = (call) => call.catch((error) => error);
+const assertBelow = (actual, limit) => assert.ok(actual < limit, `${actual} is not below ${limit}`);
+
+/** A storage with a pool, a cache on it, and another process that reaches it without delay. */
+function setUp(size, latency, options) {
+  const rows = new Map();
+  const driver = new PooledDriver(rows, size, latency);
+  const logger = { error() {} };
+  const cache = new DistributedCache({ engine: customEngine(driver), logger, ...options });
+  const other = new DistributedCache({ engine: customEngine(new MemoryDriver(rows)) });
+  const countMissing = async (keys) =>
+    (await each(keys, (key) => other.has(key))).filter((isHeld) => !isHeld).length;
+  return { driver, cache, other, countMissing };
+}
+
+/** Declares a test on random pools. `keysFor(s)` are as many keys as one writes in `s` seconds. */
+function modelTest(name, work, options) {
+  test(name, () =>
+    forSeeds(longer(1, 40), (random) => {
+      const [size, ms] = random.pick([
+        [1, 20],
+        [2, 40],
+        [4, 20],
+        [4, 80],
+        [10, 100],
+        [30, 200],
+      ]);
+      const jitter = random.pick([0, ms / 2]);
+      const latency = () => ms + jitter * (random.below(3) - 1);
+      const keysFor = (seconds) => keysOf((1000 * seconds * size) / ms);
+      const run = () => work({ ...setUp(size, latency, options), keysFor, ms, random });
+      return inVirtualTime(run).catch((error) => {
+        throw told(error, `a pool of ${size}, ${ms} ± ${jitter} ms`);
+      });
+    }),
+  );
+}
+
+const loadAll = (loader, options) => (cache, keys) =>
+  each(keys, (key) => cache.getOrSet(key, loader, options));
+
+const BURSTS = {
+  getOrSet: loadAll(() => 1),
+  'getOrSet with tags': loadAll(() => 1, { tags: ['t'] }),
+  'getOrSet with slow loaders': loadAll(() => elapse(3000)),
+  'getOrSet with loaders that compute': loadAll(() => block(20) ?? 1),
+  'getOrSet with a timeout for the loader': loadAll(() => 1, { timeout: '2s' }),
+  getOrSetMany: (cache, keys) => cache.getOrSetMany(keys, (all) => all.map((key) => [key, 1])),
+  set: (cache, keys) => each(keys, (key) => cache.set(key, 1)),
+  setMany: (cache, keys) => cache.setMany(keys.map((key) => [key, 1])),
+};
+
+for (const [name, burst] of Object.entries(BURSTS)) {
+  modelTest(`${name} stores a burst`, async ({ cache, keysFor, countMissing }) => {
+    const keys = keysFor(3);
+    await burst(cache, keys);
+    assert.deepEqual([await countMissing(keys), cache.getStats().failed], [0, 0]);
+  });
+}
+
+virtualTest('invalidateTags and deleteMany remove 100 keys at a round trip of 80 ms', async () => {
+  for (const remove of [
+    (on, keys) => on.invalidateTags(...keys),
+    (on, keys) => on.deleteMany(keys),
+  ]) {
+    const { cache, other, countMissing } = setUp(4, () => 80);
+    const keys = keysOf(100);
+    await each(keys, (key) => other.set(key, 1, { tags: [key] }));
+    await remove(cache, keys);
+    assert.equal(await countMissing(keys), 100);
+  }
+});
+
+modelTest('a hit overtakes a burst of writes', async ({ cache, other, keysFor, ms, random }) => {
+  await other.set('hot', 1);
+  const burst = random.pick([BURSTS.set, BURSTS.getOrSet])(cache, keysFor(4));
+  // By then the driver has worked off the first window.
+  await elapse(1500);
+  assertBelow(await timeOf(() => cache.getOrSet('hot', assert.fail)), 5 * ms + 200);
+  await burst;
+});
+
+modelTest("a key's calls keep their order in a burst", async ({ cache, keysFor }) => {
+  const burst = BURSTS.set(cache, keysFor(3));
+  const calls = [
+    cache.set('a', 1),
+    cache.get('a'),
+    cache.delete('a'),
+    cache.has('a', { timeout: '1m' }),
+  ];
+  assert.deepEqual(await Promise.all(calls), [true, 1, true, false]);
+  await burst;
+});
+
+modelTest('a slow load keeps its lease in a burst', async ({ cache, other, keysFor }) => {
+  const loading = cache.getOrSet('slow', () => elapse(5000));
+  await elapse(700);
+  await Promise.all([loading, BURSTS.set(cache, keysFor(4)), other.getOrSet('slow', assert.fail)]);
+});
+
+modelTest('a call waits ten seconds for its turn', async ({ cache, keysFor, countMissing }) => {
+  const keys = keysFor(13);
+  const writing = each(keys, (key) => outcomeOf(cache.set(key, 1)));
+  assert.equal(Math.floor((await timeOf(() => writing)) / 100), 110);
+  assert.match((await writing).at(-1).message, /too busy .* make fewer calls at a time/);
+  assertBelow(await countMissing(keys), keys.length / 3);
+  assert.equal(await cache.set('later', 1), true);
+});
+
+modelTest(
+  'a silent driver fails a burst after timeout',
+  async ({ cache, driver, keysFor, random }) => {
+    const writing = each(keysFor(5), (key) => outcomeOf(cache.set(key, 1)));
+    await elapse(random.pick([0, 700, 2500]));
+    driver.hangs = () => true;
+    assertBelow(await timeOf(() => writing), 1000 + SLACK_MS);
+    assert.match((await writing).at(-1).message, /did not answer within 1000 ms/);
+  },
+);
+
+virtualTest('a locked row fails after timeout while other calls are answered', async () => {
+  const { cache, driver } = setUp(4, () => 20);
+  driver.hangs = (_method, key) => key === 'locked';
+  const failing = timeOf(() => assert.rejects(cache.set('locked', 1), /did not answer/));
+  for (const key of keysOf(100)) await cache.set(key, 1);
+  assertBelow(await failing, 1000 + SLACK_MS);
+});
+
+modelTest("a call's timeout, signal and 'load' cover its wait", async ({ cache, keysFor }) => {
+  const burst = BURSTS.set(cache, keysFor(5));
+  const signal = AbortSignal.timeout(1000);
+  const calls = [
+    outcomeOf(cache.set('a', 1, { timeout: '1s' })),
+    assert.rejects(cache.set('b', 1, { signal }), { name: 'TimeoutError' }),
+    cache.set('c', 1, LOAD),
+    cache.namespace('n', LOAD).delete('d'),
+  ];
+  assertBelow(await timeOf(() => Promise.all(calls)), 1000 + SLACK_MS);
+  await burst;
+});
+
+virtualTest(
+  "getOrSet with 'load' or a timeout does not share another call's patience",
+  async () => {
+    const { cache } = setUp(4, () => 20);
+    const burst = BURSTS.getOrSet(cache, keysOf(500));
+    const calls = [
+      cache.getOrSet('k499', () => 1, LOAD),
+      outcomeOf(cache.getOrSet('k498', () => 1, { staleIfError: '1m', timeout: '2s' })),
+      outcomeOf(cache.getOrSet('own', () => 1, { staleIfError: '1m', timeout: '2s' })),
+    ];
+    assertBelow(await timeOf(() => Promise.all(calls)), 2000 + SLACK_MS);
+    await burst;
+  },
+);
+
+for (const options of [LOAD, { timeout: '1s' }]) {
+  const giveUp = async ({ cache, keysFor, countMissing }) => {
+    const keys = keysFor(3);
+    // The read, the claim and the write each have a second.
+    assertBelow(await timeOf(() => BURSTS.getOrSet(cache, keys)), 3000);
+    const missing = await countMissing(keys);
+    assert.ok(missing > 0 && cache.getStats().failed >= missing);
+    await cache.close();
+  };
+  modelTest(
+    `a cache with ${Object.keys(options)} gives up, and reports each loss`,
+    giveUp,
+    options,
+  );
+}
+
+virtualTest('a driver without a pool takes a burst whole, once it has shown that', async () => {
+  const roundTripsOf = async (ms, options) => {
+    const { cache, countMissing } = setUp(Infinity, () => ms, options);
+    const counts = [];
+    for (const keys of [keysOf(500, 'a'), keysOf(500, 'b')]) {
+      counts.push((await timeOf(() => BURSTS.getOrSet(cache, keys))) / ms);
+      assert.equal(await countMissing(keys), 0);
+    }
+    return counts;
+  };
+  assert.deepEqual(await roundTripsOf(50), [4, 3]);
+  assert.deepEqual(await roundTripsOf(400, LOAD), [3, 3]);
+});
+
+virtualTest('under lasting overload most writes of the driver are in time', async () => {
+  const { cache } = setUp(4, () => 80, { timeout: '1s' });
+  const calls = [];
+  for (let step = 0; step < 100; step++) {
+    calls.push(...keysOf(10, `${step}:`).map((key) => outcomeOf(cache.set(key, 1))));
+    await elapse(100);
+  }
+  // In the last five seconds, the driver can write 250 rows.
+  const stored = (await Promise.all(calls.slice(500))).filter((it) => it === true).length;
+  assertBelow(200, stored);
+});
+
+test('beyond 100,000 waiting calls, a call rejects immediately', async () => {
+  const { DriverQueue } = await loadSource('cluster/engines/custom/queue.ts');
+  const queue = new DriverQueue('slow', { noteAnswer() {} });
+  const signal = Object.assign(new AbortController().signal, { patienceMs: 1 });
+  const hang = () => new Promise(() => {});
+  for (let at = 0; at < 64 + 100_000; at++) void queue.run(signal, hang);
+  await assert.rejects(queue.run(signal, assert.fail), {
+    code: 'ERR_CACHE_CONNECTION',
+    message: /too busy: 100000 calls are waiting/,
+  });
+});
