@@ -28,6 +28,7 @@ type CommonLoadOptions<V> = Omit<Storing, 'ttl'> &
     timeout?: Duration;
     softTimeout?: Duration;
     continueAfterTimeout?: boolean;
+    fresh?: boolean;
     shouldCache?(value: V): boolean;
     signal?: AbortSignal;
   };

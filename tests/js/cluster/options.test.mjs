@@ -197,12 +197,11 @@ test('what plain nodes cannot do is refused, never ignored', async () => {
       unsupported,
     );
   }
-  for (const one of [{ cacheErrors: 1 }, { fresh: true }]) {
-    await assert.rejects(
-      cache.getOrSet('a', () => 1, one),
-      unsupported,
-    );
-  }
+  await assert.rejects(
+    cache.getOrSet('a', () => 1, { cacheErrors: 1 }),
+    unsupported,
+  );
+  await assert.rejects(cache.set('a', 1, { fresh: true }), unsupported);
   const error = await cache.compareAndSet('a', {}, 1).then(assert.fail, (one) => one);
   assert.ok(error instanceof CacheError && !(error instanceof CacheKeyError));
   assert.equal(error.code, 'ERR_CACHE_UNSUPPORTED');

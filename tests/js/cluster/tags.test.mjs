@@ -142,7 +142,7 @@ test('wrapped functions and methods share their results, and need stable keys', 
   assert.equal(loader.runs, 3);
   assert.equal(await cached(b, { key: () => 'f:1' })(assert.fail, { name: 'find' })(), 'v');
   assert.throws(() => withCache(a, loader), /differ between processes/);
-  assert.throws(() => withCache(a, loader, { keyPrefix: 'g', fresh: true }), {
+  assert.throws(() => withCache(a, loader, { keyPrefix: 'g', cacheErrors: 1 }), {
     code: 'ERR_CACHE_UNSUPPORTED',
   });
 });

@@ -261,6 +261,12 @@ const loads = (ask) => ({
     await Promise.allSettled([ask(cache, { timeout: 5, ...option(true) }, loader), elapse(30)]);
     return cache.get('k');
   }),
+  fresh: among(async (cluster, option) => {
+    await cluster.warm();
+    const cache = cluster.client();
+    await cache.set('k', 'old');
+    return ask(cache, option(true));
+  }),
   softTimeout: among(async (cluster, option) => {
     await cluster.warm();
     const cache = cluster.client({ staleIfError: '1h' });

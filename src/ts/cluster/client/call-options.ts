@@ -59,7 +59,7 @@ export interface LoadParams<V> {
   readonly rules: CheckedLoad<V>;
   readonly storing: StoreParams<V>;
   readonly reading: ReadParams;
-  /** Whether it has no envelope, `softTimeout` or `continueAfterTimeout`. */
+  /** Whether it has no envelope, `softTimeout`, `continueAfterTimeout` or `fresh`. */
   readonly isPlain: boolean;
   /** Whether to load without a lease if the nodes or the engine cannot be reached. */
   readonly loadsWhenUnavailable: boolean;
@@ -71,7 +71,6 @@ export interface LoadParams<V> {
 const UNSUPPORTED = /* @__PURE__ */ Object.entries({
   sliding: 'each read would be a write, so call touch',
   cacheErrors: 'errors cannot be sent, so store a value that stands for the error',
-  fresh: 'call expire or delete first',
 });
 
 /** Options that only engines support. */
@@ -89,6 +88,7 @@ const OF_LOADS = /* @__PURE__ */ OF_ENTRIES.concat(OF_READS, [
   'softTimeout',
   'continueAfterTimeout',
   'shouldCache',
+  'fresh',
 ]);
 
 /** A load's timeout cannot interrupt its read or its claim. This one has room for both to wait. */
@@ -164,6 +164,7 @@ export function readSetting(
 ): SetParams {
   const options: WriteOptions = asOptions(given);
   checkSupported(options, settings.canCompare === true);
+  checkNotForced(options);
   checkNames(options, names);
   const { timeout, signal, loadsWhenUnavailable: loads } = callOf(settings, options);
   const { lifetime, markers, hasEnvelope } = layoutOf(settings, lifetimeOf(settings, options));
@@ -195,11 +196,14 @@ export function readLoading<V>(
   const options: LoadingOptions<V> = asOptions(given);
   checkSupported(options);
   const rules = readLoad(settings, options, OF_LOADS);
-  const { consistency, loadsWhenUnavailable } = availabilityOf(settings, options);
+  const { consistency: wanted, loadsWhenUnavailable } = availabilityOf(settings, options);
+  // A forced load uses no near copy.
+  const consistency = rules.fresh && wanted === READ_ONE ? READ_QUORUM : wanted;
+  const limitsWait = rules.softTimeout < Infinity || rules.continueAfterTimeout || rules.fresh;
   const { lifetime, markers, hasEnvelope: isNeeded } = layoutOf(settings, rules.lifetime);
   // The envelope has the TTL, of which `refreshAhead` is a part.
   const hasEnvelope = isNeeded || rules.refreshAhead !== undefined;
-  const isPlain = !hasEnvelope && rules.softTimeout === Infinity && !rules.continueAfterTimeout;
+  const isPlain = !hasEnvelope && !limitsWait;
   const callMs = isPlain ? Infinity : Math.min(rules.timeout, rules.softTimeout);
   const timeout = defaultTimeout(settings, loadsWhenUnavailable || callMs < PATIENT_LOAD_MS_MIN);
   return {
@@ -220,6 +224,7 @@ export function readLoaderOptions<V>(
 ): StoreParams<V> {
   const options: EntryOptions = asOptions(given);
   checkSupported(options);
+  checkNotForced(options);
   checkNames(options, OF_ENTRIES);
   const layout = layoutOf(
     settings,
@@ -302,6 +307,13 @@ function layoutOf(settings: Settings<unknown>, given: Lifetime): Layout {
   const lifetime = ttl === given.ttl ? given : { ...given, ttl };
   const markers = markersOf(settings, lifetime.tags);
   return { lifetime, markers, hasEnvelope: lifetime.window > 0 || markers.length > 0 };
+}
+
+function checkNotForced(options: object): void {
+  if ((options as { fresh?: unknown }).fresh !== undefined) {
+    const message = "only loading calls support the option 'fresh'; pass it to getOrSet";
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', message);
+  }
 }
 
 function checkSupported(options: object, canCompare = false): void {

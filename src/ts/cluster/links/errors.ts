@@ -252,9 +252,9 @@ export function tooLarge(
   key: string,
   bytes: number,
   limit: number,
-  remedy?: string,
+  ...clauses: (string | undefined)[]
 ): CacheConnectionError {
-  const advice = remedy === undefined ? '' : `; ${remedy}`;
+  const advice = clauses.map((clause) => (clause === undefined ? '' : `; ${clause}`)).join('');
   return new CacheConnectionError(
     'ERR_CACHE_TOO_LARGE',
     `the value for ${describe(key)} is ${bytes} bytes long; the limit is ${limit}${advice}`,

@@ -276,8 +276,8 @@ export interface LoadOptions<V> extends EntryOptions {
   refreshAhead?: number;
   /**
    * Longest duration of the loader, after which the load fails with `ERR_CACHE_LOAD_TIMEOUT`. With
-   * stale windows, tags, a namespace or `refreshAhead` it includes the wait for another client.
-   * @defaultValue `Infinity`
+   * stale windows, tags, a namespace, `refreshAhead` or `fresh` it includes the wait for another
+   * client. @defaultValue `Infinity`
    */
   timeout?: Duration;
   /** After this duration a stale entry is served, if there is one. @defaultValue `Infinity` */
@@ -296,6 +296,12 @@ export interface LoadOptions<V> extends EntryOptions {
   consistency?: Consistency;
   /** Whether the value is stored; it is returned in either case. @defaultValue always */
   shouldCache?(value: V): boolean;
+  /**
+   * Reloads the key with a loader that starts after this call, while other callers get the old
+   * entry. It first waits for a running load. If the loader fails, the call rejects and the entry
+   * stays; if the value cannot be stored, the entry is removed. @defaultValue false
+   */
+  fresh?: boolean;
   /**
    * What happens if the cache cannot be read. `'fail'`: the call rejects. `'load'`: the loader runs
    * anyway, once per key and client at a time, and its value is not stored. After three timeouts it
