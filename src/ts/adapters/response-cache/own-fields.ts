@@ -7,6 +7,7 @@
  */
 
 import { HANDLER_FIELD as NOTE } from '../../http/rules/app-rules.js';
+import { members } from '../../http/rules/fields.js';
 import { FieldMap } from '../field-map.js';
 import { hasNonce, isFailure, type BodyKind, type HandlerResponse, type Head } from '../heads.js';
 
@@ -73,7 +74,29 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
 /** Returns the fields that say how a response is cached: those that are sent, or `no-store`. */
 function cachingFieldsOf(made: HandlerResponse, last: Head): FieldMap {
   const isRefused = last.status !== made.status || isFailure(made.status) || hasNonce(made, last);
-  return isRefused ? FieldMap.ofNode({ 'cache-control': 'no-store' }) : last.headers;
+  if (isRefused) {
+    return FieldMap.ofNode({ 'cache-control': 'no-store' });
+  }
+  const fields = FieldMap.of(last.headers);
+  // A 304 without `Vary` leaves the stored one as it is.
+  if (made.status !== 304 || fields.get('vary') !== null) {
+    completeVary(fields, made);
+  }
+  return fields;
+}
+
+/**
+ * Adds the names to `Vary` that were replaced on the way to the client, and `X-Forwarded-Host`,
+ * which an app may read although its URL has another host. The {@link Note} hides them from hits.
+ */
+function completeVary(fields: FieldMap, { before, headers }: HandlerResponse): void {
+  const namesOf = (one: FieldMap): string[] => members(one.get('vary')?.toLowerCase());
+  const sent = namesOf(fields);
+  for (const name of new Set([...namesOf(before), ...namesOf(headers), 'x-forwarded-host'])) {
+    if (!sent.includes(name)) {
+      fields.append('vary', name);
+    }
+  }
 }
 
 /**

@@ -186,7 +186,10 @@ export function keyOf(
   const isVaried = query !== undefined || more.length > 0;
   const prefix = `${KEY_PREFIX}${depth === 0 ? '' : `in${depth} `}${isVaried ? 'by ' : ''}`;
   const suffix = isVaried ? ` ${hashOf([query ?? null, ...more])}` : '';
-  const key = `${prefix}${scheme} ${host!} ${rawHostOf(headers) as string} ${url}${suffix}`;
+  // An app may read this header although its framework does not.
+  const forwarded = headers['x-forwarded-host'] ?? host;
+  const site = forwarded === host ? host! : `${host!}#${hashOf(forwarded)}`;
+  const key = `${prefix}${scheme} ${site} ${rawHostOf(headers) as string} ${url}${suffix}`;
   return key.length > KEY_LENGTH_MAX ? `${prefix}#sha256:${hashOf(key)}` : key;
 }
 
@@ -302,7 +305,7 @@ function staleWindowOf(directives: Directives, window: string, left: number): nu
 /**
  * Warns if nothing but cookies keeps a response from being stored for the option `ttl`. A request
  * with the app's own cookies is no mistake, and the cache does not know their names. So it warns
- * only of analytics cookies, which show that the guide's first middleware is missing.
+ * only of analytics cookies, which show that `keepCookies` is missing.
  */
 export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | undefined): void {
   const { identity } = visitor;
@@ -322,7 +325,7 @@ export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | u
     warnOnce(
       identity === 'cookie'
         ? 'routeCache has not stored a response, because its request has a Cookie with analytics ' +
-            "cookies. Remove all but your app's own cookies in the first middleware; see the " +
+            "cookies. Make keepCookies, with your app's own cookies, the first middleware; see the " +
             'guide, docs/guides/routes.md#keep-only-your-own-cookies'
         : 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
             'that sets a cookie on every response, such as a session or a CSRF token',
@@ -385,12 +388,14 @@ function timeOf(date: unknown): number {
 }
 
 /** Returns the names of the request's fields that the handler's response depends on. */
-export function varyOf(made: Head, sent: Head): string[] {
-  const namesOf = ({ headers }: Head): string[] => members(headers.get('vary')?.toLowerCase());
+export function varyOf(made: HandlerResponse, sent: Head): string[] {
+  const namesOf = (headers: FieldMap): string[] => members(headers.get('vary')?.toLowerCase());
+  // What earlier middleware has named counts even if the handler has replaced it, as Inertia does.
+  const outer = [...namesOf(made.before), ...namesOf(sent.headers)];
   // Compression outside the cache runs again for each hit.
   const isEncoded = made.headers.get('content-encoding') !== null;
-  const added = namesOf(sent).filter((name) => isEncoded || name !== 'accept-encoding');
-  return [...new Set([...namesOf(made), ...added])].sort();
+  const added = outer.filter((name) => isEncoded || name !== 'accept-encoding');
+  return [...new Set([...namesOf(made.headers), ...added])].sort();
 }
 
 /** Returns what a handler has done to the fields of its response, but for cookies and framing. */

@@ -298,6 +298,11 @@ export class Run {
   #record({ load, body }: Loading, sent: Head, made: HandlerResponse, terms: Terms): void {
     const { headers, rules } = this.#lookup;
     const vary = varyOf(made, sent);
+    if (vary.includes('*')) {
+      // The head that is sent no longer shows it.
+      this.#finish({ name: 'unrecordable' });
+      return;
+    }
     const variant = variantOf(vary, headers);
     const fields = changesOf(made);
     const kind = made.kind ?? 'bytes';
