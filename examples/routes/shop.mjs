@@ -4,10 +4,8 @@ import { createServer } from 'node:http';
 import path from 'node:path';
 
 import { DistributedCache } from 'tidecache/cluster';
-import { routeCache } from 'tidecache/express';
+import { keepCookies, routeCache } from 'tidecache/express';
 import { WebSocket } from 'ws';
-
-import { filterCookies } from './cookies.mjs';
 
 const [node, database] = process.argv.slice(2);
 const cache = new DistributedCache({ nodes: [node], WebSocket, timeout: '1m' });
@@ -32,8 +30,7 @@ async function change(request, response) {
   response.end();
 }
 
-const server = createServer((request, response) => {
-  filterCookies(request); // first, so that neither the shop nor the cache sees other cookies
+function route(request, response) {
   const fail = (error) => {
     console.error(error);
     response.writeHead(500).end();
@@ -41,6 +38,12 @@ const server = createServer((request, response) => {
   if (idOf(request) === undefined) response.writeHead(404).end();
   else if (request.method === 'PUT') change(request, response).catch(fail);
   else cached(request, response, () => show(request, response).catch(fail));
+}
+
+// It runs first, so that neither the shop nor the cache sees other cookies.
+const keepOwn = keepCookies(['session', 'cart']);
+const server = createServer((request, response) => {
+  keepOwn(request, response, () => route(request, response));
 });
 server.listen(0, '127.0.0.1', () => process.send(server.address().port));
 process.on('disconnect', () => process.exit());

@@ -1,5 +1,5 @@
 /**
- * The first middleware of docs/guides/routes.md. If any part of an app still sees a cookie that
+ * `keepCookies`, as docs/guides/routes.md has it. If any part of an app still sees a cookie that
  * the cache does not, a user's response is shared. So the apps here report every view of them.
  */
 import assert from 'node:assert/strict';
@@ -18,17 +18,10 @@ import { BUN, DENO } from '../lib/projects/runtimes.mjs';
 import { TODAY } from '../lib/projects/workerd.mjs';
 import { until } from '../lib/wait.mjs';
 import { serveHono } from './lib/hono-server.mjs';
+import { filterCookies } from './lib/pasted-cookies.mjs';
 import { HONO, need } from './lib/route-apps.mjs';
 import { ask } from './lib/route-client.mjs';
-import {
-  appBlock,
-  COOKIES,
-  imported,
-  LISTEN,
-  listening,
-  replaced,
-  written,
-} from './lib/route-guide.mjs';
+import { appBlock, imported, LISTEN, listening, replaced, written } from './lib/route-guide.mjs';
 
 const HOST = '127.0.0.1';
 const BODY = 'tea '.repeat(50_000);
@@ -42,8 +35,15 @@ const CASES = [
   [['unlisted=1', '_ga=2'], ''],
 ];
 
-test('ownCookies keeps prefixed, signature and chunk cookies, and no others', async () => {
-  const { ownCookies } = await imported(COOKIES);
+/** Returns the `Cookie` that remains of a request which has only `headers`. */
+function kept(names, cookie) {
+  const headers = { cookie };
+  need('tidecache/express').keepCookies(names)({ headers }, {}, () => {});
+  return headers.cookie;
+}
+
+test('keepCookies keeps prefixed, signature and chunk cookies, and no others', () => {
+  const names = ['connect.sid', 'better-auth', '_csrf', 'cart'];
   const own = [
     'connect.sid=s%3Aa.b',
     '__Secure-better-auth.session_token=a=b',
@@ -53,10 +53,19 @@ test('ownCookies keeps prefixed, signature and chunk cookies, and no others', as
     'cart.sig=a',
   ];
   const others = ['_ga=cart', 'Cart=a', 'my-cart=a', '__Secure-unlisted=a', '=a', 'a', ''];
-  assert.equal(ownCookies([...others, ...own, ...others].join('; ')), own.join('; '));
-  assert.equal(ownCookies(undefined), '');
-  const literal = await imported(replaced(COOKIES, "'cart'", "'__Host-id', 'id='"));
-  assert.equal(literal.ownCookies('__Host-id=1; id=2; idle=3'), '__Host-id=1; id=2');
+  assert.equal(kept(names, [...others, ...own, ...others].join('; ')), own.join('; '));
+  assert.equal(kept(names, undefined), undefined);
+  assert.equal(kept([], 'cart=a'), undefined);
+  assert.equal(kept(['__Host-id', 'id='], '__Host-id=1; id=2; idle=3'), '__Host-id=1; id=2');
+});
+
+test('keepCookies throws unless it gets an array of non-empty strings', () => {
+  const error = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT', message: /keepCookies/ };
+  for (const framework of Object.keys(LISTEN)) {
+    for (const names of [undefined, 'cart', new Set(['a']), [''], ['a', 1], [/a/], Array(1)]) {
+      assert.throws(() => need(`tidecache/${framework}`).keepCookies(names), error);
+    }
+  }
 });
 
 /** Returns the cookies as each property of Node's request has them. */
@@ -208,6 +217,32 @@ test('express: a Hono app below it, which reads rawHeaders, sees no unlisted coo
   t.after(server.stop);
   assert.equal((await sendHttp1(server, '/echo', ['unlisted=1; cart=2'])).body, 'cart=2');
   assert.equal((await sendHttp1(server, '/echo', ['unlisted=1'])).body, '');
+});
+
+test('express: a Hono app below it has hits for visitors with unlisted cookies', async (t) => {
+  const { app } = await imported(`${appBlock('express')}export { app };\n`);
+  const cached = need('tidecache/hono').routeCache(new (need('tidecache').TTLCache)(), {
+    ttl: '5m',
+  });
+  let runs = 0;
+  const inner = new (need(HONO).Hono)().get('/', cached, (context) => context.json(++runs));
+  app.use(need('@hono/node-server').getRequestListener(inner.fetch));
+  const server = await LISTEN.express(app);
+  t.after(server.stop);
+  const get = async (...cookies) => (await sendHttp1(server, '/', cookies)).body;
+  assert.deepEqual(
+    [await get('_ga=1'), await get('a=1', 'b=2'), await get('cart=1')],
+    ['1', '1', '2'],
+  );
+});
+
+test('express: the filter that users have copied from an earlier guide still works', async (t) => {
+  const pasted = 'app.use((request, _, next) => (app.filterCookies(request), next()));';
+  const code = replaced(appBlock('express'), /^app\.use\(keepCookies.*/m, pasted);
+  const app = Object.assign(await echoingApp('express', code), { filterCookies });
+  const server = await LISTEN.express(app);
+  t.after(server.stop);
+  await assertFiltered(server, sendHttp1);
 });
 
 test('hono: an upgrade, which the middleware leaves alone, bypasses the cache', async () => {

@@ -49,7 +49,7 @@ for (const framework of Object.keys(LISTEN)) {
   test(`the example for ${framework} caches anonymous responses under their tag`, async (t) => {
     const { app, cache } = await imported(`${appBlock(framework)}export { app, cache };\n`);
     const server = await started(t, framework, app);
-    const got = await answers(server, '/products/7', STRANGER, {}, as('ada'), STRANGER);
+    const got = await answers(server, '/products/7', STRANGER, {}, { cookie: 'cart=1' }, STRANGER);
     assert.deepEqual(got, ['{"id":"7"}', '{"id":"7"} (hit)', '{"id":"7"}', '{"id":"7"} (hit)']);
     await cache.invalidateTags('product:7');
     assert.deepEqual(await answers(server, '/products/7', {}), ['{"id":"7"}']);
@@ -143,6 +143,28 @@ test('a deployment that adds a cache for all routes reads no protected response'
   assert.equal((await deploy(['partner-prices']))[0], 'prices (hit)');
 });
 
+test('the recipe that protects the origin runs one query after a tab is closed', async (t) => {
+  const { app, cache } = await setUp('express');
+  const addRoute = await fragmentWith("'/bestsellers'", ['app', 'cache', 'routeCache', 'pg']);
+  const result = gate();
+  const query = t.mock.fn(() => result);
+  class Pool {
+    query = query;
+  }
+  addRoute({ app, cache, routeCache: expressCache, pg: { Pool } });
+  const server = await started(t, 'express', app);
+  const tab = open(server, '/bestsellers').on('error', () => {});
+  await until('the query runs', () => query.mock.callCount() === 1);
+  const others = [ask(server, '/bestsellers'), ask(server, '/bestsellers')];
+  await until('the others wait for the handler', () => cache.getStats().coalesced === 2);
+  tab.destroy();
+  await until('their handlers wait for the query', () => cache.getStats().coalesced === 4);
+  result.open({ rows: [7] });
+  for (const other of others) assert.equal((await other).body, '[7]');
+  assert.deepEqual(await answers(server, '/bestsellers', {}, {}), ['[7]', '[7] (hit)']);
+  assert.equal(query.mock.callCount(), 1);
+});
+
 test('sendFile with maxAge shares the response to a signed-in user', async (t) => {
   const { app, cached } = await setUp('express');
   app.get('/file', cached('file'), (_, response) => {
@@ -166,7 +188,7 @@ test('with max-age, Vary: Cookie keeps users apart without a warning', async (t)
   assert.equal(warn.mock.callCount(), 0);
 });
 
-test('a Vary that the handler replaces no longer keeps users apart', async (t) => {
+test('a Vary that the handler replaces still keeps users apart', async (t) => {
   const { app, cached } = await setUp('express');
   app.use((_, response, next) => {
     response.vary('X-Api-Key');
@@ -180,7 +202,7 @@ test('a Vary that the handler replaces no longer keeps users apart', async (t) =
   });
   const server = await started(t, 'express', app);
   assert.deepEqual(await answers(server, '/adds', ...KEYS), ['one', 'two']);
-  assert.deepEqual(await answers(server, '/replaces', ...KEYS), ['one', 'one (hit)']);
+  assert.deepEqual(await answers(server, '/replaces', ...KEYS), ['one', 'two']);
 });
 
 test("Hono sends the Vary of context.header() only with the context's own responses", async (t) => {

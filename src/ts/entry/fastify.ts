@@ -1,6 +1,6 @@
 /** The entry `tidecache/fastify`. */
 
-export { routeCache } from '../adapters/route-cache/fastify-routes.js';
+export { keepCookies, routeCache } from '../adapters/route-cache/fastify-routes.js';
 export { responseCache } from '../adapters/response-cache/fastify.js';
 export type { FastifyCacheOptions, FastifyLike } from '../adapters/response-cache/fastify.js';
 export type { FastifyReplyLike, FastifyRequestLike } from '../adapters/fastify-reply.js';

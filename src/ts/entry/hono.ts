@@ -1,6 +1,10 @@
 /** The entry `tidecache/hono`. */
 
-export { routeCache, type HonoRouteContext } from '../adapters/route-cache/hono-routes.js';
+export {
+  keepCookies,
+  routeCache,
+  type HonoRouteContext,
+} from '../adapters/route-cache/hono-routes.js';
 export { responseCache } from '../adapters/response-cache/hono.js';
 export type {
   HonoApp,

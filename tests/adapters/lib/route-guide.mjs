@@ -34,22 +34,19 @@ export function replaced(code, pattern, replacement) {
   return result;
 }
 
-/** The guide's file cookies.mjs. */
-export const COOKIES = blockWith('// cookies.mjs');
-
 let folders = 0;
 
-/** Writes `code` and a cookies.mjs into a new folder, and returns the path of the first. */
-export async function written(code, cookies = COOKIES) {
+/** Writes `code` into a new folder, and returns its path. */
+export async function written(code) {
   const folder = path.join(project, 'guide', String(++folders));
   const app = code.replace("from 'hono'", `from '${HONO}'`);
-  await write(folder, { 'app.mjs': app, 'cookies.mjs': cookies });
+  await write(folder, { 'app.mjs': app });
   return path.join(folder, 'app.mjs');
 }
 
 /** Runs `code` as a new module, and resolves with its exports. */
-export async function imported(code, cookies) {
-  return import(pathToFileURL(await written(code, cookies)).href);
+export async function imported(code) {
+  return import(pathToFileURL(await written(code)).href);
 }
 
 /** Returns the block that sets up `'express'`, `'hono'` or `'fastify'`. */
@@ -76,9 +73,10 @@ export function setUp(framework, changes = {}) {
   if (changes.isOnRedis) {
     code = replaced(code, /^const cache = .*$/m, `${blockWith('redisEngine')}export { client };`);
   }
-  const listed = new RegExp(`(?<=const OWN = .*)'${changes.missing}'(, )?`);
-  const cookies = changes.missing === undefined ? COOKIES : replaced(COOKIES, listed, '');
-  return imported(`${code}\nexport { app, cache, cached };\n`, cookies);
+  if (changes.missing !== undefined) {
+    code = replaced(code, new RegExp(`(?<=keepCookies\\(.*)'${changes.missing}'(, )?`), '');
+  }
+  return imported(`${code}\nexport { app, cache, cached };\n`);
 }
 
 /** Returns a function that runs a block without imports, given the values of its free names. */

@@ -23,6 +23,7 @@ import {
 } from '../fastify-reply.js';
 import { FieldMap, type NodeFields } from '../field-map.js';
 import type { HandlerResponse, Head } from '../heads.js';
+import { checkUnparsed, filterInNode, filterOf } from './cookies.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import { headOfHit, type CachedResponse } from './pages.js';
 import { Run } from './run.js';
@@ -78,7 +79,7 @@ const firstOnSend = /* @__PURE__ */ hookOf((request: Request, _, payload) => {
  * Without `isAnonymous`, `ttl` never shares the response to a request that has a cookie. Follow
  * three rules, for which the guide "Cached routes" has the code:
  *
- * 1. Remove all cookies but your app's own in the first hook, or few requests are anonymous.
+ * 1. Remove all cookies but your app's own with `keepCookies`, or few requests are anonymous.
  * 2. Put it on a route, after the access checks, with its own namespace and all its options.
  * 3. Send `Vary` or `private` if a response depends on anything else, such as an API key. `public`
  *    and `s-maxage` share a response whoever has asked for it.
@@ -107,6 +108,34 @@ export function routeCache<R extends AnyFastifyRequest = FastifyRequestLike>(
       (route.preHandler ??= []).push(lookUp);
       route.onSend = [firstOnSend, ...(route.onSend ?? []).filter((it) => it !== firstOnSend)];
     }
+    done();
+  };
+}
+
+/**
+ * Returns an `onRequest` hook that removes all cookies from a request except those in `names`,
+ * so that `routeCache` treats a visitor who has only analytics cookies as anonymous.
+ *
+ * ```ts
+ * import { keepCookies } from 'tidecache/fastify';
+ *
+ * fastify().addHook('onRequest', keepCookies(['sessionId', 'cart']));
+ * ```
+ *
+ * List every cookie that your server reads. A name also covers longer ones, such as `cart.sig`,
+ * and those with the prefix `__Secure-` or `__Host-`. End it with `=` to rule out longer ones.
+ *
+ * It must run first, in the outermost app. It throws for a request that already has `cookies` or
+ * `session`, but does not notice other code that has read the cookies.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `names` is not an array of non-empty strings.
+ */
+export function keepCookies(
+  names: readonly string[],
+): (request: AnyFastifyRequest, reply: unknown, done: () => void) => void {
+  const filter = filterOf(names);
+  return (request, _, done) => {
+    checkUnparsed(request);
+    filterInNode(request.raw, filter);
     done();
   };
 }

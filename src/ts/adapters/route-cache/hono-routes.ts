@@ -13,6 +13,13 @@ import {
   type HonoContext,
 } from '../hono-context.js';
 import type { HandlerResponse, Head } from '../heads.js';
+import {
+  filterInNode,
+  filterOf,
+  notFirst,
+  type CookieFilter,
+  type NodeCookies,
+} from './cookies.js';
 import { GRACE_MS } from './load-waits.js';
 import { PageCache, type RouteCacheOptions, type RouteStore } from './page-cache.js';
 import {
@@ -65,7 +72,7 @@ const URL_PARTS = /^(\w+):\/\/([^/?#]*)(.*)$/s;
  * Without `isAnonymous`, `ttl` never shares the response to a request that has a cookie. Follow
  * three rules, for which the guide "Cached routes" has the code:
  *
- * 1. Remove all cookies but your app's own in the first middleware, or few requests are anonymous.
+ * 1. Remove all cookies but your app's own with `keepCookies`, or few requests are anonymous.
  * 2. Put it on a route, after the access checks, with its own namespace and all its options.
  * 3. Send `Vary` or `private` if a response depends on anything else, such as an API key. `public`
  *    and `s-maxage` share a response whoever has asked for it.
@@ -94,6 +101,64 @@ export function routeCache<C extends HonoContext = HonoRouteContext>(
       serve(context, found, headOfHit(found, asked, before()));
     }
   };
+}
+
+/**
+ * Returns a middleware that removes all cookies from a request except those in `names`,
+ * so that `routeCache` treats a visitor who has only analytics cookies as anonymous.
+ *
+ * ```ts
+ * import { keepCookies } from 'tidecache/hono';
+ *
+ * new Hono().use(keepCookies(['session', 'cart']));
+ * ```
+ *
+ * List every cookie that your server reads. A name also covers longer ones, such as `cart.sig`,
+ * and those with the prefix `__Secure-` or `__Host-`. End it with `=` to rule out longer ones.
+ *
+ * It must run first, in the outermost app. It throws if other middleware of its app has run.
+ * A request with `Upgrade` keeps all its cookies, and is never cached.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `names` is not an array of non-empty strings.
+ */
+export function keepCookies(
+  names: readonly string[],
+): (context: HonoContext, next: () => Promise<void>) => Promise<void> {
+  const filter = filterOf(names);
+  return async (context, next) => {
+    const req: { raw: Request; readonly routeIndex?: number } = context.req;
+    if ((req.routeIndex ?? 0) > 0) {
+      throw notFirst();
+    }
+    // WebSockets need the original request.
+    if (!req.raw.headers.get('upgrade')) {
+      req.raw = filterRequest(req.raw, filter);
+      const incoming = (context.env as { incoming?: Partial<NodeCookies> } | undefined)?.incoming;
+      if (Array.isArray(incoming?.rawHeaders)) {
+        filterInNode(incoming as NodeCookies, filter);
+      }
+    }
+    await next();
+  };
+}
+
+/** Filters the cookies of a request. Returns it, or a copy if its headers are immutable. */
+function filterRequest(original: Request, filter: CookieFilter): Request {
+  const header = original.headers.get('cookie');
+  if (header === null) {
+    return original;
+  }
+  let request = original;
+  try {
+    request.headers.delete('cookie');
+  } catch {
+    request = copyRequest(original);
+    request.headers.delete('cookie');
+  }
+  const kept = filter(header);
+  if (kept !== '') {
+    request.headers.set('cookie', kept);
+  }
+  return request;
 }
 
 /** `before` returns the fields that earlier middleware has set. */

@@ -29,7 +29,7 @@ export interface RouteCacheOptions<R> {
   /**
    * Says which requests are anonymous. **It replaces the cookie rule:** if it returns `true`, the
    * response is shared whatever cookies the request has, including a session or a cart that the
-   * function does not check. Prefer to remove all cookies but your own in the first middleware.
+   * function does not check. Prefer to remove all cookies but your own with `keepCookies`.
    *
    * Unless it returns `true`, the request bypasses the cache. It is called again before a response
    * is stored, but cannot notice a session that only the handler reads. A request with

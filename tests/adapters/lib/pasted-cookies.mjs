@@ -1,7 +1,7 @@
-/** Removes all cookies except the shop's own, as docs/guides/routes.md describes. */
+/** The code that the guide of 0.6.0 told its readers to copy. It has to keep working. */
 
 // A name also covers longer ones, such as cart.sig, cart.0 and __Secure-cart.
-const OWN = ['session', 'cart'];
+const OWN = ['cart', 'lang'];
 
 export function ownCookies(header = '') {
   const isOwn = (cookie) =>
