@@ -35,9 +35,9 @@ export const LRU_NAMES = ['CacheError', 'EvictionPolicy', 'LRUCache'];
 /** What each adapter exports, for the framework that its entry is named after. */
 export const ADAPTER_NAMES = {
   apollo: ['apolloCache'],
-  express: ['routeCache'],
-  fastify: ['responseCache', 'routeCache'],
-  hono: ['responseCache', 'routeCache'],
+  express: ['keepCookies', 'routeCache'],
+  fastify: ['keepCookies', 'responseCache', 'routeCache'],
+  hono: ['keepCookies', 'responseCache', 'routeCache'],
   keyv: ['keyvStore'],
   next: ['nextCacheHandler', 'nextUseCacheHandler'],
   unstorage: ['unstorageDriver'],
