@@ -73,7 +73,7 @@ test('every hook before the handler runs once for each request', async () => {
   assert.deepEqual(seen, ['onRequest', 'preHandler', 'onRequest', 'preHandler']);
 });
 
-test('a write makes what is stored invalid', async () => {
+test('a successful write invalidates the stored response', async () => {
   const handler = counting();
   const { ask } = await setUp((app) => {
     app.get('/price', handler);
@@ -107,7 +107,7 @@ test('an upgrade is left to the app', async () => {
   assert.match(await text(socket), /101[^]*hello$/);
 });
 
-test('a response is kept by the URL that was asked for, or not at all', async () => {
+test('odd paths and Host headers do not get the response of another URL', async () => {
   const { ask, port } = await setUp((app) => {
     app.get('/open/*', counting());
     app.get('/price', (_, reply) => reply.header('cache-control', 'max-age=60').send('price'));
@@ -123,7 +123,7 @@ test('a response is kept by the URL that was asked for, or not at all', async ()
   }
 });
 
-test('a stale response is renewed in the name of the client who was served it', async () => {
+test('a background refresh has the IP and protocol of the client that caused it', async () => {
   const seen = [];
   const { ask, cache, advance } = await setUp((app) => {
     app.server.on('connection', (socket) => void (socket.encrypted = true));
@@ -142,7 +142,7 @@ test('a stale response is renewed in the name of the client who was served it', 
   ]);
 });
 
-test('what a hook says to one client is not stored for others', async () => {
+test("a hook's own reply to a background refresh is not stored", async () => {
   let turns = 0;
   const preHandler = async (_, reply) => {
     turns += 1;
@@ -183,7 +183,7 @@ test('a stream is sent as it comes, and stored', async () => {
   assert.match(stored.headers['cache-status'], /hit/);
 });
 
-test('who goes away, or a handler that answers by itself, leaves nobody waiting', async () => {
+test('a disconnect or a hijacked reply leaves no other request waiting', async () => {
   const replies = [];
   const { ask, port } = await setUp((app) => {
     app.get('/slow', (_, reply) => void replies.push(reply));
@@ -223,7 +223,7 @@ test('a stale response is validated by the request itself', async () => {
   assert.deepEqual(asked, [undefined, undefined, '"1"', undefined]);
 });
 
-test('what hooks give to a request is not stored with the response', async () => {
+test('headers that hooks set for one request are not stored with the response', async () => {
   const handler = counting('public, max-age=60');
   const { ask, advance } = await setUp((app) => {
     app.addHook('onRequest', async (request, reply) => {
@@ -283,7 +283,7 @@ test('an earlier `onSend` hook changes each reply once, for its own client', asy
   }
 });
 
-test('caching fields and cookies count, however late they are set', async () => {
+test('Cache-Control, Vary and cookies apply however late they are set', async () => {
   const late = {
     '/private': (reply) => reply.header('cache-control', 'private'),
     '/vary': (reply) => reply.header('vary', 'user'),
@@ -327,7 +327,7 @@ test('a stale response replaces an error of the handler, and keeps its cookie', 
   assert.match(headers['content-type'], /^text/);
 });
 
-test('a write that answers by itself makes what is stored invalid', async () => {
+test('a POST with a hijacked reply invalidates the stored response', async () => {
   const { ask } = await setUp((app) => {
     app.get('/', counting());
     app.post('/', (_, reply) => void reply.hijack().raw.end('written'));
@@ -337,7 +337,7 @@ test('a write that answers by itself makes what is stored invalid', async () => 
   assert.equal((await ask('/')).body, 'call 2');
 });
 
-test('a reply that is written by hand releases those who wait, while it is open', async () => {
+test('an open stream on reply.raw makes no other request wait', async () => {
   const { port, cache } = await setUp((app) => {
     app.get('/events', (_, reply) => void reply.raw.write('data: 1\n\n'));
   });
@@ -401,7 +401,7 @@ test('a page that shows a short cookie of a hook is not shared', async () => {
   for (const id of [7, 8]) assert.equal((await ask('/', { headers: { id } })).body, `cart ${id}`);
 });
 
-test('`private` counts that middleware of Express sets while the head is written', async () => {
+test('`private` prevents sharing even if middleware sets it in writeHead', async () => {
   // As `on-headers` does it.
   const onRequest = async (_, { raw }) => {
     const { writeHead } = raw;

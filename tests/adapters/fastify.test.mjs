@@ -60,7 +60,7 @@ test('a fresh response is served without the handler', async () => {
   assert.equal((await french.json()).language, 'fr');
 });
 
-test('bytes come as they were, whole and in part', async () => {
+test('a binary body is served unchanged, in full and as a range', async () => {
   const { ask, calls } = await setUp();
   for (let time = 0; time < 2; time++) {
     const bytes = new Uint8Array(await (await ask('/bytes')).arrayBuffer());
@@ -87,7 +87,7 @@ test('a stale response is served, and validated in the background', async () => 
   assert.deepEqual(calls, ['/list', '"1"']);
 });
 
-test('what may not be kept goes to the app as it came', async () => {
+test('POSTs, responses with cookies and 404s pass through unchanged', async () => {
   const { ask, calls } = await setUp();
   const post = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '[1]' };
   assert.deepEqual(await (await ask('/list', post)).json(), { posted: [1] });
@@ -99,7 +99,7 @@ test('what may not be kept goes to the app as it came', async () => {
   assert.equal((await ask('/none')).status, 404);
 });
 
-test('the mark of the cache cannot be guessed by a client', async () => {
+test('a client cannot bypass the cache with a tidecache-inject header', async () => {
   const { ask, calls } = await setUp();
   await ask('/list');
   await ask('/list', { headers: { 'tidecache-inject': 'true' } });
@@ -122,7 +122,7 @@ test('an app of HTTP/2 is answered from the cache, too', async () => {
   assert.deepEqual(calls, ['/list?a=1']);
 });
 
-test("a request with a malformed host is the app's affair", async () => {
+test('a request with a malformed Host bypasses the cache', async () => {
   const { url, calls } = await setUp();
   for (let time = 0; time < 2; time++) {
     const socket = net.connect(Number(new URL(url).port), '127.0.0.1');

@@ -48,7 +48,7 @@ test("Keyv's suite passes with Keyv 5 and 6", async () => {
   assert.equal(numPassedTests, numTotalTests);
 });
 
-test('what Keyv keeps lives as long as it says, else as long as the cache says', async () => {
+test('an entry has the TTL that Keyv passes, or else the default TTL', async () => {
   let now = 1_000_000;
   const cache = new TTLCache({ defaultTtl: '1h', clock: { now: () => now } });
   const store = keyvStore(cache);
@@ -99,7 +99,7 @@ const NEIGHBOURS = {
 };
 
 for (const [name, options] of Object.entries(NEIGHBOURS)) {
-  test(`clear removes its own and nobody else's: ${name}`, async () => {
+  test(`clear removes only the entries of its own Keyv: ${name}`, async () => {
     const cache = new TTLCache();
     const [own, other] = options.map((each) => new Keyv({ store: keyvStore(cache), ...each }));
     await own.set('key', 1);
@@ -139,7 +139,7 @@ test('a Keyv whose namespace is changed clears the new one', async () => {
   assert.deepEqual([...cache.sync.keys()], ['old:key']);
 });
 
-test('a cache that lists no keys says so', async () => {
+test('iterator rejects if the cache cannot list its keys', async () => {
   const cache = new TTLCache();
   const { get, set, has, clear } = TTLCache.prototype;
   const methods = { get, set, has, clear, delete: TTLCache.prototype.delete };
@@ -154,7 +154,7 @@ test('a cache that lists no keys says so', async () => {
   assert.equal(await store.get('a:b'), undefined);
 });
 
-test('Keyv keeps in a cluster what two processes would share', async () => {
+test('two Keyvs share entries through a DistributedCache', async () => {
   const node = new CacheNode({ id: 'a', maxTimeout: LONG_TIMEOUT_MS });
   const caches = [1, 2].map(() => {
     const { port1, port2 } = new MessageChannel();

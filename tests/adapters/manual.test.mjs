@@ -25,7 +25,7 @@ const ASK = {
 const examples = await exampleModules('adapters.md');
 const onRedis = examples.find(({ reason }) => reason === 'needs a Redis client');
 
-test('each example that needs a framework is known here', () => {
+test('each example in the manual that needs a framework has a test', () => {
   assert.deepEqual(
     examples.map(({ reason }) => reason),
     Object.keys(ASK),

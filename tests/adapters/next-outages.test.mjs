@@ -29,7 +29,7 @@ test('the timeouts of the writes of one key do not add up for a read', async ({ 
   await Promise.all(writes);
 });
 
-test("with 'load' only revalidations wait or fail, and writes owe a removal", async ({ open }) => {
+test("with 'load' only revalidations wait or fail; writes queue a delete", async ({ open }) => {
   const network = await open();
   const [pages, results] = handlersOf(network.cache.namespace('next'));
   const write = () => Promise.all([pages.set('a', DATA, TAGGED), results.set('a', result())]);

@@ -153,7 +153,7 @@ const OLD_RECIPES = {
 
 for (const framework of Object.keys(SHOPS)) {
   for (const [purpose, isAnonymous] of Object.entries(OLD_RECIPES)) {
-    test(`${framework}: the traffic finds what isAnonymous for ${purpose} discloses`, async (t) => {
+    test(`${framework}: random traffic finds the leak of isAnonymous for ${purpose}`, async (t) => {
       const { routeCache } = await load(`tidecache/${framework}`);
       const options = { tags: ['product:undefined'], ttl: '5m', isAnonymous };
       const caching = (guide) => () => [routeCache(guide.cache, options)];

@@ -182,7 +182,7 @@ test('node:http: each form of writeHead and write is stored as it was sent', asy
   }
 });
 
-test('Hono: the last word of outer middleware counts without a server too', async () => {
+test('Hono: a late `private` of outer middleware applies without a server too', async () => {
   const passOn = async (_, next) => next();
   const outer = async (context, next) => {
     await next();

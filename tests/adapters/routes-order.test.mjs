@@ -182,7 +182,7 @@ function testMarked(start) {
     if (value) request.set('cache-control', value);
   };
 
-  test('routeCache: a response that is already private gets no shared one', async (t) => {
+  test('routeCache: a request that middleware marks private gets no hit', async (t) => {
     for (const [own, others, fields] of [
       ['private'],
       ['No-Store'],
@@ -195,7 +195,7 @@ function testMarked(start) {
     }
   });
 
-  test('routeCache: a response that is already private gets none by waiting', async (t) => {
+  test('routeCache: a request that is marked private gets no joined response', async (t) => {
     const [cache, end] = [new TTLCache(), gate()];
     const server = await start(t, [mark('private'), { cache, ttl: '1m' }], async ({ headers }) => ({
       body: `${await end}${headers['x-key']}`,

@@ -233,7 +233,7 @@ function testStoring(site) {
     assert.deepEqual([isHit, fields['set-cookie']], [true, undefined]);
   });
 
-  test('the page of ttl answers only guests', async () => {
+  test('a response that is cached with ttl is served only to anonymous users', async () => {
     site.count({});
     assert.equal(await site.bodies({}, MEMBER, AUTHORIZED, {}), '1 2 3 1');
   });
@@ -337,7 +337,7 @@ function testJoining(site) {
     }
   });
 
-  test("guests who waited for a member's page share one of their own", async () => {
+  test('anonymous requests that waited for a signed-in user share one new response', async () => {
     const end = serveHeld(site, () => ({}));
     const first = site.ask(MEMBER);
     await site.untilRuns(1);
@@ -346,7 +346,7 @@ function testJoining(site) {
     assert.deepEqual(await bodiesOf([first, ...others]), ['1', '2', '2']);
   });
 
-  test("nobody gets a page by joining it after its handler's tag was invalidated", async () => {
+  test('a request after invalidateTags does not get the response of an older load', async () => {
     const end = serveHeld(site, () => ({ fields: { ...PUBLIC, 'cache-tag': 'a, row' } }));
     const first = site.ask();
     await site.untilRuns(1);
@@ -419,7 +419,7 @@ function testStreams(site) {
 function testStale(site) {
   const age = () => site.clock.advance(61_000);
 
-  test("a page has neither the cache's windows nor its sliding TTL", async () => {
+  test("a response ignores the cache's stale windows and sliding TTL", async () => {
     for (const fields of [PUBLIC, control('s-maxage=60, stale-if-error=60')]) {
       site.serve((_, run) => ({ status: run > 1 ? 500 : 200, fields, body: `${run}` }));
       await site.ask();

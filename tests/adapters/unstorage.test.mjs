@@ -41,7 +41,7 @@ test('keys are listed, removed and cleared by their base', async () => {
   assert.deepEqual(await storage.getKeys(), []);
 });
 
-test('a mount, a prefix and a snapshot hold what is theirs', async () => {
+test('the driver works with mount, prefixStorage and snapshots', async () => {
   const cache = makeCache();
   const storage = createStorage();
   storage.mount('cache', unstorageDriver(cache));
