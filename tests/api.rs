@@ -24,7 +24,7 @@ use surface::Surface;
 const GOLDEN: &str = "tests/golden/api.txt";
 
 #[test]
-fn what_a_released_version_offers_as_stable_stays() {
+fn the_stable_api_of_every_release_still_exists() {
     let today = Surface::read().lines();
     let mut versions = 0;
     for entry in fs::read_dir("tests/released").expect("the released versions are there") {
@@ -44,7 +44,7 @@ fn what_a_released_version_offers_as_stable_stays() {
 }
 
 #[test]
-fn what_can_be_reached_is_listed_and_leaves_the_list_by_hand_only() {
+fn the_public_api_matches_the_golden_list() {
     let today = Surface::read().lines();
     assert!(today.len() > 300, "the library was not found");
     let mut golden = fs::read_to_string(GOLDEN).unwrap_or_default();

@@ -28,7 +28,7 @@ use fuzz_target;
 
 /// The targets are checked here with `std`, which their own package has to ask for.
 #[test]
-fn their_package_has_std() {
+fn the_fuzz_package_enables_the_std_feature() {
     let mut lines = include_str!("../fuzz/Cargo.toml").lines();
     assert!(lines.any(|line| line.starts_with("tidecache =") && line.contains("\"std\"")));
 }

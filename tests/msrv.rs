@@ -39,7 +39,7 @@ fn clippy(name: &str, rust: &str) -> (bool, String) {
 }
 
 #[test]
-fn what_is_newer_than_the_promised_compiler_is_refused() {
+fn clippy_rejects_apis_that_are_newer_than_the_msrv() {
     let (is_taken, said) = clippy("too-new", env!("CARGO_PKG_RUST_VERSION"));
     assert!(!is_taken && said.contains("incompatible-msrv"), "{said}");
     let (is_taken, said) = clippy("new-enough", "1.91");
