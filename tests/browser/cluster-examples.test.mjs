@@ -106,9 +106,9 @@ async function tour(page) {
   await logged(page, /ERR_CACHE_QUORUM, 2 nodes were needed and \d answered: .*a timeout/);
 }
 
-test('the three workers do what the page says, as it is served', () => visit(served, tour));
+test('the example with three workers runs without a bundler', () => visit(served, tour));
 
-test('the three workers do so in a page that Vite has built', async () => {
+test('the example with three workers also runs after a Vite build', async () => {
   const files = {};
   for (const name of await readdir(inRoot(EXAMPLE))) {
     files[name] = await readFile(inRoot(EXAMPLE, name), 'utf8');

@@ -170,7 +170,7 @@ for (const [what, protocol] of [
 ]) {
   const addresses = urls.map((url) => url.replace('ws:', protocol));
 
-  test(`a page with a wrong token is refused, by ${what}, and told so`, () =>
+  test(`a page with a wrong token gets ERR_CACHE_AUTH over ${what}`, () =>
     withPage(async (page) => {
       await makeClient(page, { nodes: addresses, token: 'wrong' });
       for (const [method, ...args] of [['get', 'k'], ['set', 'k', 1], ['connect']]) {
@@ -228,7 +228,7 @@ test('a near copy is dropped when another client writes, deletes and clears', ()
     await reads('none');
   }));
 
-test('a page whose links break says so, and uses them again when they are back', () =>
+test('a page reports lost connections, and reconnects when the nodes are back', () =>
   withPage(async (page) => {
     const ports = await reservePorts(urls.length);
     const proxies = await Promise.all(

@@ -123,7 +123,7 @@ test('caches that are deleted by hand serve nothing from then on, and fill again
     assert.deepEqual(asked, ['/first/me', '/first/you', '/first/me', '/first/you']);
   }));
 
-test('what varies by cookies, which a worker does not see, is asked for each time', () =>
+test('a worker serves a stored response with Vary: Cookie only when offline', () =>
   visit(async (page) => {
     site.answer = (request, response, pathname) => {
       if (pathname !== '/data/me') return false;

@@ -62,7 +62,7 @@ test('an image is validated by its tag, and not fetched again', async () => {
   assert.deepEqual(tags, [undefined, '"i"']);
 });
 
-test('a film that is not stored is asked for by ranges, wherever it is', async () => {
+test('the request for an uncached video keeps its Range, also if it is redirected', async () => {
   const ranges = { '/film': [], '/moved': [] };
   const answer = ({ headers }, pathname) => {
     ranges[pathname]?.push(headers.range);
@@ -90,7 +90,7 @@ test('a film that is not stored is asked for by ranges, wherever it is', async (
   );
 });
 
-test('a form whose navigation is sent on makes its page invalid', async () => {
+test('a form POST that is redirected invalidates the cached page', async () => {
   const said = ['one'];
   const html = { 'content-type': 'text/html', 'cache-control': 'max-age=600' };
   const answer = ({ method }, pathname) => {

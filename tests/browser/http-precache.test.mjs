@@ -194,7 +194,7 @@ test('other content fails the installation, while the changes of hosts do not', 
   assert.equal(await site.open('/'), 'page2');
 });
 
-test('a CDN is passed by, and a changed file is used until the right one arrives', async (t) => {
+test('precache bypasses an outdated CDN, and replaces a changed file later', async (t) => {
   const site = await visit(t);
   site.wrong = {
     '/index.html': (search) => (search === '' ? [{}, 'old'] : []),
@@ -210,7 +210,7 @@ test('a CDN is passed by, and a changed file is used until the right one arrives
   await until('it is replaced', async () => (await site.get('/assets/app-1.js')) === 'script1');
 });
 
-test('an installation replaces the doubted files of one that has failed', async (t) => {
+test('an installation replaces the unverified files of a failed installation', async (t) => {
   const site = await visit(t);
   site.wrong = { '/data.json': () => [{}, '0'], '/index.html': () => [{}, 'old'] };
   assert.equal(await site.deploy(version(1)), 'failed');

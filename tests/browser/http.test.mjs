@@ -186,7 +186,7 @@ function makeFilm(seconds) {
   return film;
 }
 
-test('a <video> is sought through without a network, by ranges of what is stored', () =>
+test('a <video> can seek offline, using ranges of the stored response', () =>
   visit(async (page) => {
     const film = makeFilm(2_000);
     site.answer = (_, response, pathname) => {
@@ -229,7 +229,7 @@ test('a <video> is sought through without a network, by ranges of what is stored
     assert.deepEqual(site.asked, ['/first/film']);
   }));
 
-test('opaque responses are refused, unless their route says how many', () =>
+test('opaque responses are stored only if their route sets a limit for them', () =>
   visit(async (page) => {
     site.answer = (_, response, pathname) => {
       if (pathname !== '/refused') return false;

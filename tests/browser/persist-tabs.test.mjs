@@ -85,7 +85,7 @@ async function inPage(work) {
   return result;
 }
 
-test('what one tab writes takes nothing from the others', async () => {
+test('a write of one tab keeps the stored entries of other tabs', async () => {
   const states = await inPage(async () => {
     const states = [];
     const [a, b] = [await tab('shared'), await tab('shared')];
@@ -125,7 +125,7 @@ test('the newest value of a key comes back, whoever wrote last', async () => {
   assert.deepEqual(found, { k: 'new', other: 1 });
 });
 
-test('a tab that opens before a removal is written hears of it', async () => {
+test('a new tab applies a delete that another tab has not yet stored', async () => {
   const found = await inPage(async () => {
     const [a, b] = [await tab('early', '1h'), await tab('early', '1h')];
     await b.set('session', 'ada');
@@ -242,7 +242,7 @@ test('a tab of 0.4.0 drops its copy at an expire, and obeys a clear in the same 
   assert.deepEqual(found, ['missing', 'fresh l', 'missing', 'missing', 'missing', {}]);
 });
 
-test('what was removed while a tab was closed does not return', async () => {
+test('an entry of a closed tab is not restored after another tab removes it', async () => {
   const found = await inPage(async () => {
     const removals = {
       delete: (cache) => cache.delete('session'),
@@ -265,7 +265,7 @@ test('what was removed while a tab was closed does not return', async () => {
   assert.deepEqual(found, { delete: later, tag: later, clear: later });
 });
 
-test('what a tab could not read in time stays beside what it writes', async () => {
+test('a tab whose load has timed out keeps the stored entries when it writes', async () => {
   const found = await inPage(async () => {
     const a = await tab('late');
     await a.set('old', 1);

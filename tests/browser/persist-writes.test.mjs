@@ -94,7 +94,7 @@ const ENDS = {
 };
 
 for (const [how, end] of Object.entries(ENDS)) {
-  test(`what was awaited is stored after a ${how}`, async () => {
+  test(`an awaited change is stored after a ${how}`, async () => {
     const observer = await openPage();
     let page;
     for (const [call, stored] of CALLS) {
@@ -168,7 +168,7 @@ test('writes cost what has changed, share a part if concurrent, and leave few pa
   assert.equal(size, 1_900);
 });
 
-test('more removals than are remembered take nothing else with them', async () => {
+test('exceeding the limit of remembered removals loses no other entry', async () => {
   const found = await inPage(async () => {
     const cache = cacheOf('many');
     await cache.setMany({ old: 1, touched: 1, user: 1 });
@@ -264,7 +264,7 @@ test('a clear is stored even if there is no room to add a part', async () => {
   assert.deepEqual(found, [{}, []]);
 });
 
-test('if the database hangs, a removal resolves, and later removes only its own', async () => {
+test('if the database hangs, delete resolves and later removes only its key', async () => {
   const found = await inPage(async () => {
     const first = cacheOf('hangs');
     await first.setMany({ user: 1, other: 1 });

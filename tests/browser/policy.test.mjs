@@ -43,7 +43,7 @@ async function inPage(pathname, work) {
   }
 }
 
-test('a page whose policy forbids WebAssembly gets a typed error that names the cure', async () => {
+test('a CSP that forbids WebAssembly gives a typed error with the remedy', async () => {
   const errors = await inPage('/strict.html', async (from) => {
     const { CacheError, TTLCache } = await import(`${from}/index.js`);
     const cache = new TTLCache();
@@ -76,7 +76,7 @@ test("a policy with 'wasm-unsafe-eval' is all that it takes", async () => {
   assert.deepEqual(outcome, EXPECTED);
 });
 
-test('the slim entry says what it lacks, what it was given, and takes the right module', async () => {
+test('the slim entry explains a missing or wrong module, and accepts the right one', async () => {
   const seen = await inPage('/blank.html', async (from) => {
     const { CacheError, init, TTLCache } = await import(`${from}/slim.js`);
     const cache = new TTLCache();
