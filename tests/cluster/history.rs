@@ -33,7 +33,7 @@ use tidecache::wire::Version;
 
 /// Without `HISTORY=` it is one that was recorded while all three nodes were restarted.
 #[test]
-fn real_clients_saw_what_is_promised() {
+fn a_recorded_history_of_real_clients_keeps_the_guarantees() {
     let path = env::var("HISTORY").unwrap_or_else(|_| {
         concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/history/restarts.txt").to_string()
     });
@@ -146,7 +146,7 @@ fn wrong(lines: &[&str]) -> Vec<String> {
 const PUTS: [&str; 2] = ["1 @10 @20 put k one 5000 stored", "2 @30 @40 put k two 5000 stored"];
 
 #[test]
-fn a_history_that_is_right_is_found_to_be() {
+fn checker_accepts_a_valid_history() {
     let reads = [
         "1 @21 @50 get k quorum hit one v10 e5010",
         "1 @51 @60 get k quorum hit two v30 e5030",
@@ -165,7 +165,7 @@ fn a_history_that_is_right_is_found_to_be() {
 }
 
 #[test]
-fn each_broken_promise_is_found() {
+fn checker_finds_each_violated_guarantee() {
     for (promise, lines) in [
         // The second is not older in real time: both were under way at once.
         (

@@ -102,27 +102,27 @@ const LATE: Story = Story { waits: 1, ..Story::of([&[Do::Put], &[Do::Get]]) };
 const FORGOTTEN: Story = Story { restarts: 1, ..Story::of([&[Do::Put, Do::Delete], &[Do::Get]]) };
 
 #[test]
-fn no_order_of_a_write_and_two_reads_breaks_a_promise() {
+fn guarantees_hold_in_every_order_of_a_write_and_two_reads() {
     assert!(check("a write and two reads", READ_WHILE_WRITTEN, STATES) > 1_000);
 }
 
 #[test]
-fn no_deadline_in_the_middle_of_it_breaks_a_promise() {
+fn guarantees_hold_if_a_deadline_passes_during_an_operation() {
     assert!(check("deadlines", LATE, STATES) > 1_000);
 }
 
 #[test]
-fn no_order_of_two_writers_breaks_a_promise() {
+fn guarantees_hold_in_every_order_of_two_writers() {
     assert!(check("two writers", TWO_WRITERS, STATES_OF_WRITERS) > 1_000);
 }
 
 #[test]
-fn no_order_around_a_lost_memory_breaks_a_promise() {
+fn guarantees_hold_in_every_order_when_a_node_loses_its_data() {
     assert!(check("a lost memory", FORGOTTEN, STATES) > 1_000);
 }
 
 #[test]
-fn the_model_misses_a_rule_that_is_left_out() {
+fn the_model_finds_a_violation_if_a_protocol_rule_is_disabled() {
     let cases = [
         (Rule::Memory, FORGOTTEN, STATES),
         (Rule::SupersededNoAck, TWO_WRITERS, STATES_OF_WRITERS),

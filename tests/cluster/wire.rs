@@ -27,12 +27,12 @@ use feed::{Heard, feed, only};
 use random::{check, commands, cuts, encoded, parts, push, reply, request, value};
 
 #[test]
-fn every_value_comes_back_as_it_went() {
+fn every_value_survives_encoding_and_decoding() {
     check(2000, value(), |value| assert_eq!(only(&encoded(std::slice::from_ref(&value))), value));
 }
 
 #[test]
-fn every_request_comes_back_as_it_went() {
+fn every_request_survives_encoding_and_decoding() {
     check(2000, request(), |request| {
         let mut bytes = Vec::new();
         request.encode(&mut bytes).expect("its key and value are short");
@@ -41,7 +41,7 @@ fn every_request_comes_back_as_it_went() {
 }
 
 #[test]
-fn every_reply_comes_back_as_it_went() {
+fn every_reply_survives_encoding_and_decoding() {
     check(2000, reply(), |reply| {
         assert_eq!(replies(&encode(&reply, Protocol::Resp3)), [reply]);
     });
@@ -49,7 +49,7 @@ fn every_reply_comes_back_as_it_went() {
 
 /// RESP2 has no place for an error of several lines; all else comes back there, too.
 #[test]
-fn replies_come_back_in_the_older_protocol() {
+fn replies_survive_encoding_and_decoding_in_resp2() {
     check(1000, reply(), |reply| {
         let is_line = |reason: &[u8]| !reason.contains(&b'\r') && !reason.contains(&b'\n');
         if !matches!(&reply, Reply::Refused { reason } if !is_line(reason)) {
@@ -59,7 +59,7 @@ fn replies_come_back_in_the_older_protocol() {
 }
 
 #[test]
-fn every_push_comes_back_as_it_went() {
+fn every_push_survives_encoding_and_decoding() {
     check(500, push(), |push| {
         let mut bytes = Vec::new();
         push.encode(&mut Encoder::new(&mut bytes, Protocol::Resp3));
@@ -110,7 +110,7 @@ fn attributes_are_read_and_dropped() {
 }
 
 #[test]
-fn nulls_of_all_kinds_are_one() {
+fn all_three_encodings_of_null_decode_to_the_same_value() {
     for null in [&b"_\r\n"[..], b"$-1\r\n", b"*-1\r\n"] {
         assert_eq!(only(null), Value::Null);
     }
@@ -164,7 +164,7 @@ fn the_longest_key_and_value_fit_a_frame_and_longer_ones_are_not_sent() {
 }
 
 #[test]
-fn a_reason_too_long_for_a_line_comes_back_as_it_went() {
+fn an_error_above_the_line_limit_survives_encoding_and_decoding() {
     let reply = Reply::Refused { reason: vec![b'x'; LINE_BYTES_MAX + 1] };
     assert_eq!(replies(&encode(&reply, Protocol::Resp3)), [reply]);
 }

@@ -185,7 +185,7 @@ async fn in_the_same_epoch_a_node_may_get_another_address() {
 }
 
 #[tokio::test]
-async fn a_client_that_knows_other_nodes_is_refused_and_told_why() {
+async fn a_client_with_a_different_node_list_gets_an_error_that_names_the_nodes() {
     let nodes = three_nodes(&[]);
     let first = connected(options(&nodes)).await;
     until("all are up", async || first.nodes().iter().all(|node| node.state == NodeState::Up))

@@ -38,7 +38,7 @@ async fn a_url_gives_a_node_the_id_that_javascript_gives_it() {
 }
 
 #[test]
-fn addresses_are_given_as_people_have_them() {
+fn new_accepts_addresses_as_strings_tuples_and_socket_addresses() {
     let id = |client: Result<Client, _>| client.unwrap().nodes().remove(0).id;
     let address: SocketAddr = "[::1]:5000".parse().unwrap();
     assert_eq!(id(Client::new([address])), "[::1]:5000");
@@ -71,7 +71,7 @@ fn an_invalid_address_is_refused_without_showing_it() {
 }
 
 #[test]
-fn an_invalid_option_is_refused_with_what_to_give() {
+fn the_error_for_an_invalid_option_names_the_remedy() {
     for (options, remedy) in [
         (Client::builder(), "pass 1 to 32"),
         (three().nodes(["http://A:1/"]), "two nodes have the id a:1"),

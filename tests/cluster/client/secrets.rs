@@ -69,7 +69,7 @@ async fn ticket_of(host: String) -> std::io::Result<String> {
 }
 
 #[tokio::test]
-async fn token_for_is_told_each_node_so_that_tickets_open_all_three() {
+async fn token_for_gets_the_id_and_address_of_each_node() {
     let nodes = ["a", "b", "c"].map(guarded_node);
     let [a, b, c] = nodes.each_ref().map(|[node]| node.address.clone());
     let given = [NodeAddress::new(format!("ws://{a}/")).id("a"), format!("http://{b}").into()];

@@ -139,7 +139,7 @@ async fn a_near_copy_ends_with_its_tag(options: &ClientBuilder, other: &Client) 
 }
 
 #[tokio::test]
-async fn a_window_ends_while_the_longer_one_goes_on() {
+async fn stale_if_error_still_applies_after_stale_while_revalidate_has_ended() {
     let nodes = [Node::start(&[])];
     let short = options(&nodes).stale_while_revalidate(Duration::from_millis(1));
     let cache = connected(short.stale_if_error(Duration::MAX)).await;

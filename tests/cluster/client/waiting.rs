@@ -85,7 +85,7 @@ async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_value_that_ends_sooner_than_its_load_took_leaves_a_note() {
+async fn a_load_that_is_slower_than_its_ttl_writes_a_note_to_release_waiting_clients() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.client();
     let load = || let_time_pass(30).map(|()| 1);

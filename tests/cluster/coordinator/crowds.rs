@@ -27,7 +27,7 @@ fn burst(world: &mut World) -> (Vec<usize>, Vec<usize>) {
 
 /// A program that begins a thousand operations at once expects all of them to work.
 #[test]
-fn whatever_is_begun_at_once_waits_for_its_turn() {
+fn a_burst_of_requests_is_queued_and_none_fails_as_busy() {
     let mut world = three();
     assert!(is_stored(&put(&mut world, 0)));
     let (reads, writes) = burst(&mut world);
@@ -62,7 +62,7 @@ fn a_burst_loses_nothing_when_one_node_is_lost_before_it_or_during_it() {
 
 /// Two silent nodes of seven have all that they can have under way: other keys do not wait.
 #[test]
-fn what_waits_for_silent_nodes_holds_up_no_other_key() {
+fn requests_to_unresponsive_nodes_do_not_delay_keys_on_other_nodes() {
     let quorum = Quorum { replicas: 3, read: 2, write: 2 };
     let mut world = World::settled(Plan::calm(1, 7, quorum, Rules::ALL));
     let key = |at: u32| format!("k{at}").into_bytes();
@@ -122,7 +122,7 @@ fn apply(alone: &mut Alone, nth: usize) {
 }
 
 #[test]
-fn a_megabyte_of_values_is_under_way_to_a_node_and_the_longest_goes_alone() {
+fn at_most_a_megabyte_of_values_is_in_flight_to_a_node() {
     let mut alone = Alone::greeted(3, 0);
     (0..4).for_each(|id| put_long(&mut alone, id, 400));
     put_long(&mut alone, 4, 1024);
@@ -147,7 +147,7 @@ fn a_write_does_not_overtake_the_values_that_wait() {
 }
 
 #[test]
-fn the_time_of_a_value_that_waits_runs_only_while_nobody_answers() {
+fn a_queued_write_times_out_only_while_no_node_answers() {
     let mut alone = Alone::greeted(3, 0);
     (0..6).for_each(|id| put_long(&mut alone, id, 1000));
     for nth in 0..4 {

@@ -26,7 +26,7 @@ fn a_call_that_has_its_quorum_dials_nobody() {
 }
 
 #[test]
-fn a_call_without_a_quorum_has_lost_links_dialed_once_and_waits() {
+fn a_call_without_a_quorum_redials_lost_links_once_and_waits() {
     let mut alone = short_of(2);
     put(1, &mut alone);
     assert_eq!(alone.coordinator.take_dials(), 0b11);
@@ -42,7 +42,7 @@ fn a_call_without_a_quorum_has_lost_links_dialed_once_and_waits() {
 }
 
 #[test]
-fn a_call_fails_when_the_attempt_made_for_it_has_and_the_next_has_one_of_its_own() {
+fn a_call_fails_when_its_connection_attempts_fail_and_the_next_call_dials_again() {
     let mut alone = short_of(3);
     put(1, &mut alone);
     alone.get(2, Consistency::Quorum);
@@ -72,7 +72,7 @@ fn a_write_that_loses_a_replica_on_the_way_dials_it_and_the_others() {
 }
 
 #[test]
-fn a_link_that_nobody_tries_again_is_not_waited_for() {
+fn a_call_does_not_wait_for_a_link_that_will_not_be_redialed() {
     let mut alone = Alone::greeted(3, 0);
     (0..2).for_each(|node| alone.handle(Input::Down { node }));
     put(1, &mut alone);

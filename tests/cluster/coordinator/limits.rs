@@ -67,7 +67,7 @@ fn a_call_may_ask_for_what_a_quorum_allows() {
 
 /// What waits for a greeting is looked at again when the node has said what it allows.
 #[test]
-fn what_waits_for_a_greeting_that_allows_less_is_not_sent() {
+fn a_queued_write_is_not_sent_to_a_node_whose_handshake_has_a_lower_ttl_limit() {
     let mut alone = Alone::new(3, 0);
     alone.greet(0);
     alone.handle(Input::Up { node: 1 });

@@ -24,7 +24,7 @@ fn a_request_waits_for_the_links_that_are_on_their_way_up() {
 }
 
 #[test]
-fn a_link_that_could_not_be_had_fails_what_waits_for_it_at_once() {
+fn a_failed_connection_attempt_immediately_fails_the_calls_that_need_it() {
     let mut alone = Alone::new(3, 0);
     alone.greet(0);
     alone.get(1, Consistency::All);
@@ -37,7 +37,7 @@ fn a_link_that_could_not_be_had_fails_what_waits_for_it_at_once() {
 }
 
 #[test]
-fn a_greeting_that_is_refused_fails_what_waits_for_it_with_its_cause() {
+fn a_rejected_handshake_fails_the_waiting_calls_with_its_cause() {
     let refusals = [
         (&b"NOAUTH Authentication required."[..], Cause::Auth),
         (b"WRONGPASS no", Cause::Auth),
@@ -61,7 +61,7 @@ fn a_greeting_that_is_refused_fails_what_waits_for_it_with_its_cause() {
 
 /// What is asked for before any node has told the time is not sent to any.
 #[test]
-fn a_request_that_no_link_ever_took_names_every_replica() {
+fn the_error_names_every_replica_if_all_links_are_down() {
     for action in [
         Action::Get { key: b"k".to_vec(), consistency: Consistency::Quorum },
         Action::Delete { key: b"k".to_vec() },
@@ -78,7 +78,7 @@ fn a_request_that_no_link_ever_took_names_every_replica() {
 }
 
 #[test]
-fn a_link_that_is_slow_for_all_is_greeted_in_the_end() {
+fn the_handshake_eventually_succeeds_on_a_very_slow_link() {
     let mut alone = Alone::new(1, 0);
     alone.handle(Input::Up { node: 0 });
     for _ in 0..20 {
@@ -108,7 +108,7 @@ fn a_burst_of_requests_asks_for_the_time_once() {
 }
 
 #[test]
-fn a_full_link_and_one_with_too_much_under_way_are_asked_for_nothing_more() {
+fn no_further_request_is_sent_on_a_congested_link_or_above_the_in_flight_limit() {
     let mut alone = Alone::greeted(1, 0);
     for id in 0..256 {
         alone.get(id, Consistency::Quorum);
@@ -137,7 +137,7 @@ fn a_full_link_and_one_with_too_much_under_way_are_asked_for_nothing_more() {
 
 /// A load that waits for another one reads again, and asks its replicas in another order perhaps.
 #[test]
-fn an_answer_to_an_earlier_read_of_a_load_is_not_taken_for_one_to_a_later() {
+fn a_late_reply_to_the_first_read_of_a_load_does_not_count_for_the_next_read() {
     let mut alone = Alone::greeted(3, 0);
     alone.sent.clear();
     alone.ask(1, Action::Load { key: b"k".to_vec() });
@@ -184,7 +184,7 @@ fn a_replica_whose_clock_is_behind_gets_the_write_in_the_end() {
 }
 
 #[test]
-fn a_hint_that_comes_too_early_is_brought_again_after_a_while() {
+fn a_hint_that_is_ahead_of_the_clock_of_its_node_is_retried_after_a_pause() {
     let mut alone = Alone::greeted(3, 0);
     alone.handle(Input::Down { node: 2 });
     alone.ask(1, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: 30 * TIMEOUT });
@@ -205,7 +205,7 @@ fn a_hint_that_comes_too_early_is_brought_again_after_a_while() {
 
 /// A node that refuses at once what it refused before could be asked as often as the link allows.
 #[test]
-fn a_hint_that_is_refused_is_not_brought_again_at_once() {
+fn a_rejected_hint_is_not_retried_immediately() {
     let refusals = [
         (Reply::Refused { reason: b"TTL the record would live too long".to_vec() }, 1, 0),
         (Reply::Refused { reason: b"NOPERM not here".to_vec() }, 2, 1),

@@ -32,7 +32,7 @@ fn a_hit_is_kept_near_until_its_key_is_pushed() {
 
 /// Whoever asked may not keep what it got, and goes on using the older copy otherwise.
 #[test]
-fn a_newer_hit_drops_the_older_near_copy_before_it_is_told() {
+fn a_newer_hit_drops_the_older_near_copy_before_it_is_returned() {
     let mut alone = Alone::greeted(1, 8);
     alone.get(1, Consistency::Quorum);
     alone.answer_last(0, held(0));

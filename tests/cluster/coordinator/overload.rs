@@ -133,7 +133,7 @@ fn nine_tenths_of_what_fits_succeed_when_digests_are_far_shorter_than_values() {
 }
 
 #[test]
-fn what_is_too_much_fails_as_busy_and_the_writes_of_a_key_keep_their_order() {
+fn in_an_overload_extra_calls_fail_as_busy_and_writes_of_a_key_keep_their_order() {
     let mut lines = Lines::new(100, 2_000);
     lines.offer(3_000, 3);
     lines.alone.done.clear();

@@ -47,7 +47,7 @@ fn a_token_that_no_quorum_takes_fails_at_once_with_its_cause() {
 }
 
 #[test]
-fn a_link_that_could_not_be_had_for_the_token_is_no_node_that_is_down() {
+fn a_rejected_token_is_reported_as_auth_and_not_as_a_node_that_is_down() {
     let mut alone = Alone::new(1, 0);
     alone.ask(1, Action::Delete { key: b"k".to_vec() });
     alone.handle(Input::Stranger { node: 0 });
@@ -70,7 +70,7 @@ fn refuse_nodes(alone: &mut Alone, node: u32) {
 
 /// Nodes that have heard it first take it, and others may write to those that refuse it.
 #[test]
-fn a_client_that_one_node_refuses_for_its_nodes_asks_nothing_of_any() {
+fn a_new_client_sends_only_handshakes_while_a_node_rejects_its_node_list() {
     let mut alone = Alone::new(5, 0);
     (0..4).for_each(|node| alone.greet(node));
     alone.get(1, Consistency::Quorum);
@@ -96,7 +96,7 @@ fn a_client_that_one_node_refuses_for_its_nodes_asks_nothing_of_any() {
 
 /// So it is with ports, which could not be had again.
 #[test]
-fn a_node_that_refuses_a_client_over_a_link_that_stays_is_greeted_with_the_next_call() {
+fn the_next_call_repeats_a_rejected_handshake_on_an_open_link() {
     let mut alone = Alone::new(1, 0);
     alone.handle(Input::Up { node: 0 });
     alone.answer_last(0, Reply::Refused { reason: b"NODES others".to_vec() });
@@ -115,7 +115,7 @@ fn a_node_that_refuses_a_client_over_a_link_that_stays_is_greeted_with_the_next_
 
 /// It has started anew, and heard a client first that all others refuse.
 #[test]
-fn a_client_that_all_nodes_have_taken_misses_one_that_refuses_it_later() {
+fn an_accepted_client_keeps_working_until_most_nodes_reject_its_node_list() {
     let mut alone = Alone::greeted(3, 0);
     alone.handle(Input::Lost { node: 2 });
     refuse_nodes(&mut alone, 2);
@@ -130,7 +130,7 @@ fn a_client_that_all_nodes_have_taken_misses_one_that_refuses_it_later() {
 
 /// The third node was asked, and may answer any moment; it did not fail to do so in time.
 #[test]
-fn a_node_that_nobody_waited_for_is_not_said_to_be_late() {
+fn after_an_early_failure_a_node_without_a_reply_is_pending_and_not_timed_out() {
     for action in [
         Action::Get { key: b"k".to_vec(), consistency: Consistency::Quorum },
         Action::Touch { key: b"k".to_vec(), ttl: TIMEOUT },

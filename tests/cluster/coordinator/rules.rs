@@ -51,7 +51,7 @@ fn a_floor_is_observed_if_there_is_no_quorum_without_its_node() {
 }
 
 #[test]
-fn a_third_of_the_deadline_is_as_long_as_the_first_round_waits() {
+fn the_first_round_of_a_write_waits_a_third_of_the_timeout() {
     let mut alone = Alone::greeted(3, 0);
     put(&mut alone, 1);
     alone.answer_last(0, Reply::Applied);
@@ -112,7 +112,7 @@ fn a_read_of_half_the_replicas_waits_for_no_repair() {
 
 /// A loader that takes longer than the TTL would else be called for every read.
 #[test]
-fn what_was_loaded_lives_from_when_it_is_stored() {
+fn the_ttl_of_a_loaded_value_starts_when_it_is_stored() {
     let day_ms = 86_400_000;
     for (ttl_ms, ends_ms) in [(100, 250), (day_ms, day_ms), (day_ms - 50, day_ms)] {
         let mut alone = Alone::greeted(3, 0);
@@ -129,7 +129,7 @@ fn what_was_loaded_lives_from_when_it_is_stored() {
 }
 
 #[test]
-fn the_next_replica_lends_what_the_first_one_cannot() {
+fn the_next_replica_grants_the_lease_if_the_first_is_down_or_unresponsive() {
     for is_silent in [false, true] {
         let mut alone = Alone::greeted(3, 0);
         let replicas = alone.coordinator.replicas(b"k");
@@ -158,7 +158,7 @@ fn the_next_replica_lends_what_the_first_one_cannot() {
 
 /// Whoever holds the lease says until when: nobody asks a hundred times, nor comes too late.
 #[test]
-fn whoever_is_denied_a_lease_asks_ever_less_often_and_when_it_ends() {
+fn a_denied_lease_is_requested_again_with_backoff_and_when_it_expires() {
     let mut alone = Alone::greeted(3, 0);
     let until_ms = WALL_MS + 470;
     alone.ask(1, Action::Load { key: b"k".to_vec() });
@@ -225,7 +225,7 @@ fn a_lease_is_renewed_on_all_replicas() {
 
 /// The value was stored, and the lease given back, between its last read and its question.
 #[test]
-fn whoever_has_waited_for_a_load_reads_again_before_it_loads() {
+fn a_client_that_has_waited_for_a_lease_reads_again_before_it_loads() {
     for is_stored in [true, false] {
         let mut alone = Alone::greeted(3, 0);
         alone.sent.clear();
@@ -265,7 +265,7 @@ fn whoever_has_waited_for_a_load_reads_again_before_it_loads() {
 
 /// Whoever only reads hears of the node that is asked last by greetings alone.
 #[test]
-fn a_node_that_was_slow_once_is_asked_again_by_who_only_reads() {
+fn reads_eventually_return_to_a_node_that_was_slow_once() {
     let mut alone = Alone::greeted(3, 0);
     let mut slow = None;
     for id in 0..200 {

@@ -26,7 +26,7 @@ fn a_touch_that_a_write_overtakes_while_a_node_is_down_is_no_failure() {
 
 /// The same with the answers the other way round: the one that is overtaken comes first.
 #[test]
-fn a_touch_waits_for_whoever_is_left_before_it_gives_an_answer() {
+fn a_touch_waits_for_the_remaining_replica_before_it_returns_false() {
     let mut alone = Alone::greeted(3, 0);
     alone.handle(Input::Down { node: 2 });
     alone.ask(1, Action::Touch { key: b"k".to_vec(), ttl: Duration::from_secs(60) });

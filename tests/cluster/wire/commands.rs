@@ -106,7 +106,7 @@ fn set_takes_its_four_options_in_any_order() {
 }
 
 #[test]
-fn clients_say_who_they_are() {
+fn hello_auth_and_client_commands_are_parsed() {
     let hello = |protocol, login, name| Command::Hello { protocol, login, name };
     let ada = Login { user: b"ada", password: b"pw" };
     is("HELLO", &hello(None, None, None));
@@ -162,7 +162,7 @@ fn versioned_commands_can_be_typed() {
 }
 
 #[test]
-fn what_is_no_command_is_answered_as_redis_answers_it() {
+fn an_invalid_command_gets_the_same_error_as_in_redis() {
     fails("NOSUCH k v", CommandError::Unknown);
     #[cfg(feature = "node")]
     fails("LPUSH k v", CommandError::Unsupported("lpush", "the values of this cache are strings"));

@@ -14,7 +14,7 @@ use super::random::{
 };
 
 #[test]
-fn broken_values_are_heard_the_same_however_they_are_cut() {
+fn corrupt_values_decode_the_same_however_the_input_is_split() {
     check(3000, (vec(value(), 1..4), breaks(), cuts()), |(values, breaks, cuts)| {
         let mut bytes = encoded(&values);
         break_bytes(&mut bytes, &breaks);
@@ -23,7 +23,7 @@ fn broken_values_are_heard_the_same_however_they_are_cut() {
 }
 
 #[test]
-fn broken_commands_are_heard_the_same_however_they_are_cut() {
+fn corrupt_commands_decode_the_same_however_the_input_is_split() {
     check(3000, (commands(), breaks(), cuts()), |(mut bytes, breaks, cuts)| {
         break_bytes(&mut bytes, &breaks);
         same(&Decoder::of_commands, &bytes, &parts(&bytes, &cuts));
@@ -31,7 +31,7 @@ fn broken_commands_are_heard_the_same_however_they_are_cut() {
 }
 
 #[test]
-fn noise_is_heard_the_same_however_it_is_cut() {
+fn random_bytes_decode_the_same_however_the_input_is_split() {
     check(2000, (vec(any::<u8>(), 0..200), cuts()), |(bytes, cuts)| {
         same(&Decoder::of_replies, &bytes, &parts(&bytes, &cuts));
         same(&Decoder::of_commands, &bytes, &parts(&bytes, &cuts));
@@ -99,7 +99,7 @@ fn aggregates_nest_as_deep_as_the_limit_and_no_deeper() {
 }
 
 #[test]
-fn a_message_has_only_so_many_elements() {
+fn the_number_of_elements_in_a_message_is_limited() {
     let full =
         [format!("*{ARGUMENTS_MAX}\r\n").into_bytes(), b"_\r\n".repeat(ARGUMENTS_MAX)].concat();
     assert_eq!(feed(Decoder::of_replies(), &[&full]).end, Ok(()));
@@ -113,7 +113,7 @@ fn a_message_has_only_so_many_elements() {
 }
 
 #[test]
-fn a_line_or_a_message_has_only_so_many_bytes() {
+fn the_sizes_of_lines_and_messages_are_limited() {
     for start in ["+", "-", ":", "*", ""] {
         let endless = [start.as_bytes(), &b"1".repeat(LINE_BYTES_MAX)].concat();
         let decoder = if start.is_empty() { Decoder::of_commands() } else { Decoder::of_replies() };
@@ -131,7 +131,7 @@ fn a_line_or_a_message_has_only_so_many_bytes() {
 }
 
 #[test]
-fn what_is_no_number_is_refused() {
+fn malformed_numbers_lines_and_types_are_errors() {
     for bytes in
         [":\r\n", ":1.5\r\n", ":9223372036854775808\r\n", "_x\r\n", "#x\r\n", ",.5\r\n", "(1x\r\n"]
     {

@@ -235,7 +235,7 @@ fn a_client_outlives_the_runtime_of_its_first_call() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_an_engine_cannot_do_is_refused() {
+async fn options_that_an_engine_does_not_support_are_errors() {
     let peer = Peer::start("nats", &[]);
     let code = |options: ClientBuilder| options.build().unwrap_err().code();
     let options = || peer.builder();

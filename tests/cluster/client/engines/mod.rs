@@ -13,7 +13,7 @@ use crate::support::until;
 use peer::Peer;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_engine_keeps_an_entry_for_ever_and_a_touch_may_shorten_a_life() {
+async fn an_engine_supports_entries_without_a_ttl_and_touch_can_shorten_a_ttl() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.client();
     cache.set_with_ttl("k", "v", Duration::MAX).await.unwrap();
