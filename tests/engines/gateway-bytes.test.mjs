@@ -34,7 +34,7 @@ async function start(t, prefix, options = {}) {
 const ask = (...words) => redis.servers[0].ask(...words);
 const word = (answer) => answer?.word;
 
-test('a gateway says what the engine is, and that it is no node', async (t) => {
+test('a gateway describes its engine in TC.ENGINE, and rejects TC.HELLO', async (t) => {
   const { client } = await start(t, 'hello:');
   const sentMs = Date.now();
   const told = mapOf(await one(client, 'TC.ENGINE', 1));
@@ -94,7 +94,7 @@ test('a server with a client of its own shares all values with it', async (t) =>
   assert.equal(await one(client, 'GET', 'bytes'), 'def');
 });
 
-test('an entry is stored by its conditions, and lives as long as is said', async (t) => {
+test('TC.STORE obeys its conditions and its TTL', async (t) => {
   const { client } = await start(t, 'store:');
   const [first, second, third] = ['a', 'b', 'c'].map((text) => wrapped(text, 1));
   const fetch = (...keys) => one(client, 'TC.FETCH', ...keys);
@@ -133,7 +133,7 @@ test('an entry is stored by its conditions, and lives as long as is said', async
   }
 });
 
-test('what another program has written is an error of its own key', async (t) => {
+test('a value of another application is a FOREIGN error for that key only', async (t) => {
   const { client } = await start(t, 'foreign:');
   await ask('SET', 'foreign:text', 'a text that is longer than any header of ours');
   await ask('RPUSH', 'foreign:list', 'a');
@@ -152,7 +152,7 @@ test('what another program has written is an error of its own key', async (t) =>
   assert.equal(await one(client, 'GET', 'text'), 'ours');
 });
 
-test('a lease is one caller’s, and wiping lets leases and others’ keys be', async (t) => {
+test('a lease has one holder, and TC.WIPE keeps leases and foreign keys', async (t) => {
   // Every letter of a pattern, to be taken as itself.
   const prefix = 'l*[a]?\\-^:';
   const { client } = await start(t, prefix);
@@ -225,7 +225,7 @@ test('commands about one key act in their order, scripts known or not', async (t
   }
 });
 
-test('a command of many keys acts in its turn, too', async (t) => {
+test('a command with many keys keeps its place in a pipeline', async (t) => {
   const { client } = await start(t, 'many:');
   const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
   await one(client, 'MSET', ...keys.flatMap((key) => [key, 'before']));
@@ -271,7 +271,7 @@ test('changes are pushed with numbers, whoever made them', async (t) => {
   assert.equal(pushed(client).length, count);
 });
 
-test('flags: what is no engine, or would show a password, is refused in a sentence', () => {
+test('--engine rejects an invalid URL, or one with a password, and says why', () => {
   const told = (engine, env = {}) => {
     const flags = ['--listen', '127.0.0.1:0', '--check', ...(engine ? ['--engine', engine] : [])];
     const { status, stderr } = spawnSync(program, flags, { env, encoding: 'utf8' });

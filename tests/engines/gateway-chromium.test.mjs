@@ -199,7 +199,7 @@ async function loadOnce(pages) {
   ]);
 }
 
-test('a page of another origin is told so, and one without its token', async (t) => {
+test('a page cannot connect from another origin or without the right token', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const gateway = await start(t, servers, of('redis', servers.ports));
   const page = await browser.newPage();

@@ -47,7 +47,7 @@ for (const [what, choose] of [
   });
 }
 
-test('whoever listens hears of changes again after a server has died', async (t) => {
+test('TC.WATCH pushes changes again after a NATS server has died', async (t) => {
   const native = await start(t, 'watched');
   const [client, watcher] = [await open(t, native), await open(t, native)];
   assert.equal(await one(watcher, 'TC.WATCH', 'ON'), 'OK');

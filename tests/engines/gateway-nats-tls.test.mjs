@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { gateway, one, open } from './lib/gateway-client.mjs';
 
-test('the certificate of a server is looked at', async (t) => {
+test('a gateway verifies the TLS certificate of a NATS server', async (t) => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-tls-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const [key, cert] = ['key.pem', 'cert.pem'].map((name) => path.join(folder, name));

@@ -125,7 +125,7 @@ describe('a gateway with Sentinel', { concurrency: true }, () => {
     });
   });
 
-  test('does not use a server until it has told its role', async (t) => {
+  test('does not use a server until it has answered ROLE', async (t) => {
     const master = await holding(t, 'v');
     let refusal;
     const down = (text) => (refusal && text.includes('\r\nmaster\r\n') ? `-${refusal}\r\n` : text);

@@ -25,7 +25,7 @@ const open = (bucket, options) =>
     ...options,
   });
 
-test('an engine is for one cache, and tells what it can do before it is used', (t) => {
+test('an engine serves one cache, and has its capabilities before its first use', (t) => {
   const engine = natsEngine({ servers: servers.urls, bucket: 'once' });
   assert.equal(engine.name, 'nats');
   assert.deepEqual(engine.capabilities, {
@@ -42,7 +42,7 @@ test('an engine is for one cache, and tells what it can do before it is used', (
   assert.throws(() => newCache({ engine: {} }), TypeError);
 });
 
-test('a life below a second is refused, by default and by call', async (t) => {
+test('set and touch reject a TTL below one second', async (t) => {
   const cache = open('short', {});
   t.after(() => cache.close());
   await assert.rejects(cache.set('k', 1, 999), RangeError);
@@ -126,7 +126,7 @@ test("close does not wait for the application's closed connection", async (t) =>
   assert.match(logged.at(-1), /pending delete.* lost/);
 });
 
-test('a server that goes and returns is told of; calls meanwhile fail by their time', async (t) => {
+test('a server restart emits node events, and calls time out meanwhile', async (t) => {
   const one = await NatsServers.start();
   t.after(() => one.stop());
   const engine = natsEngine({ servers: one.urls, bucket: 'b', client });
@@ -146,7 +146,7 @@ test('a server that goes and returns is told of; calls meanwhile fail by their t
   assert.deepEqual(states, ['up', 'suspect', 'up']);
 });
 
-test('nobody there: every call is a connection error', async (t) => {
+test('every call rejects with a connection error if no server listens', async (t) => {
   const gone = await NatsServers.start();
   await gone.stop();
   const cache = newCache({ engine: natsEngine({ servers: gone.urls, bucket: 'b' }) });

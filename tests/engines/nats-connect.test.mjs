@@ -40,7 +40,7 @@ async function connected(t, urls = servers.urls) {
 
 const UNSUPPORTED = { code: 'ERR_CACHE_UNSUPPORTED' };
 
-test('wrong options are told at once', () => {
+test('natsEngine throws for invalid options', () => {
   const made = (options) => () => natsEngine(options);
   const url = 'ws://127.0.0.1:1';
   for (const options of [
@@ -78,7 +78,7 @@ test('a server that takes only small messages is refused', async (t) => {
   await assert.rejects(engine.connect(), /65536 bytes; raise max_payload/);
 });
 
-test('a bucket that is there is taken only if it keeps what is needed', async (t) => {
+test('connect rejects an existing bucket with unsuitable settings', async (t) => {
   const connection = await connected(t);
   const make = async (name, config) => {
     const fit = {
@@ -161,7 +161,7 @@ test("the program's own connection is used, and left open", async (t) => {
   assert.equal(second.servers()[0].state, 'down');
 });
 
-test('nobody there is an error, and no engine for ever: it is tried again', async (t) => {
+test('a failed first connection is an error, and the next call tries again', async (t) => {
   const late = await NatsServers.start();
   t.after(() => late.stop());
   await late.servers[0].stop();
@@ -190,7 +190,7 @@ test('a write under way on a connection that dies is an error at once', async (t
   await failed;
 });
 
-test('a server that goes and returns: calls wait as long as they may, watchers are told', async (t) => {
+test('calls wait for a restarting server until their timeout, and watch resumes', async (t) => {
   const one = await NatsServers.start();
   t.after(() => one.stop());
   const client = { reconnectTimeWait: 50, reconnectJitter: 10 };

@@ -46,7 +46,7 @@ async function rawConnection(t) {
   return connection;
 }
 
-test('what is put is read with its flags, life and version', async (t) => {
+test('read returns the value of put with its flags, TTL and version', async (t) => {
   const store = storeOf(t);
   const before = Date.now();
   await put(store, 'k', 'v');
@@ -86,7 +86,7 @@ test('keys of every kind are kept apart, the empty one too', async (t) => {
   for (const key of keys) assert.equal(await store.delete(key, signal()), true);
 });
 
-test('a life is kept to the millisecond, though servers count seconds', async (t) => {
+test('a TTL has millisecond precision, although NATS counts seconds', async (t) => {
   const store = storeOf(t);
   const start = performance.now();
   await put(store, 'least', 'v', { ttlMs: 1000 });
@@ -115,7 +115,7 @@ test('a life is kept to the millisecond, though servers count seconds', async (t
   assert.ok((await read(store, 'long')).remainingMs > 9e13);
 });
 
-test('conditions are decided where writes are ordered', async (t) => {
+test('only one of several concurrent conditional writes succeeds', async (t) => {
   const [one, two] = [storeOf(t), storeOf(t)];
   const others = Array.from({ length: 8 }, () => storeOf(t, { bucket: one.bucket }));
   const all = await Promise.all(
@@ -133,7 +133,7 @@ test('conditions are decided where writes are ordered', async (t) => {
   assert.equal(await read(two, 'k'), undefined);
 });
 
-test('a counter that many raise by its version loses none', async (t) => {
+test('concurrent increments with ifVersion lose no update', async (t) => {
   const first = storeOf(t);
   await put(first, 'n', '0');
   const raise = async (store) => {
@@ -148,7 +148,7 @@ test('a counter that many raise by its version loses none', async (t) => {
   assert.equal(await valueOf(first, 'n'), '40');
 });
 
-test('what has ended or been removed is absent, also before the server sweeps it', async (t) => {
+test('an expired or deleted entry is absent even before the server sweeps it', async (t) => {
   const store = storeOf(t);
   await put(store, 'k', 'v');
   const { version } = await read(store, 'k');
@@ -164,7 +164,7 @@ test('what has ended or been removed is absent, also before the server sweeps it
   assert.ok(await put(store, 'k', 'after a marker', { ifAbsent: true }));
 });
 
-test('touch sets a life anew and leaves value and version', async (t) => {
+test('touch sets a new TTL, and keeps the value and the version', async (t) => {
   const store = storeOf(t);
   const version = await until('an entry is touched within its second', async () => {
     await put(store, 'k', 'v', { ttlMs: 1000 });
@@ -192,7 +192,7 @@ test('clear removes what is in the bucket, and in no other', async (t) => {
   await release(signal());
 });
 
-test('one has a lease at a time, until it is given back or ends', async (t) => {
+test('a lease has one holder until it is released or expires', async (t) => {
   const one = storeOf(t);
   const two = storeOf(t, { bucket: one.bucket });
   const { release } = await one.lease('k', HOUR, signal());
@@ -228,7 +228,7 @@ test('loaders share a guard, which is no entry, and only the first one stores', 
   assert.equal(await fill(removed, 'old'), false);
 });
 
-test('changes are told in their order, by whomever they were made', async (t) => {
+test('watch reports the changes of all clients in order', async (t) => {
   const store = storeOf(t);
   const other = storeOf(t, { bucket: store.bucket });
   const told = [];
@@ -250,7 +250,7 @@ test('changes are told in their order, by whomever they were made', async (t) =>
   assert.equal(told.length, 6);
 });
 
-test('what others wrote is an error that says so, not a value', async (t) => {
+test('read rejects with a serialization error for a foreign value', async (t) => {
   const store = storeOf(t);
   const [start, patient] = [performance.now(), { timeout: LONG_TIMEOUT_MS }];
   await store.connect();

@@ -31,7 +31,7 @@ function open(servers, library, prefix, options) {
   });
 }
 
-test('writes by condition are each met once, whichever library sends them', async (t) => {
+test('concurrent compareAndSet calls of all client libraries lose no update', async (t) => {
   const valkey = await RedisServers.masters(PROGRAMS.valkey, 3);
   t.after(() => valkey.stop());
   const caches = names.map((name) => open(valkey, name, 'counted:'));

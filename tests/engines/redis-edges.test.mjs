@@ -33,7 +33,7 @@ function open(t, library, { port = servers.port, prefix, settings, ...options } 
 }
 
 for (const library of Object.keys(LIBRARIES)) {
-  test(`${library}: lives of 1 ms, of none, and over again`, async (t) => {
+  test(`${library}: a TTL may be 1 ms or Infinity, and can be changed`, async (t) => {
     const cache = open(t, library, { prefix: `${library}-life:` });
     await cache.set('short', 1, 1);
     await letTimePass(3);
@@ -56,7 +56,7 @@ for (const library of Object.keys(LIBRARIES)) {
     assert.equal(await cache.has('endless'), false);
   });
 
-  test(`${library}: values of others are told from ours, and kept by conditions`, async (t) => {
+  test(`${library}: a foreign value is an error, and conditional writes keep it`, async (t) => {
     const prefix = `${library}-others:`;
     const cache = open(t, library, { prefix });
     await server.ask('SET', `${prefix}text`, 'a text that is longer than any header of ours');
@@ -94,7 +94,7 @@ for (const library of Object.keys(LIBRARIES)) {
     assert.equal(await cache.get('script'), 1);
   });
 
-  test(`${library}: a server that goes and returns is told of, and near copies go`, async (t) => {
+  test(`${library}: a server restart emits node events and drops near copies`, async (t) => {
     const one = await RedisServers.start(PROGRAMS.redis);
     t.after(() => one.stop());
     const near = new TTLCache({ maxSize: 10 });
@@ -135,7 +135,7 @@ for (const library of Object.keys(LIBRARIES)) {
     await until('a flush by another is seen', async () => (await readNear()) === undefined);
   });
 
-  test(`${library}: nobody there is a connection error`, async (t) => {
+  test(`${library}: calls reject with a connection error if no server listens`, async (t) => {
     const gone = await RedisServers.start(PROGRAMS.redis);
     await gone.stop();
     await assertUnreachable(open(t, library, { port: gone.port, timeout: 50 }));
@@ -155,7 +155,7 @@ for (const library of Object.keys(LIBRARIES)) {
   });
 }
 
-test('what is no client, or one that cannot serve, is refused when the engine is made', () => {
+test('redisEngine throws for an invalid or unsupported client', () => {
   const strangers = [undefined, null, 'redis://localhost', {}, { sendCommand() {} }];
   for (const client of [...strangers, createClientPool()]) {
     assert.throws(() => redisEngine({ client }), /ioredis or iovalkey/);
@@ -190,7 +190,7 @@ test('getOrSet returns what it has loaded while the server takes no writes', asy
   await assert.rejects(cache.set('page', 1), { code: 'ERR_CACHE_CONNECTION' });
 });
 
-test('a load is stored after its lease has ended, but not after an entry that has', async (t) => {
+test('a load is stored after its lease expires, but not after a newer, expired set', async (t) => {
   const [one, two] = [0, 1].map(() => open(t, 'ioredis', { prefix: 'guard:' }));
   const endLease =
     "redis.call('DEL', 'guard:' .. string.char(255) .. 'lease:' .. ARGV[1]) return 'ended'";

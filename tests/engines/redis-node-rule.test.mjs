@@ -242,7 +242,7 @@ const LOSSES = {
 };
 
 for (const [what, lose] of Object.entries(LOSSES)) {
-  test(`nothing that was acknowledged is denied: ${what}`, async () => {
+  test(`no reply contradicts an acknowledged write: ${what}`, async () => {
     await forSeeds(2, async (random) => {
       const all = register('redis', 'node-redis', { maxEntries: 64 });
       const acknowledged = new Acknowledged();
@@ -274,7 +274,7 @@ for (const [what, lose] of Object.entries(LOSSES)) {
   });
 }
 
-test('a server that has followed its own replica, and lost writes so, begins anew', async (t) => {
+test('a server that has lost writes by following its replica forgets its keys', async (t) => {
   const { ask, server } = register('redis', 'node-redis', { maxTtl: '1h' });
   const replica = await RedisServers.start(PROGRAMS.redis);
   t.after(() => replica.stop());

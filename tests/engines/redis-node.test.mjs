@@ -85,7 +85,7 @@ for (const [kind, library] of [
   ['redis', 'ioredis'],
   ['valkey', 'iovalkey'],
 ]) {
-  test(`${library} on ${kind}: a cache on three servers does what a cluster does`, async (t) => {
+  test(`${library} on ${kind}: three servers work as the nodes of a cluster`, async (t) => {
     const world = await World.start(t, PROGRAMS[kind]);
     const [cache, other] = [world.cache({ library }), world.cache({ library })];
     await cache.connect();
@@ -215,7 +215,7 @@ for (const name of longer(['emptied', 'old'], Object.keys(FAULTS))) {
   });
 }
 
-test('clients an hour early and an hour late write and read as others do', async (t) => {
+test('clients whose clocks are an hour off read and write correctly', async (t) => {
   const world = await World.start(t);
   const load = new Load(world, 'redis-clocks');
   const plan = { clients: 8, pauseMs: 15 };
@@ -233,7 +233,7 @@ test('clients an hour early and an hour late write and read as others do', async
   );
 });
 
-test('what was deleted while a server was stuck does not come back with it', async (t) => {
+test('a key that is deleted while a server is frozen stays deleted', async (t) => {
   const world = await World.start(t);
   const cache = world.cache();
   await cache.connect();
@@ -249,7 +249,7 @@ test('what was deleted while a server was stuck does not come back with it', asy
   assert.deepEqual([...(await fresh.getMany(keys)).values()].filter(Boolean), []);
 });
 
-test('all servers start anew with what they had saved: a miss, and writes go on', async (t) => {
+test('after all servers restart from snapshots, old keys miss and writes work', async (t) => {
   const world = await World.start(t);
   const cache = world.cache();
   await cache.connect();
@@ -288,7 +288,7 @@ test('a replica takes nothing, and begins anew when it is promoted', async (t) =
   assert.notEqual(await b.ask('HGET', 'tidecache-node:node', 'run'), run);
 });
 
-test('a server that is full refuses writes, and reads go on; with a policy values go', async (t) => {
+test('a full server rejects writes and serves reads, or evicts if it has a policy', async (t) => {
   const world = await World.start(t, PROGRAMS.redis, ['maxmemory 12mb']);
   const cache = world.cache({ node: { maxEntries: 4096 } });
   await cache.connect();
@@ -327,7 +327,7 @@ test('a higher epoch is taken from the first client that has it; others are refu
   assert.equal(await old.get('k'), 'new');
 });
 
-test('what is no client of one server is refused when the node is made', async (t) => {
+test('redisNode throws for Cluster and Sentinel clients, and invalid options', async (t) => {
   const world = await World.start(t);
   const [nobody] = await reservePorts(1);
   const ends = [];
@@ -355,7 +355,7 @@ test('what is no client of one server is refused when the node is made', async (
   assert.equal(redisNode({ client: plain.client }).id, `127.0.0.1:${world.servers[0].port}`);
 });
 
-test('commands of a list of rights as the documentation has it are enough', async (t) => {
+test('the ACL commands in the documentation are enough for redisNode', async (t) => {
   const docs = readFileSync(new URL('../../docs/details/engines.md', import.meta.url), 'utf8');
   const [, text] = /## Independent servers[^]*?Access lists need ([^]*?), the names/.exec(docs);
   const rights = text.match(/[A-Z]+/g).map((name) => `+${name.toLowerCase()}`);

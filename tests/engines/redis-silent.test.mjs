@@ -75,7 +75,7 @@ function holdTimers(t) {
 }
 
 for (const [name, library] of Object.entries(LIBRARIES)) {
-  test(`${name}: copies go when the connection that listens is dead, and are told of again`, async (t) => {
+  test(`${name}: a dead tracking connection drops near copies, and is replaced`, async (t) => {
     const fire = holdTimers(t);
     const { proxy, ponged, listeners } = await startProxy();
     const made = [proxy.port, servers.port].map((port) => library.single(port));

@@ -86,7 +86,7 @@ async function useEngine(name, client) {
 }
 
 for (const name of Object.keys(LIBRARIES)) {
-  test(`${name}: TLS as the program has it is that of every connection`, async () => {
+  test(`${name}: every connection uses the TLS settings of the client`, async () => {
     const [client, another] = [0, 1].map(() =>
       open(name, tlsPort, secure(name, readFileSync(cert))),
     );
@@ -94,7 +94,7 @@ for (const name of Object.keys(LIBRARIES)) {
     await use(newCache({ nodes: [newRedisNode({ client: another })] }));
   });
 
-  test(`${name}: a server whose certificate nobody knows is no connection`, async () => {
+  test(`${name}: an untrusted certificate is a connection error`, async () => {
     const client = open(name, tlsPort, secure(name, undefined));
     client.on('error', () => undefined);
     const cache = newCache({ engine: redisEngine({ client }), timeout: '300ms' });

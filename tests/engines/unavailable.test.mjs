@@ -194,7 +194,7 @@ test('a wrong password of a Cluster, with Sentinel or of a redisNode is not hidd
   }
 });
 
-test('an owed clear that takes longer than the timeout gets more time', async (t) => {
+test('a pending clear that takes longer than the timeout gets more time', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const { client, end } = LIBRARIES['node-redis'].single(servers.port);
   const { sendCommand } = client;
@@ -217,7 +217,7 @@ test('an owed clear that takes longer than the timeout gets more time', async (t
   assert.equal(await servers.servers[0].ask('EXISTS', 'tidecache:k'), '0');
 });
 
-test('conditional writes reject in an outage, and follow the debts of their key', async (t) => {
+test('conditional writes reject in an outage, and work after pending deletes', async (t) => {
   const { server, open } = await startRedis(t, 'ioredis');
   const [cache, other] = [open(HASTY), open()];
   await other.set('k', 'old');
