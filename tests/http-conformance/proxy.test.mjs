@@ -87,7 +87,7 @@ async function statusesOf(...heads) {
   return Array.from(lines, ([, status]) => Number(status));
 }
 
-test('what was asked for once comes from the cache, and the answer says so', async () => {
+test('a repeated request is a hit, with Cache-Status and Age', async () => {
   const first = await ask('/a');
   assert.match(first.headers['cache-status'], /^tidecache;fwd=uri-miss/);
   const second = await ask('/a');
@@ -178,7 +178,7 @@ test('a POST goes through and makes what is stored invalid', async () => {
   assert.match((await ask('/f')).headers['cache-status'], /fwd=uri-miss/);
 });
 
-test('wrong arguments are said, and nothing listens', async () => {
+test('the proxy names an invalid argument and exits with 1', async () => {
   for (const args of [[], ['--origin', 'ftp://a'], ['--origin', originUrl(), '--listen', 'x']]) {
     const child = spawn(process.execPath, [SCRIPT, ...args]);
     const [text] = await once(child.stderr, 'data');
@@ -188,7 +188,7 @@ test('wrong arguments are said, and nothing listens', async () => {
   }
 });
 
-test('SIGTERM lets it finish and say what it did', async () => {
+test('on SIGTERM the proxy prints its statistics and exits with 0', async () => {
   const said = once(proxy.stdout, 'data');
   proxy.kill('SIGTERM');
   const [code] = await once(proxy, 'exit');
