@@ -13,7 +13,7 @@ fn index(kind: PolicyKind, bytes: u64) -> ByteIndex<Instant> {
 }
 
 #[test]
-fn bytes_are_never_more_than_allowed_and_victims_are_told() {
+fn the_index_stays_within_its_byte_limit_and_reports_evictions() {
     for kind in PolicyKind::ALL {
         let mut index = index(kind, 10_000);
         // What the owner knows: the weight of each slot that is taken.

@@ -7,7 +7,7 @@ use tidecache::http::{Reason, Verdict};
 use super::samples::{NOW, lines, planned_as, shared};
 
 #[test]
-fn the_table_of_conditions() {
+fn conditional_requests_are_evaluated_against_the_stored_validators() {
     let modified = "last-modified: Sat, 05 Nov 1994 08:49:37 GMT";
     let rows: &[(&str, &str, bool)] = &[
         ("if-none-match: \"a\"", "etag: \"a\"", true),
@@ -43,7 +43,7 @@ fn part(start: u64, end: u64, content_range: &str) -> Range {
 }
 
 #[test]
-fn the_table_of_ranges() {
+fn range_headers_select_the_right_bytes() {
     let none = || Range::Unsatisfiable { content_range: "bytes */10".into() };
     let rows: &[(&str, Range)] = &[
         ("bytes=0-1", part(0, 2, "bytes 0-1/10")),
@@ -77,7 +77,7 @@ fn the_table_of_ranges() {
 }
 
 #[test]
-fn if_range_takes_only_what_is_strong() {
+fn if_range_matches_only_strong_validators() {
     let date = "Sun, 06 Nov 1994 08:49:37 GMT";
     let rows = [
         ("\"a\"", "etag: \"a\"".to_string(), true),
@@ -97,7 +97,7 @@ fn if_range_takes_only_what_is_strong() {
 }
 
 #[test]
-fn a_stored_part_answers_what_is_inside_it() {
+fn a_stored_206_answers_only_ranges_that_it_contains() {
     let stored = "cache-control: max-age=9|content-range: bytes 10-19/100";
     let plan = |request: &str| planned_as(("GET", request), (206, "", stored), &shared(), 0);
     for (text, expected) in [

@@ -24,7 +24,7 @@ fn a_block_beyond_the_limits_is_neither_stored_nor_used() {
 }
 
 #[test]
-fn what_is_no_field_is_none() {
+fn malformed_header_lines_are_skipped() {
     let all: Vec<_> = Fields::new("a: b \n\n:x\nno colon\nc:\td:e\r\nf:").iter().collect();
     assert_eq!(all, [("a", "b"), ("c", "d:e"), ("f", "")]);
 }
@@ -91,7 +91,7 @@ fn random_bytes_panic_nowhere_and_grow_nothing() {
 }
 
 #[test]
-fn a_clock_at_its_end_decides_something() {
+fn extreme_timestamps_cause_no_panic_and_no_fresh_response() {
     let times = Times { requested_at_ms: i64::MAX, received_at_ms: i64::MIN };
     let stored =
         StoredResponse { method: "GET", request: "", status: 200, headers: "age:1\n", times };

@@ -43,7 +43,7 @@ fn cache_status_says_what_was_done() {
 }
 
 #[test]
-fn the_table_of_targeted_fields() {
+fn targeted_fields_take_precedence_over_cache_control() {
     let options = Options {
         targets: vec!["tidecache-cache-control".into(), "cdn-cache-control".into()],
         ..Options::default()

@@ -7,7 +7,7 @@ use tidecache::http::{Options, Reason, Times, Verdict};
 use super::samples::{DATE, HOUR, NOW, lines, planned, planned_as, private, shared};
 
 #[test]
-fn the_table_of_lifetimes() {
+fn the_freshness_lifetime_follows_the_response_headers() {
     let expires = "date: Sun, 06 Nov 1994 08:49:37 GMT|expires: Sun, 06 Nov 1994 09:49:37 GMT";
     let modified =
         "date: Sun, 06 Nov 1994 08:49:37 GMT|last-modified: Sat, 05 Nov 1994 22:49:37 GMT";
@@ -56,7 +56,7 @@ fn the_table_of_lifetimes() {
 }
 
 #[test]
-fn an_age_is_the_larger_of_what_is_said_and_what_is_seen() {
+fn the_age_is_the_larger_of_the_age_header_and_the_apparent_age() {
     let age = |response: &str, after_ms| planned("", response, &shared(), after_ms).age_ms;
     assert_eq!(age("", 0), 0);
     assert_eq!(age("", 5_000), 5_000);
@@ -70,7 +70,7 @@ fn an_age_is_the_larger_of_what_is_said_and_what_is_seen() {
 }
 
 #[test]
-fn an_age_counts_as_its_first_member_or_not_at_all() {
+fn the_age_header_uses_its_first_value_and_is_ignored_if_that_is_invalid() {
     let seconds = |value: &str| planned("", &format!("age: {value}"), &shared(), 0).age_ms / 1_000;
     for value in ["7, 0", "7,7200", "7 , x", ", 7", "7|age: 7200", "|age: 7"] {
         assert_eq!(seconds(value), 7, "{value}");
@@ -177,7 +177,7 @@ const ROWS: &[Row] = &[
 ];
 
 #[test]
-fn the_table_of_requests_that_meet_a_stored_response() {
+fn request_and_response_directives_decide_whether_a_response_is_reused() {
     for &(section, request, response, seconds, verdict, reason) in ROWS {
         let asked =
             if request.is_empty() { String::new() } else { format!("cache-control: {request}") };
@@ -201,7 +201,7 @@ fn the_table_of_requests_that_meet_a_stored_response() {
 }
 
 #[test]
-fn who_may_serve_stale_when_nobody_answers() {
+fn directives_decide_whether_a_stale_response_is_served_if_the_origin_fails() {
     let may = |request: &str, response: &str| {
         let plan = planned(request, &format!("cache-control: {response}"), &shared(), 10_000);
         (plan.may_serve_disconnected, plan.may_serve_on_error)
@@ -216,7 +216,7 @@ fn who_may_serve_stale_when_nobody_answers() {
 }
 
 #[test]
-fn windows_that_the_origin_does_not_say_come_from_the_options() {
+fn options_set_the_stale_windows_unless_the_response_has_its_own() {
     let options = Options { stale_while_revalidate_ms: 5_000, ..shared() };
     let verdict = |response: &str| planned("", response, &options, 14_000).verdict;
     assert_eq!(verdict("cache-control: max-age=9"), Verdict::StaleWhileRevalidate);
@@ -284,7 +284,7 @@ fn equal_variants_have_equal_keys() {
 }
 
 #[test]
-fn methods_share_what_they_may() {
+fn a_stored_get_answers_get_and_head_but_not_post() {
     let reason = |method| {
         let response = "cache-control: max-age=9";
         planned_as((method, ""), (200, "", response), &shared(), 0).reason

@@ -88,7 +88,7 @@ fn a_shared_cache_keeps_one_users_cookies_and_pages_from_the_others() {
 }
 
 #[test]
-fn methods_and_statuses_decide_too() {
+fn method_and_status_decide_whether_a_response_is_storable() {
     let as_method = |method: &str, response: &str| stored_as(method, "", 200, response, &shared());
     assert_eq!(as_method("HEAD", ""), Reason::Storable);
     assert_eq!(as_method("PUT", "cache-control: max-age=9"), Reason::Method);
@@ -127,7 +127,7 @@ fn methods_and_statuses_decide_too() {
 }
 
 #[test]
-fn what_belongs_to_the_connection_or_to_one_user_is_not_stored() {
+fn hop_by_hop_and_private_headers_are_not_stored() {
     let response = lines(
         "connection: a, B|a: 1|b: 2|c: 3|keep-alive: x|te: x|upgrade: x|proxy-authenticate: x|\
          transfer-encoding: chunked|cache-control: no-cache=\"d, e\", private=\"f\"|d: 4|f: 6|\
@@ -159,7 +159,7 @@ fn a_304_updates_all_but_what_describes_the_body() {
 }
 
 #[test]
-fn a_304_is_about_what_has_its_validators() {
+fn a_304_selects_the_stored_response_with_matching_validators() {
     for (stored, update, is_about) in [
         ("etag:\"a\"", "etag:\"a\"", true),
         ("etag:\"a\"", "etag:\"b\"", false),
@@ -178,7 +178,7 @@ fn a_304_is_about_what_has_its_validators() {
 }
 
 #[test]
-fn a_head_updates_what_it_does_not_contradict() {
+fn a_head_response_updates_a_matching_response_and_invalidates_a_different_one() {
     let check = |stored, status, update| head(&lines(stored), status, &lines(update));
     let stored = "etag:\"a\"|content-length:5";
     assert_eq!(check(stored, 200, "etag:\"a\"|content-length:5"), HeadVerdict::Update);
@@ -204,7 +204,7 @@ fn an_unsafe_method_invalidates_unless_it_failed() {
 }
 
 #[test]
-fn what_is_cut_off_is_told_and_parts_join_by_strong_tags() {
+fn truncated_bodies_are_detected_and_ranges_combine_only_with_strong_etags() {
     assert!(is_complete(&lines("content-length: 5"), 5));
     assert!(!is_complete(&lines("content-length: 5"), 4));
     assert!(!is_complete(&lines("content-length: x"), 4));
