@@ -128,7 +128,7 @@ test('an unknown option names the one that is probably meant', async () => {
   await assert.rejects(new TTLCache().set('a', 1, { colour: 1 }), { message });
 });
 
-test('keys and entries that nobody waits for say what to do', async () => {
+test('iterating keys() or entries() without await throws, and names the remedy', async () => {
   const cache = new TTLCache();
   await cache.set('a', 1);
   for (const walk of [() => [...cache.keys()], () => new Map(cache.entries())]) {
@@ -350,7 +350,7 @@ for (const [name, call, Class, advice] of CALLS) {
     ));
 }
 
-test('random() that gives what no draw is refuses the set', async () => {
+test('set and touch reject if random() returns no number in [0, 1)', async () => {
   for (const drawn of [1, -0.1, NaN, '0.5', undefined]) {
     let isRight = true;
     const random = () => (isRight ? 0 : drawn);
@@ -364,7 +364,7 @@ test('random() that gives what no draw is refuses the set', async () => {
   }
 });
 
-test('duration reads what durations are and throws for the rest', () => {
+test('duration parses valid strings and throws for anything else', () => {
   assert.deepEqual(
     ['1ms', '1.5s', '2m', '1h', '7d', '0s'].map(duration),
     [1, 1_500, 120_000, 3_600_000, 604_800_000, 0],
@@ -384,7 +384,7 @@ test('duration reads what durations are and throws for the rest', () => {
   }
 });
 
-test('init with what no module can be made of is a TypeError', async () => {
+test('init rejects with a TypeError for a source of the wrong type', async () => {
   const { init } = await loadFresh();
   for (const source of [5, {}, [], () => 1, null]) {
     await assert.rejects(init(source), (error) => isRefusal(error, TypeError, /Module/));

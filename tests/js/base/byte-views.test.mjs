@@ -84,7 +84,7 @@ for (const [name, as] of Object.entries(FORMS)) {
     await cache.close();
   });
 
-  test(`a newcomer takes the entries of others from messages that are ${name}`, async () => {
+  test(`warm: a new cache copies entries from messages that are ${name}`, async () => {
     const channel = new ScheduledChannel();
     const join = () => {
       const end = channel.join();
@@ -129,7 +129,7 @@ test('a file does not grow by being opened, and brings back a Buffer as one', as
   assert.equal(sizes.size, 1);
 });
 
-test('bytes mode keeps what a view shows, and gives it alone', async () => {
+test('bytes mode stores the bytes of a view without the rest of its buffer', async () => {
   const cache = new TTLCache({ storage: storage() });
   for (const length of [3, 10_000]) {
     const value = Uint8Array.from({ length }, (_, at) => at);
@@ -173,7 +173,7 @@ test('clone copies typed arrays of every class, as plain ones', async () => {
 });
 
 virtualTest(
-  "what is written to a node is the value at the call, also a codec's",
+  'set copies the bytes during the call, also those that a codec returns',
   withCluster({}, async (cluster) => {
     const shared = Buffer.alloc(1);
     const encode = (value) => {
@@ -212,7 +212,7 @@ test('an entry that is cut off is not called newer', () => {
   assert.throws(() => unwrapValue(Uint8Array.of(0xff, 1, 0), 'k'), { message });
 });
 
-test('a response that undici stores does not hold what came with it', async () => {
+test('UndiciStore copies a chunk without the rest of its buffer', async () => {
   const store = new UndiciStore();
   const key = { origin: 'http://origin.test', method: 'GET', path: '/' };
   const head = { statusCode: 200, statusMessage: '', headers: {}, cachedAt: 0, staleAt: 1 };

@@ -127,7 +127,7 @@ async function readLate(phase, options, write) {
   return late;
 }
 
-test('writes at the very uses that would ask the clock do not keep it from being asked', async () => {
+test('periodic writes do not keep the coarse clock from being updated', async () => {
   for (let phase = 0; phase < 33; phase++) {
     const late = await readLate(phase, {}, (sync, at) => {
       if (at % 31 === phase % 31) sync.set('b', 1, Infinity);
@@ -152,7 +152,7 @@ test('many caches that share the clock see it move as well', async () => {
   assertDiesInTime(() => caches.some((cache) => cache.sync.get('a') !== undefined));
 });
 
-test('a value that was made for long after a miss lives as long as others', async () => {
+test('a value that is set long after its miss gets its full TTL', async () => {
   await turn();
   const { sync } = new TTLCache({ cleanupInterval: false, defaultTtl: 400 });
   sync.set('a', 1, Infinity);
@@ -202,7 +202,7 @@ test('a TTL of LRUCache begins after slow synchronous work', (t) => {
   assert.equal(b.start - a.start, 450);
 });
 
-test('values with long lives that were made after misses share few answers of the clock', async () => {
+test('the coarse clock is updated during slow sets of long TTLs after misses', async () => {
   await turn();
   const cache = new TTLCache({ cleanupInterval: false, defaultTtl: 60_000 });
   cache.sync.set('a', 1);

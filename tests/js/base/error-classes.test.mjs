@@ -31,7 +31,7 @@ async function wrongKeys() {
   return errors;
 }
 
-test('an error of one copy of the package is one of every other copy', async () => {
+test('instanceof works for errors across copies of the package', async () => {
   for (const { CacheError, CacheKeyError } of copies) {
     const made = new CacheKeyError('ERR_CACHE_INVALID_KEY', 'made');
     for (const other of copies) {
@@ -41,7 +41,7 @@ test('an error of one copy of the package is one of every other copy', async () 
   }
 });
 
-test('thrown errors are known by every copy', async () => {
+test('instanceof recognizes thrown errors in every copy of the package', async () => {
   for (const error of (await wrongKeys()).filter(({ code }) => code === 'ERR_CACHE_INVALID_KEY')) {
     for (const { CacheError, CacheKeyError } of copies) {
       assert.ok(
@@ -56,7 +56,7 @@ test('thrown errors are known by every copy', async () => {
   assert.ok(!(error instanceof cluster.CacheKeyError));
 });
 
-test('the errors of the cluster are known by both of its copies', () => {
+test('instanceof recognizes cluster errors across import and require', () => {
   for (const name of CLUSTER_ERRORS) {
     const failure = { operation: 'read', required: 2, received: 1, causes: [] };
     const args = name === 'CacheQuorumError' ? [failure] : ['ERR_CACHE_CONNECTION', 'made'];
@@ -73,7 +73,7 @@ test('the errors of the cluster are known by both of its copies', () => {
   }
 });
 
-test('an entry of local caches knows the errors of all others, for who catches', () => {
+test('the error classes of local entry points recognize cluster errors', () => {
   const failure = { operation: 'read', required: 2, received: 1, causes: [] };
   const quorum = new cluster.CacheQuorumError(failure);
   const connection = new requiredCluster.CacheConnectionError('ERR_CACHE_BUSY', 'made');
@@ -91,7 +91,7 @@ test('an entry of local caches knows the errors of all others, for who catches',
   }
 });
 
-test("a class of the caller's own is itself alone, whatever its name", () => {
+test('a subclass of an error matches only its own instances, whatever its name', () => {
   class CacheKeyError extends local.CacheKeyError {}
   class Missing extends local.CacheError {}
   const own = new CacheKeyError('ERR_CACHE_KEY_NOT_FOUND', 'own');
@@ -103,7 +103,7 @@ test("a class of the caller's own is itself alone, whatever its name", () => {
   assert.ok(!(missing instanceof CacheKeyError) && !(missing instanceof local.CacheKeyError));
 });
 
-test('nothing else is an error of ours', () => {
+test('instanceof CacheError is false for all other values', () => {
   const others = [undefined, null, 0, '', Symbol('a'), {}, [], new Error('a'), () => 1];
   others.push(Object.create(null), { name: 'CacheError', code: 'ERR_CACHE_CLOSED' });
   for (const { CacheError } of copies) {
@@ -113,7 +113,7 @@ test('nothing else is an error of ours', () => {
   }
 });
 
-test('errors show their name, and nothing that makes them known', () => {
+test('an error shows its name, and only code and key are enumerable', () => {
   const error = new local.CacheKeyError('ERR_CACHE_INVALID_KEY', 'made', { key: 'a' });
   assert.equal(String(error), 'CacheKeyError: made');
   assert.deepEqual(Object.keys(error).sort(), ['code', 'key']);

@@ -91,7 +91,7 @@ test('running all fake timers ends, whether they tell the time or not', async ()
   }
 });
 
-test('a timer is cleared by those who have set it, of which sinon warns otherwise', async () => {
+test('a real timer is not passed to the fake clearTimeout, so sinon does not warn', async () => {
   const warn = sinon.stub(console, 'warn');
   const cache = new TTLCache();
   await cache.set('a', 1);

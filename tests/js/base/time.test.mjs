@@ -106,7 +106,7 @@ test('when the fakes are gone, time goes on from where it was', async () => {
   assert.ok(left > 1_795_000 && left <= 1_800_000, `${left} ms left`);
 });
 
-test('fakes that begin at 0 revive nothing and kill nothing', async () => {
+test('fake timers that start at 0 keep the remaining TTL of an entry', async () => {
   const cache = new TTLCache();
   await cache.set('living', 1, '1h');
   await withSinon(async (clock) => {
@@ -297,7 +297,7 @@ test('a callback of the sweep may set entries and stop the cache', () =>
     assert.equal(calls, 5);
   }));
 
-test('a clock that fails under the sweep is told as an error, and sweeping goes on', () =>
+test('a clock that fails during a sweep emits an error, and sweeping continues', () =>
   withSinon(async (clock) => {
     let offset = 0;
     const { told, onEvicted } = recorder();
