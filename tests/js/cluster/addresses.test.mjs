@@ -20,7 +20,7 @@ function read(address, findSocket = withSocket) {
 
 const wrong = (name) => ({ name, code: 'ERR_CACHE_INVALID_ARGUMENT' });
 
-test('a host and a port, and URLs, are endpoints with an id that does not depend on the way', () => {
+test('all forms of an address give the same node id, for WebSocket and HTTP', () => {
   const urls = [
     [['localhost', 5000], 'ws://localhost:5000', 'localhost:5000'],
     [['::1', 5000], 'ws://[::1]:5000', '[::1]:5000'],
@@ -96,7 +96,7 @@ test('options of a node are read, and an id of its own wins', () => {
   assert.equal(read({ address: ['localhost', 5000] }).id, 'localhost:5000');
 });
 
-test('what is no address is refused, with what would be', () => {
+test('an invalid address or node option throws', () => {
   for (const address of [
     7,
     null,

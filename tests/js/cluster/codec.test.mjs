@@ -68,7 +68,7 @@ test('typed arrays, views and buffers keep their kind and cost their bytes', () 
   assert.equal(roundTrip(raw.buffer).bytes.length, 32);
 });
 
-test('bytes that begin anywhere become arrays that begin where they must', () => {
+test('decode reads a typed array from unaligned bytes', () => {
   const { bytes, flags } = encode(KEY, new Float64Array([1.5, -0]), undefined);
   const frame = new Uint8Array(bytes.length + 3);
   frame.set(bytes, 3);
@@ -76,7 +76,7 @@ test('bytes that begin anywhere become arrays that begin where they must', () =>
   assert.deepEqual(value, new Float64Array([1.5, -0]));
 });
 
-test('what JSON loses is kept', () => {
+test('the codec keeps values that JSON loses, such as NaN, Date and Map', () => {
   const values = [
     null,
     true,
@@ -114,7 +114,7 @@ test('cycles and shared parts survive', () => {
   assert.equal(copy.map.get(copy), copy.list);
 });
 
-test('what cannot be carried is refused with the place where it stands', () => {
+test('encode throws for an unsupported value, and names its path', () => {
   class User {}
   const refused = [
     () => 1,
@@ -147,7 +147,7 @@ test('the depth has an end, in both directions', () => {
   assert.throws(() => decode(KEY, text('['.repeat(1e6)), undefined), FAILS);
 });
 
-test('nothing of a stranger runs, changes a prototype or costs more than it sent', () => {
+test('decode rejects input that would run code, pollute prototypes or use up memory', () => {
   const hostile = [
     '[["RegExp","(a+)+$"]]',
     '[{"__proto__":1},{"polluted":2},true]',
@@ -199,7 +199,7 @@ test('a number of a megabyte is neither written nor read as decimals', (t) => {
   assert.equal(read(), 9_901);
 });
 
-test('flags that nobody knows and text that is none are refused', () => {
+test('decode throws for unknown flags and for bytes that do not fit their flags', () => {
   const bytes = new Uint8Array([0xff, 0xfe]);
   for (const flags of [1, 2, 3, 15, 28, 254, 255, 2 ** 32 - 1]) {
     assert.throws(() => decode(KEY, { bytes, flags }, undefined), FAILS);
@@ -208,7 +208,7 @@ test('flags that nobody knows and text that is none are refused', () => {
   assert.throws(() => decode(KEY, odd, undefined), FAILS, 'seven bytes are no doubles');
 });
 
-test("a codec of the caller's is used alone, and its failures are told", () => {
+test('a custom codec replaces the default one, and its failures are typed errors', () => {
   const own = {
     encode: (value) => new TextEncoder().encode(JSON.stringify(value)),
     decode: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
@@ -243,7 +243,7 @@ const anything = fc.anything({
 
 const options = { numRuns: amount(200, 2000), seed: seeds(1)[0] };
 
-test('what goes in comes out, whatever it is', () => {
+test('random values survive encode and decode', () => {
   fc.assert(
     fc.property(anything, (value) => {
       fc.pre(value !== undefined && !inspect(value, { depth: Infinity }).includes('Invalid Date'));

@@ -41,7 +41,7 @@ atScale(test)(
   },
 );
 
-test("add of a namespace's clear visits only the debts of that namespace", async (t) => {
+test("add of a namespace's clear visits only that namespace's pending deletes", async (t) => {
   const { debts, sent } = open();
   debts.add({ names: range(1000), namespace: 'nother' });
   debts.add({ names: ['kkept'], namespace: 'n' });
@@ -57,7 +57,7 @@ test("add of a namespace's clear visits only the debts of that namespace", async
   assert.deepEqual([walked.length, debts.size, sent.length], [0, 1001, 20]);
 });
 
-test('add of a pending name keeps its place, and outlasts the payment under way', async () => {
+test('add of a name that is being sent keeps its place and sends it again', async () => {
   const { debts, sent } = open();
   debts.add({ names: ['ka', 'kb'] });
   const paying = debts.payFor('a', []);

@@ -55,7 +55,7 @@ for (const [name, change] of Object.entries(CHANGES)) {
     assert.equal(await part.get('k'), undefined);
   });
 
-  test(`the removal that ${name} owes spares a later set`, async ({ open, other }) => {
+  test(`the pending delete of ${name} spares a later set`, async ({ open, other }) => {
     const network = await open();
     const [cache, part] = [network.cache, partOf(network.cache)];
     await part.set('k', 'old', TAGGED);
@@ -96,7 +96,7 @@ for (const [name, change] of Object.entries(CHANGES)) {
   });
 }
 
-test('a stale value is not served once its removal is owed', async ({ open }) => {
+test('a stale value is not served while its delete is pending', async ({ open }) => {
   const network = await open();
   const { cache } = network;
   await cache.set('k', 'old', TAGGED);
@@ -108,7 +108,7 @@ test('a stale value is not served once its removal is owed', async ({ open }) =>
   await assert.rejects(loading, /no row/);
 });
 
-test('a change also owes the results of functions with its key', async ({ open, other }) => {
+test('a pending delete also removes function results with its key', async ({ open, other }) => {
   const network = await open();
   await withCache(network.cache, () => 'old', { key: () => 'k', keyPrefix: 'f:' })();
   await cutOff(network);
@@ -118,7 +118,7 @@ test('a change also owes the results of functions with its key', async ({ open, 
   assert.equal(await other.has('f:k'), false);
 });
 
-test('a failed touch, or store of a loaded value, owes nothing', async ({ open, other }) => {
+test('a failed touch or store of a loaded value queues no delete', async ({ open, other }) => {
   const network = await open();
   const { cache } = network;
   await cache.set('touched', 1);
@@ -132,7 +132,7 @@ test('a failed touch, or store of a loaded value, owes nothing', async ({ open, 
   assert.equal(await other.get('touched'), 1);
 });
 
-test('a payment does not settle a debt that arose after it was sent', async ({ open, other }) => {
+test('a retried delete does not settle one that was queued after it', async ({ open, other }) => {
   const network = await open();
   const { cache } = network;
   await cutOff(network);

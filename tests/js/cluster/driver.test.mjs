@@ -160,7 +160,7 @@ function byEachWay(name, work) {
 const causes = ({ causes: all }) =>
   all.map(({ node, state }) => `${node} ${state}`).sort((a, b) => (a < b ? -1 : 1));
 
-byEachWay('what is stored is read until it is deleted', async ({ client, put, get }) => {
+byEachWay('get returns a stored value until it is deleted', async ({ client, put, get }) => {
   assert.equal(await get('k'), undefined);
   const version = await put('k', 'value');
   const hit = await client.get(bytes('k'), 1, TIMEOUT);
@@ -204,7 +204,7 @@ test('operations of one turn share a frame to each node', () =>
     );
   }));
 
-byEachWay('a silent node is a cause, and two of them a failure', async (cluster) => {
+byEachWay('calls survive one unresponsive node, and fail with two', async (cluster) => {
   const { client, nodes, put, get } = cluster;
   await client.connect();
   nodes[0].change('silent');
@@ -252,7 +252,7 @@ for (const mood of ['garbage', 'half', 'talkative']) {
   });
 }
 
-byEachWay('nodes that do not know the client say so in the causes', async (cluster) => {
+byEachWay("nodes that reject the login have the cause 'auth'", async (cluster) => {
   const { client, nodes, put } = cluster;
   nodes[0].change('refuses');
   nodes[1].change('refuses');

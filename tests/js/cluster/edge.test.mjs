@@ -65,7 +65,7 @@ test('nodes that are up are not reported as down while requests run', async (t) 
   assert.equal(stateOf(cache), 'up');
 });
 
-test('later calls pay the debts, since a timer would end with its request', async (t) => {
+test('later calls send pending deletes, since a timer would end with its request', async (t) => {
   const node = startNode(t, 'a');
   const background = [];
   const waitUntil = (work) => background.push(work);
@@ -169,7 +169,7 @@ test('closing the cache ends loads', async (t) => {
   assert.ok(signal.aborted);
 });
 
-test('a crowd of requests leaves what it has counted', async (t) => {
+test('getStats keeps the counts of hundreds of concurrent requests', async (t) => {
   const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
   const cache = await connect(t, nodes, { timeout: '5s' });
   nodes[1].isDown = true;

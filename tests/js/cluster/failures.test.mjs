@@ -92,7 +92,7 @@ test(
 );
 
 test(
-  'reads of one need one node, and reads of all need them all',
+  "consistency 'one' needs one node, and 'all' needs every replica",
   withCluster({}, async (cluster) => {
     await cluster.client().set('k', 1);
     const cache = partly(cluster, ['a'], 2, { timeout: '3s' });
@@ -152,7 +152,7 @@ test(
 );
 
 test(
-  'one of those who share a read may give up alone',
+  'aborting one caller of a coalesced read does not affect the other',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     await cache.set('k', 1);
@@ -206,7 +206,7 @@ test(
 );
 
 test(
-  'what the nodes do not allow is a RangeError that says what they do',
+  'a TTL or timeout above the limit of the nodes is a RangeError with that limit',
   withCluster({}, async (cluster) => {
     const cache = cluster.client({ maxTtl: '30d' });
     await cache.connect();

@@ -23,7 +23,7 @@ test('values of JSON are written as JSON.stringify does, and come back', () => {
   assert.equal(written(vm.runInNewContext('({ a: [{}] })')), '{"a":[{}]}');
 });
 
-test('what would come back as something else is refused, with its kind and place', () => {
+test('jsonCodec throws for a value that JSON would change, with its type and path', () => {
   const cycle = {};
   cycle.self = cycle;
   for (const [value, message] of [

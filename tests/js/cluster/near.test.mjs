@@ -37,7 +37,7 @@ async function withCopy(cluster, value = 'v') {
 }
 
 test(
-  'a read of one that was read before is answered by its copy',
+  "a repeated read with consistency 'one' is answered by the near copy",
   withCluster({}, async (cluster) => {
     const { cache, near } = await withCopy(cluster, { a: 1 });
     const { nearHits } = cache.getStats();
@@ -69,7 +69,7 @@ test(
 );
 
 test(
-  'other reads ask the nodes',
+  'quorum reads, getEntry and has do not use the near copy',
   withCluster({}, async (cluster) => {
     const { cache } = await withCopy(cluster);
     const { nearHits } = cache.getStats();
@@ -118,7 +118,7 @@ test(
 );
 
 test(
-  'a copy that is older than what its client has seen is dropped, whoever saw it',
+  'getEntry, has and getOrSet drop a near copy if they see a newer version',
   withCluster({}, async (cluster) => {
     await cluster.warm();
     const other = cluster.client();

@@ -20,7 +20,7 @@ async function listening(t, options) {
   return { node, url: (await node.listen()).url };
 }
 
-virtualTest('a stranger who does not log in is given up after five seconds', async (t) => {
+virtualTest('a client that does not log in is disconnected after five seconds', async (t) => {
   const { url } = await listening(t, { tokens: ['secret'] });
   const [stranger, known] = [await Client.open(url), await Client.open(url, { token: 'secret' })];
   const timer = setInterval(() => stranger.send('PING'), 500);
@@ -30,7 +30,7 @@ virtualTest('a stranger who does not log in is given up after five seconds', asy
   assert.deepEqual(await known.ask(['PING']), ['PONG']);
 });
 
-virtualTest('who reads nothing for ten seconds is given up', async (t) => {
+virtualTest('a client that reads nothing for ten seconds is disconnected', async (t) => {
   const { node, url } = await listening(t);
   const [slow, other] = [await Client.open(url), await Client.open(url)];
   assert.deepEqual(await other.ask(['SET', 'a', 'x'.repeat(1 << 20)]), ['OK']);

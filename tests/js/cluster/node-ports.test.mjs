@@ -64,14 +64,14 @@ test('a node answers through a MessagePort, from the first message on', async (t
   assert.equal(node.getStats().connections, 1, 'attached once');
 });
 
-test('who holds a port needs no token', async (t) => {
+test('a client on a MessagePort needs no token', async (t) => {
   const node = opened(t, { tokens: ['secret'] });
   const { port1, port2 } = new NodeChannel();
   node.attach(port1);
   assert.deepEqual(await new Talker(t, port2).ask(['DBSIZE']), [0]);
 });
 
-test('messages of others are passed over, and no commands end the link', async (t) => {
+test('a port ignores unrelated messages, and closes after a protocol error', async (t) => {
   const node = opened(t);
   const { port1, port2 } = new NodeChannel();
   node.attach(port1);
@@ -160,7 +160,7 @@ realTest('a node in the parent answers a worker, until that ends', async (t) => 
   await until('no connection is left', () => node.getStats().connections === 0);
 });
 
-test('what is no port is refused', (t) => {
+test('attach throws a TypeError for anything but a port', (t) => {
   const node = opened(t);
   for (const wrong of [undefined, null, 'port', {}, { postMessage() {} }, globalThis]) {
     assert.throws(() => node.attach(wrong), {

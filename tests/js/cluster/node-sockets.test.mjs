@@ -77,7 +77,7 @@ test('a token in the second protocol opens the node and is never selected', asyn
   assert.deepEqual(await program.ask(['DBSIZE']), [0]);
 });
 
-test('without the right token the first command is told why', async (t) => {
+test('commands get an authentication error until the right token is sent', async (t) => {
   const { node, url } = await listening(t, { tokens: ['secret'] });
   for (const [options, refusal] of [
     [{}, NO_AUTH],
@@ -104,7 +104,7 @@ test('an upgrade for another protocol or from a page of another origin is refuse
   assert.deepEqual(await page.ask(['PING']), ['PONG']);
 });
 
-test('what is no frame of commands ends its connection and no other', async (t) => {
+test('an invalid frame closes its own connection and no other', async (t) => {
   const { node, url } = await listening(t);
   const other = await Client.open(url);
   for (const [message, code] of [
@@ -124,7 +124,7 @@ test('what is no frame of commands ends its connection and no other', async (t) 
   await until('one connection is left', () => node.getStats().connections === 1);
 });
 
-test('noise from many connections harms nobody', async (t) => {
+test('a node survives corrupt commands from many connections', async (t) => {
   const { node, url } = await listening(t);
   const whole = commands(['SET', 'a', '1'], GREETING, put('a'), ['MGET', 'a', 'b'], ['INFO']);
   await forSeeds(amount(10, 40), async (random) => {
@@ -180,7 +180,7 @@ test('a client that sends on and does not read is held back by its own socket', 
   await until('one connection is left', () => node.getStats().connections === 1);
 });
 
-test('every write is pushed to who asked for it, but not to the writer', async (t) => {
+test('every write is pushed to all subscribers except the writer', async (t) => {
   const { url } = await listening(t);
   const [writer, reader, silent] = await Promise.all([1, 2, 3].map(() => Client.open(url)));
   await writer.ask([...GREETING, 'PUSH']);
@@ -201,7 +201,7 @@ test('every write is pushed to who asked for it, but not to the writer', async (
   assert.deepEqual([writer.heard.length, silent.heard.length], [1, 0], 'the deletion, and nothing');
 });
 
-test('pushes that a slow subscriber has no room for are left out, and it can tell', async (t) => {
+test('a slow subscriber misses pushes, and sees a gap in their numbers', async (t) => {
   const { node, url } = await listening(t);
   const [writer, slow] = [await Client.open(url), await Client.open(url)];
   await slow.ask([...GREETING, 'PUSH']);

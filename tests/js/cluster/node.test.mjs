@@ -65,7 +65,7 @@ test('a message about options never shows a token', () => {
   }
 });
 
-test('what is to be known of a node before its first use', () => {
+test('a new node has an id, an epoch and empty statistics', () => {
   const node = new CacheNode({ id: 'a', epoch: 3 });
   assert.deepEqual([node.id, node.epoch], ['a', 3]);
   assert.match(new CacheNode().id, /^[0-9a-f]{16}$/);
@@ -119,7 +119,7 @@ for (const [evictionPolicy, least, most] of [
   });
 }
 
-test('each body is a session of its own, which greets first', async (t) => {
+test('versioned commands over HTTP need a TC.HELLO with the right epoch', async (t) => {
   const node = opened(t, { epoch: 5 });
   const put = ['TC.PUT', 'a', version(Date.now() + 501), String(Date.now() + 9_000), '0', 'value'];
   const [refused] = await ask(node, put);
@@ -141,7 +141,7 @@ test('a body that ends in the middle of a command is answered up to there', asyn
   assert.equal((await (await node.fetch(frames(''))).arrayBuffer()).byteLength, 0);
 });
 
-test('health is told to everybody', async (t) => {
+test('/healthz answers without a token, for any origin', async (t) => {
   const node = opened(t, { tokens: ['secret'] });
   const headers = { origin: 'https://evil.test' };
   const response = await node.fetch(new Request('http://node.test/healthz', { headers }));
@@ -233,7 +233,7 @@ test('long replies are made as they are read, and no longer than somebody reads'
   assert.equal(node.getStats().connections, 0);
 });
 
-test('there are only so many connections, and one that ends makes room', async (t) => {
+test('requests beyond maxConnections get 503 until a connection ends', async (t) => {
   const node = await nodeWithMegabyte(t, { maxConnections: 1 });
   const open = await node.fetch(frames(commands(['GET', 'a'], ['GET', 'a'], ['GET', 'a'])));
   const refused = await node.fetch(frames('PING\r\n'));
@@ -304,7 +304,7 @@ test('a long reply to a slow client warns of nothing', async (t) => {
   assert.deepEqual(warnings, []);
 });
 
-test('garbage on the port of HTTP harms nobody', async (t) => {
+test('a node survives malformed HTTP requests', async (t) => {
   const node = opened(t);
   const { url } = await node.listen();
   for (const garbage of [

@@ -132,7 +132,7 @@ test(
 );
 
 test(
-  'an entry is dead at its end, and says when that is',
+  'an entry expires at the expiresAt that getEntry returns',
   withCluster({}, async (cluster) => {
     const cache = cluster.client({ defaultTtl: '10m' });
     const begun = Date.now();
@@ -172,7 +172,7 @@ test(
 );
 
 test(
-  'versions are equal to themselves alone',
+  'all clients see the same version, and each write changes it',
   withCluster({}, async (cluster) => {
     const [ada, bob] = [cluster.client(), cluster.client()];
     await ada.set('k', 1);
@@ -250,7 +250,7 @@ test(
 );
 
 test(
-  'reads of one turn are one, and one that begins after a write is not an older one',
+  'concurrent reads are coalesced, but never across a write',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     await cache.set('k', 1);

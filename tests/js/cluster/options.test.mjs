@@ -99,7 +99,7 @@ test('a token is not shown', () => {
   }
 });
 
-test('wrong keys are told before anything is sent', async () => {
+test('an invalid key rejects before anything is sent', async () => {
   const calls = [
     (key) => cache.get(key),
     (key) => cache.getEntry(key),
@@ -132,7 +132,7 @@ test('wrong keys are told before anything is sent', async () => {
   }
 });
 
-test('wrong values are told before anything is sent', async () => {
+test('an invalid value rejects before anything is sent', async () => {
   await assert.rejects(cache.set('a', undefined), wrong('TypeError'));
   await assert.rejects(cache.setMany({ a: 1, b: undefined }), wrong('TypeError'));
   await assert.rejects(cache.setMany(['ab']), wrong('TypeError'));
@@ -148,7 +148,7 @@ test('wrong values are told before anything is sent', async () => {
   await assert.rejects(cache.set('a', 'é'.repeat(2 ** 19 + 1)), large);
 });
 
-test('wrong options of a call are told before anything is sent', async () => {
+test('invalid options of a call reject before anything is sent', async () => {
   const ttls = [0, -1, NaN, Infinity, '25h', 86_400_001];
   for (const ttl of ttls) {
     await assert.rejects(cache.set('a', 1, ttl), wrong('RangeError'));
@@ -187,7 +187,7 @@ test('wrong options of a call are told before anything is sent', async () => {
   }
 });
 
-test('what plain nodes cannot do is refused, never ignored', async () => {
+test('options and methods that nodes do not support reject', async () => {
   const options = [{ sliding: true }, { ifAbsent: true }, { ifVersion: 'a' }];
   for (const one of options) {
     await assert.rejects(cache.set('a', 1, one), unsupported);

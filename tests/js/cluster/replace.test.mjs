@@ -75,7 +75,7 @@ async function start(t, isPool) {
 for (const isPool of [false, true]) {
   const name = isPool ? 'a pool' : 'one coordinator';
 
-  test(`${name}: now() is the local time until a node has told its own`, async (t) => {
+  test(`${name}: now() is the local time until a node has sent its time`, async (t) => {
     const [backend] = await start(t, isPool);
     setSkew(HOUR);
     assert.equal(backend.now(), Date.now() + HOUR);

@@ -54,7 +54,7 @@ function transportTo(t, node) {
   };
 }
 
-test('an endless answer is read no further than an answer goes', async (t) => {
+test('a client stops reading an endless HTTP response', async (t) => {
   let most = 0;
   const url = await serve(t, (_, response) => {
     let sent = 0;
@@ -94,7 +94,7 @@ test('a redirection is not followed: it would carry the token to another server'
   assert.deepEqual(tokens, []);
 });
 
-test('what only has a length is no answer, and nothing is reserved for it', async (t) => {
+test('an array-like reply of a transport is an error, and its length is not read', async (t) => {
   let lengths = 0;
   const odd = {
     get length() {
@@ -154,7 +154,7 @@ test('pushes of a transport that was left are not counted for another node', asy
 });
 
 test(
-  'callers who all give up give the right to load back at once',
+  'the lease is released promptly when all callers abort',
   withCluster({}, async (cluster) => {
     await cluster.warm();
     const [one, other] = [cluster.client(), cluster.client()];
@@ -232,7 +232,7 @@ test(
 );
 
 test(
-  'a node that comes and goes is told to who listens, once each time',
+  "the node event is emitted once for each change of a node's state",
   withCluster({}, async (cluster) => {
     const far = cluster.silent('d');
     const ids = ['a', 'b', 'c'];
@@ -278,7 +278,7 @@ test(
   }),
 );
 
-test('a page is told what may have kept it out', async (t) => {
+test('in a page, a connection error suggests checking the option origins', async (t) => {
   globalThis.location = { origin: 'https://page.example' };
   t.after(() => delete globalThis.location);
   const cache = connect(t, { nodes: ['http://127.0.0.1:9'] });

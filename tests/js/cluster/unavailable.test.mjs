@@ -255,7 +255,7 @@ for (const consistency of ['quorum', 'one']) {
   });
 }
 
-test('beside an entry that cannot be decoded no call gets an older load', async ({
+test('a call that finds an undecodable entry does not join an older load', async ({
   open,
   other,
 }) => {
@@ -303,7 +303,7 @@ test('an outage is one line of the log, or an event for each call', async ({ ope
   assert.deepEqual(own, ['7', undefined]);
 });
 
-test('statistics and metrics count failed and owed calls, and the debts', async ({ open }) => {
+test('statistics and metrics count failed calls and pending deletes', async ({ open }) => {
   const network = await open();
   const { cache } = network;
   const users = cache.namespace('users');

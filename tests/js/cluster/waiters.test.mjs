@@ -15,7 +15,7 @@ async function loadsOf(clients, call) {
   return (await timeOf(settled)) / LOAD_MS;
 }
 
-test('after a value that is not for storing, all that waited load at once', async ({ open }) => {
+test('after a load that stores nothing, waiting clients load concurrently', async ({ open }) => {
   const clients = eight(open);
   const skipping = ({ skip }) => elapse(LOAD_MS).then(skip);
   const calls = {
@@ -32,7 +32,7 @@ test('after a value that is not for storing, all that waited load at once', asyn
   }
 });
 
-test('after two loads that fail or are overtaken, all that waited load at once', async ({
+test('after two failed or invalidated loads, waiting clients load concurrently', async ({
   a,
   open,
 }) => {
@@ -50,7 +50,7 @@ test('after two loads that fail or are overtaken, all that waited load at once',
   }
 });
 
-test('short loads add up to a note, so that a busy client does not keep the lease', async ({
+test('a client that repeats short, empty loads does not block a waiting client', async ({
   a,
   b,
 }) => {
@@ -67,7 +67,7 @@ test('short loads add up to a note, so that a busy client does not keep the leas
   assert.ok(ms < 150, `${ms} ms`);
 });
 
-test('two values that end before the waiters look free them too', async ({ open }) => {
+test('waiting clients stop queuing if loaded values expire immediately', async ({ open }) => {
   const loads = await loadsOf(eight(open), (it) => it.getOrSet('k', slow(LOAD_MS, 1), { ttl: 1 }));
   assert.ok(loads < 4, `${loads} loads`);
 });
@@ -81,14 +81,14 @@ test('after one failure one client loads, and the others get its value', async (
   assert.deepEqual([values, loader.runs], [Array(8).fill('second'), 1]);
 });
 
-test('the note of an earlier load frees nobody', async ({ a, open }) => {
+test('clients still share one load after an earlier load found nothing', async ({ a, open }) => {
   await a.getOrSet('k', slow(LOAD_MS));
   const loader = slow(LOAD_MS, 'found');
   await Promise.all(eight(open).map((cache) => cache.getOrSet('k', loader)));
   assert.equal(loader.runs, 1);
 });
 
-test('a freed load stores nothing, and answers no call that began after it', async ({
+test('a load without the lease stores nothing, and answers no later call', async ({
   a,
   b,
   open,
@@ -130,7 +130,7 @@ test('waiters within staleIfError call no loader, also after a second note', asy
   assert.deepEqual([await Promise.all(waiting), loader.runs], [Array(8).fill('old'), 1]);
 });
 
-test('the note is one byte under its documented key, for two seconds', async ({ cluster, a }) => {
+test('a slow, unstored load leaves a one-byte note for two seconds', async ({ cluster, a }) => {
   const note = async () => (await reservedEntry(cluster, 'eaf63e64c8601fd8a'))?.value;
   const notes = [];
   for (const loader of [slow(19), slow(20), slow(20, DOWN), slow(20, 'stored')]) {
