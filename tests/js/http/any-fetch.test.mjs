@@ -97,7 +97,7 @@ test('a write is not sent twice for a mistake of the function after it', async (
   assert.deepEqual(origin.asked, ['DELETE /']);
 });
 
-test('what a mock returns is passed on, also for a relative URL', async () => {
+test('the result of a mocked fetch is passed on, also for a relative URL', async () => {
   const mocked = { ok: true, status: 200, json: async () => 7 };
   const events = [];
   const cache = createCache({ on: ({ type }) => events.push(type) });

@@ -38,14 +38,14 @@ test('a name is a token, or else a string', async () => {
   }
 });
 
-test('a detail is said as a string if it is no token', async () => {
+test('Cache-Status quotes a detail that is not a token', async () => {
   const get = createCache({ storage: 'memory' }).fetch(fetch, new CacheOnly());
   const response = await get('http://origin.test/');
   const expected = 'tidecache;fwd=request;detail="CacheOnly, and it is not stored"';
   assert.equal(response.headers.get('cache-status'), expected);
 });
 
-test('only where `Vary` told responses apart is that the reason of a miss', async () => {
+test('Cache-Status says vary-miss only if Vary has caused the miss', async () => {
   const ranges = { 'accept-ranges': 'bytes', 'cache-control': 'max-age=9', etag: '"1"' };
   const network = async ({ url, headers }) => {
     const [, first, last] = /(\d+)-(\d+)/.exec(headers.get('range')) ?? [];

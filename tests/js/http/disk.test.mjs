@@ -100,7 +100,7 @@ test('responses are found on a disk that is full at the start', async (t) => {
   assert.deepEqual(await found('a'), ['a']);
 });
 
-test('a record that is not written is an entry that is not there', async (t) => {
+test('a response is not stored if its journal record cannot be written', async (t) => {
   let fails = false;
   const decide = (_, name) => (fails && name === 'appendFile' ? failure('ENOSPC') : undefined);
   const { bodies, found, get, told } = await start(t, decide);
@@ -115,7 +115,7 @@ test('a record that is not written is an entry that is not there', async (t) => 
 });
 
 for (const code of ['EACCES', 'EROFS', 'EMFILE']) {
-  test(`${code} for a body is told, and the response goes on`, async (t) => {
+  test(`${code} for a body file emits an error, and the response is still served`, async (t) => {
     const decide = (_, name) => (name === 'open' ? failure(code) : undefined);
     const { asked, get, told } = await start(t, decide);
     await get('a');
@@ -127,7 +127,7 @@ for (const code of ['EACCES', 'EROFS', 'EMFILE']) {
   });
 }
 
-test('a folder that may not be made is told, and memory takes its place', async (t) => {
+test('if mkdir fails, the cache emits an error and falls back to memory', async (t) => {
   const decide = (_, name) => (name === 'mkdir' ? failure('EACCES') : undefined);
   const { asked, get, told } = await start(t, decide);
   await get('a');
@@ -139,7 +139,7 @@ test('a folder that may not be made is told, and memory takes its place', async 
   );
 });
 
-test('what cannot be read now is left for later, and memory takes its place', async (t) => {
+test('files that are temporarily unreadable are kept for the next start', async (t) => {
   const { asked, bodies, cache, found, get } = await start(t, () => undefined);
   await get('a');
   await cache.close();
@@ -163,7 +163,7 @@ test('a burst of more than there is room for leaves no body without its record',
   assert.equal((await found(...new Set(names))).length, 20);
 });
 
-test('a write of many records that fails costs none of them another try', async (t) => {
+test('each record of a failed journal batch is retried', async (t) => {
   let writes = NaN;
   const decide = (_, name) =>
     // The first record lands alone, and the others together.

@@ -33,14 +33,14 @@ function start(http, options) {
 
 const some = (count, prefix) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
-test('what is asked for again and again outlasts a flood of what is asked for once', async () => {
+test('popular responses survive a flood of URLs that are requested once', async () => {
   const { ask, held } = start(browsers);
   const loved = some(5, 'loved');
   await ask(...loved, ...loved, ...loved, ...some(40, 'once'));
   assert.deepEqual(await held(...loved), loved);
 });
 
-test('what was loved once leaves in the end', async () => {
+test('a response that is no longer popular is eventually evicted', async () => {
   const { ask, held } = start(browsers);
   for (let round = 0; round < 100; round++) await ask('loved');
   for (let round = 0; round < 60; round++) await ask(...some(15, `${round % 10}/`));
@@ -49,7 +49,7 @@ test('what was loved once leaves in the end', async () => {
   assert.deepEqual(await held('loved'), []);
 });
 
-test('what would cost much is let in once it is asked for more often than all of that', async () => {
+test('a large response is admitted once it is more popular than those it evicts', async () => {
   const { ask, held } = start(browsers, { maxEntries: 100, maxBytes: 10_000 });
   const small = some(8, 'small');
   await ask(...small, ...small);
@@ -61,7 +61,7 @@ test('what would cost much is let in once it is asked for more often than all of
 });
 
 for (const [where, http] of Object.entries({ servers, browsers })) {
-  test(`policies are what they are called in bundles for ${where}`, async () => {
+  test(`lru, fifo and lfu evict the right response in bundles for ${where}`, async () => {
     const leaving = { lru: 'b', fifo: 'a', lfu: 'c' };
     for (const [evictionPolicy, gone] of Object.entries(leaving)) {
       const { ask, held } = start(http, { maxEntries: 3, evictionPolicy });

@@ -70,7 +70,7 @@ async function transcript({ createCache, CacheFirst }, headers, requests) {
   return seen;
 }
 
-test('variants, ranges, conditions, ages and writes are as with the module', async (t) => {
+test('the lite entry answers random requests like the full entry', async (t) => {
   const seed = Number(process.env.SEED ?? 1);
   t.diagnostic(`SEED=${seed}`);
   const isAlike = async (...story) =>

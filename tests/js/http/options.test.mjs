@@ -86,7 +86,7 @@ test('bad routes and calls are refused with a typed error', async () => {
   await assert.rejects(cache.purge({ urls: [] }), invalid('TypeError'));
 });
 
-test('an address that is not whole is refused where there is nothing to complete it', async () => {
+test('purge, warm and precache throw for a relative URL without a base URL', async () => {
   const cache = createCache({ storage: 'memory' });
   const refusal = { ...invalid('TypeError'), message: /is "\/x"; pass a whole URL/ };
   await assert.rejects(cache.purge({ url: '/x' }), refusal);
@@ -104,7 +104,7 @@ test('two strategies of one cache name may not give it different limits', () => 
   assert.throws(() => cache.handler({ routes: [other] }), invalid('RangeError'));
 });
 
-test('limits of registered strategies that differ are told before the first request', async () => {
+test('handler() throws if registered strategies have conflicting limits', async () => {
   // What is registered stays, so in a module of its own.
   const http = await loadFresh('http.js');
   for (const maxEntries of [10, 20]) {
@@ -113,7 +113,7 @@ test('limits of registered strategies that differ are told before the first requ
   assert.throws(() => http.createCache({ storage: 'memory' }).handler(), invalid('RangeError'));
 });
 
-test('a listener that throws harms nothing, and is told what happens', async (t) => {
+test('a listener that throws fails no request, and still gets all events', async (t) => {
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=60' }),
   );

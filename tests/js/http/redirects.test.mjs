@@ -40,7 +40,7 @@ async function start(t, strategy) {
 
 const found = (path) => ({ body: path, redirected: true, path });
 
-test('what a redirection led to is fresh for itself alone', async (t) => {
+test('a redirected response is not fresh for the URL that redirected to it', async (t) => {
   const { ask, origin, site } = await start(t, new HttpSemantics());
   assert.deepEqual(await ask(), found('/1.0'));
   site.version = '/2.0';
@@ -50,7 +50,7 @@ test('what a redirection led to is fresh for itself alone', async (t) => {
   assert.deepEqual(await ask(), found('/2.0'), 'it stands in when the origin is gone');
 });
 
-test('a stored response tells where it was found in the end', async (t) => {
+test('a stored response keeps the final URL of its redirect', async (t) => {
   const { ask, origin } = await start(t, new CacheFirst());
   assert.deepEqual([await ask(), await ask()], [found('/1.0'), found('/1.0')]);
   assert.equal(origin.asked.length, 2);

@@ -41,7 +41,7 @@ test('all caches together keep to half of what the browser allows', async () => 
   await cache.close();
 });
 
-test('what can never fit evicts nothing, and costs no room', async () => {
+test('a response that can never fit the quota evicts nothing', async () => {
   const { browser, cache, events, fill } = start(500_000);
   await fill('a', 10);
   // Another part of the app takes what is left.

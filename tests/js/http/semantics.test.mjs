@@ -22,7 +22,7 @@ function cached(strategy = new HttpSemantics(), options = {}) {
   return { cache, get, text, advance: (ms) => (now += ms) };
 }
 
-test('a hundred who ask at once make one request', async (t) => {
+test('a hundred concurrent calls share one request', async (t) => {
   const held = deferred();
   const origin = await startOrigin(t, async (_, response) => {
     await held.promise;
@@ -37,7 +37,7 @@ test('a hundred who ask at once make one request', async (t) => {
   assert.equal(cache.stats().coalesced, 99);
 });
 
-test('a HEAD before them changes nothing of that', async (t) => {
+test('concurrent GETs still share one request after a HEAD', async (t) => {
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=60' }),
   );
@@ -47,7 +47,7 @@ test('a HEAD before them changes nothing of that', async (t) => {
   assert.deepEqual(origin.asked, ['HEAD /', 'GET /']);
 });
 
-test('when who asks gives up, one of those who wait asks in his place', async () => {
+test('if the first caller aborts, one waiting caller repeats the request', async () => {
   const signals = [];
   const answers = [deferred(), deferred()];
   const network = ({ signal }) => {
@@ -69,7 +69,7 @@ test('when who asks gives up, one of those who wait asks in his place', async ()
   assert.equal(signals.length, 2);
 });
 
-test('one flight lands though its caller does not read', async (t) => {
+test('a shared request completes even if its first caller does not read the body', async (t) => {
   const body = Buffer.alloc(3 << 20, 'x');
   const held = deferred();
   const origin = await startOrigin(t, async (_, response) => {
@@ -84,7 +84,7 @@ test('one flight lands though its caller does not read', async (t) => {
   assert.equal(origin.asked.length, 1);
 });
 
-test('a hundred who ask for what cannot be stored do not queue', async (t) => {
+test('concurrent requests for a no-store response do not queue', async (t) => {
   let open = 0;
   let most = 0;
   const origin = await startOrigin(t, async (_, response) => {
@@ -117,7 +117,7 @@ test('a stale response is revalidated, and a 304 makes it fresh', async (t) => {
   assert.equal(cache.stats().revalidations, 1);
 });
 
-test('stale-while-revalidate serves at once and asks beside', async (t) => {
+test('stale-while-revalidate serves immediately and refreshes in the background', async (t) => {
   let count = 0;
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=1, stale-while-revalidate=60' }, `${++count}`),
@@ -130,7 +130,7 @@ test('stale-while-revalidate serves at once and asks beside', async (t) => {
   assert.equal(origin.asked.length, 2);
 });
 
-test('stale-if-error stands in for an origin that fails, and only then', async (t) => {
+test('staleIfError serves the stale response for a 503, but not for a 404', async (t) => {
   let status = 200;
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=1' }, `${status}`, status),
@@ -145,7 +145,7 @@ test('stale-if-error stands in for an origin that fails, and only then', async (
   assert.equal(await text(origin.url), '404');
 });
 
-test('an error in the background does not displace what stands in for it', async (t) => {
+test('a 503 in a background refresh does not replace the stale response', async (t) => {
   let status = 200;
   const headers = {
     'cache-control': 'max-age=1, stale-while-revalidate=60, stale-if-error=60',
@@ -162,7 +162,7 @@ test('an error in the background does not displace what stands in for it', async
   assert.deepEqual([await text(origin.url), await text(origin.url)], ['200', '201']);
 });
 
-test('nothing older than maxAgeSeconds stands in, either', async (t) => {
+test('a response older than maxAgeSeconds is not served even if the origin is down', async (t) => {
   const origin = await startOrigin(t, (_, response) => reply(response));
   const { text, advance } = cached(new HttpSemantics({ maxAgeSeconds: 60 }));
   await text(origin.url);
@@ -311,7 +311,7 @@ test('a long body that ends early without an error is not stored, either', async
   assert.equal(cache.stats().entries, 0);
 });
 
-test('what a caller does with his bytes is not done to what is stored', async () => {
+test("a caller that overwrites the body's bytes does not change the stored body", async () => {
   const start = (controller) => {
     controller.enqueue(Buffer.from('body'));
     controller.close();

@@ -28,7 +28,7 @@ async function start(options = {}) {
   return { cache, events, get, http, network };
 }
 
-test('before the module the network answers, and after it the cache', async () => {
+test('requests bypass the cache until init has loaded the module', async () => {
   const { events, get, http, network } = await start();
   assert.deepEqual(await get(), ['body', null]);
   assert.deepEqual(await get(), ['body', null]);
@@ -81,7 +81,7 @@ test('while the module is on its way nobody waits for it, unless the network fai
   );
 });
 
-test('what removes and what precaches waits for a module that is on its way', async () => {
+test('precache and removals wait for a module that is still loading', async () => {
   const { cache, http } = await start({ fetch: async () => new Response('file') });
   const work = [
     cache.precache([{ url: URL_A, revision: null }]),
@@ -93,7 +93,7 @@ test('what removes and what precaches waits for a module that is on its way', as
   assert.deepEqual(await Promise.all(work), [{ updated: 1, kept: 0 }, 0, 0, 0]);
 });
 
-test('what is no such module is refused with a typed error, and the next one is taken', async () => {
+test('init rejects an invalid module with a typed error, and can be retried', async () => {
   const { get, http, network } = await start();
   const core = await readFile(packageFile('core.wasm'));
   const refused = { code: 'ERR_CACHE_WASM' };

@@ -96,7 +96,7 @@ test('purge removes by URL, prefix and tag', async (t) => {
   assert.equal(await cache.purge({ tag: 'mine' }), 1);
 });
 
-test('what is found without its query is purged by its URL without one', async () => {
+test('ignoreSearch: purge finds a response by its URL without the query', async () => {
   const cache = createCache({ storage: 'memory' });
   const strategy = new CacheFirst({ matchOptions: { ignoreSearch: true } });
   const get = cache.fetch(async () => new Response('x'), strategy);
@@ -130,7 +130,7 @@ test('a precache fetches each version once, serves it, and prunes the others', a
   await assert.rejects(bad, /gone was not stored \(status 404\)/);
 });
 
-test('files are there after a restart, and what belongs to nobody is swept', async (t) => {
+test('responses survive a restart, and orphaned files are removed', async (t) => {
   const origin = await startOrigin(t, (_, response, { pathname }) =>
     reply(response, { 'cache-control': 'max-age=60' }, pathname.padEnd(200_000, '.')),
   );
@@ -194,7 +194,7 @@ test("files of others in the folder are in nobody's way", async (t) => {
   assert.equal(await cache.purge({ url: 'http://origin.test/' }), 1);
 });
 
-test('lines and folders that are not ours are passed over, and told of once', async (t) => {
+test('foreign journal lines and folders are ignored, and reported once', async (t) => {
   const directory = await folder(t);
   const events = [];
   const on = ({ type, reason }) => type === 'error' && events.push(reason);
@@ -224,7 +224,7 @@ test('lines and folders that are not ours are passed over, and told of once', as
   assert.equal(await stored.text(), 'x');
 });
 
-test('a file that goes or shrinks beside us is a miss, not a wrong body', async (t) => {
+test('a body file that was deleted or truncated is a miss', async (t) => {
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=60' }, 'whole body'),
   );

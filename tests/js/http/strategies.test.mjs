@@ -94,7 +94,7 @@ test('the timeout of NetworkFirst covers the first byte of the body', async (t) 
   assert.equal(await text(origin.url), 'late', 'what came late was stored');
 });
 
-test('what is asked beside a response is no miss', async (t) => {
+test('a background revalidation does not count as a miss', async (t) => {
   const origin = await counting(t);
   const { text, cache } = cached(new StaleWhileRevalidate());
   for (let at = 0; at < 4; at++) await text(origin.url);
@@ -112,7 +112,7 @@ test('StaleWhileRevalidate serves the old one and gets a new one', async (t) => 
 
 for (const strategy of [new StaleWhileRevalidate(), new NetworkFirst()]) {
   const { name } = strategy.constructor;
-  test(`${name} serves nothing older than what may not be stored`, async (t) => {
+  test(`${name} drops the stored response after a no-store response`, async (t) => {
     let count = 0;
     const origin = await startOrigin(t, (_, response) =>
       reply(response, count++ === 0 ? {} : { 'cache-control': 'no-store' }, `${count}`),
@@ -129,7 +129,7 @@ for (const strategy of [new StaleWhileRevalidate(), new NetworkFirst()]) {
   });
 }
 
-test('a request that only wants itself not stored leaves what is', async (t) => {
+test("a request with cache: 'no-store' keeps the stored response", async (t) => {
   const origin = await counting(t);
   const { text } = cached(new NetworkFirst());
   assert.deepEqual(

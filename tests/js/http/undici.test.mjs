@@ -86,7 +86,7 @@ test('the cookies of a public response stay apart', async () => {
   await dispatcher.close();
 });
 
-test('variants are told apart; case and white space make none', async () => {
+test('Vary separates variants, ignoring case and white space', async () => {
   const { ask, close } = client();
   const vary = '/c?vary=accept-language';
   await ask(vary, { 'accept-language': 'en, de' });
@@ -130,7 +130,7 @@ test('a body that is too long is passed on and not kept', async () => {
   await close();
 });
 
-test('what may not be kept any longer is a miss', async () => {
+test('an expired response is a miss', async () => {
   let now = Date.now();
   const { store, ask, close } = client({ clock: { now: () => now } });
   await ask('/h');
@@ -141,7 +141,7 @@ test('what may not be kept any longer is a miss', async () => {
   await close();
 });
 
-test('options that are none are refused', () => {
+test('UndiciStore throws for invalid options', () => {
   assert.throws(() => new UndiciStore({ maxBytes: 'much' }), TypeError);
   assert.throws(() => new UndiciStore({ maxEntryBytes: 0 }), RangeError);
   assert.throws(() => new UndiciStore({ maxEntries: 0 }), RangeError);

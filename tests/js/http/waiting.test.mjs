@@ -122,7 +122,7 @@ test('a request for a part waits briefly for a stream, whatever earlier ones did
   assert.equal(origin.asked, 2);
 });
 
-test('the head of a stream comes before its first byte where nothing could stand in', async () => {
+test('without a fallback, the headers of a stream arrive before its first byte', async () => {
   const fetch = async () => new Response(new ReadableStream(), { headers: { 'x-head': 'here' } });
   const cache = createCache({ storage: 'memory', fetch });
   const handler = cache.handler({ networkTimeoutSeconds: 3 });
@@ -130,7 +130,7 @@ test('the head of a stream comes before its first byte where nothing could stand
   assert.equal(stream.headers.get('x-head'), 'here');
 });
 
-test('who waits for another has networkTimeoutSeconds once, not twice', async (t) => {
+test('networkTimeoutSeconds applies only once to a request that joins another', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   let now = 0;
   t.mock.method(performance, 'now', () => now);

@@ -47,7 +47,7 @@ test('a fragment makes no other URL, for writes as for purges', async () => {
   assert.equal(await cache.warm([`${ORIGIN}/b#top`]), 1);
 });
 
-test('a form whose navigation is sent on makes its page invalid', async () => {
+test('a POST with an opaque redirect invalidates the cached page', async () => {
   let count = 0;
   const shown = { type: { value: 'opaqueredirect' }, status: { value: 0 } };
   const network = async ({ method }) =>
@@ -63,7 +63,7 @@ test('a form whose navigation is sent on makes its page invalid', async () => {
   assert.equal(await text(), '2');
 });
 
-test('a write that is sent on makes invalid what lies where it arrived, too', async () => {
+test('a redirected POST also invalidates the target of the redirect', async () => {
   let count = 0;
   const network = async ({ method, url }) => {
     const response = new Response(`${++count}`, max(600));
@@ -86,7 +86,7 @@ test('a write that is sent on makes invalid what lies where it arrived, too', as
   assert.deepEqual([await ask('/a'), await ask('/b'), await ask('/c')], ['5', '6', '3']);
 });
 
-test('a write where a precached file lies leaves it there for when the network is gone', async () => {
+test('a POST to the URL of a precached file does not remove the file', async () => {
   const { ask, cache } = start();
   await cache.precache([{ url: `${ORIGIN}/`, revision: '1' }]);
   await ask('/', { method: 'POST', body: 'x' });
@@ -94,7 +94,7 @@ test('a write where a precached file lies leaves it there for when the network i
   assert.equal(await cache.purge({ url: ORIGIN }), 1, 'a purge means it all the same');
 });
 
-test('the response to a POST that is its own URL’s answers a GET', async () => {
+test('a POST response with its own URL as Content-Location answers a GET', async () => {
   const headers = { 'cache-control': 'max-age=600', 'content-location': '/a' };
   const fetch = async ({ method }) => new Response(`to a ${method}`, { headers });
   const cache = createCache({ storage: 'memory' });
