@@ -56,7 +56,7 @@ test('stale entries are served in their windows, and absent otherwise', async ()
   await assert.rejects(cache.getOrSet('a', down), /down/);
 });
 
-test('a kept error is a miss, takes room, and gives way to a value', async () => {
+test('a cached error is a miss for get, has a weight, and is replaced by set', async () => {
   const { cache, clock } = make({ maxWeight: 100 });
   const down = () => Promise.reject(new Error('down'));
   await assert.rejects(cache.getOrSet('a', down, { cacheErrors: 50 }), /down/);
@@ -112,7 +112,7 @@ test('increment is refused, as numbers are', async () => {
 });
 
 for (const evictionPolicy of EVICTION_POLICIES) {
-  test(`slots that change hands keep no tags or windows of others (${evictionPolicy})`, async () => {
+  test(`a reused slot keeps no old tags or stale windows (${evictionPolicy})`, async () => {
     const chance = new Random(7);
     const clock = manualClock();
     const options = { clock, evictionPolicy, maxSize: 20, defaultTtl: 50 };

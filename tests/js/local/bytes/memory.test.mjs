@@ -40,7 +40,7 @@ async function runScripts({ TTLCache, bytes }, seeds, steps) {
   });
 }
 
-test('a cache of bytes does as its twin when each call moves the memory', async () => {
+test('bytes mode matches the model when each call moves the wasm memory', async () => {
   const watched = await loadWatched();
   let calls = 0;
   watched.state.grow = (memory) => memory.grow(calls++ % 4096 === 0 ? 1 : 0);
@@ -48,7 +48,7 @@ test('a cache of bytes does as its twin when each call moves the memory', async 
   assert.ok(calls > amount(2_000, 10_000) || process.env.SEED !== undefined, `only ${calls} calls`);
 });
 
-test('a cache of bytes does as its twin above 2 GiB', async () => {
+test('bytes mode matches the model above 2 GiB', async () => {
   const watched = await loadWatched();
   watched.state.memory.grow(33_000);
   await runScripts(watched, amount(2, 8), 600);

@@ -28,24 +28,24 @@ async function runScripts(seedCount, steps, drawLimits) {
   assert.ok(left > 20 * seedCount || process.env.SEED !== undefined, `only ${left} have left`);
 }
 
-test('a cache of bytes limited by entries does as its twin', () =>
+test('bytes mode with maxSize matches the model', () =>
   runScripts(amount(3, longer(6, 60)), 2_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
-test('a cache limited by bytes does as its twin', () =>
+test('bytes mode with maxWeight matches the model', () =>
   runScripts(amount(3, longer(6, 60)), 2_000, (random) => ({
     maxWeight: random.below(600) + 40,
   })));
 
-test('a cache of bytes limited by both does as its twin', () =>
+test('bytes mode with maxSize and maxWeight matches the model', () =>
   runScripts(amount(2, longer(5, 20)), 2_000, (random) => ({
     maxSize: random.below(12) + 1,
     maxWeight: 300,
   })));
 
-test('a cache of bytes without limits does as its twin', () =>
+test('bytes mode without limits matches the model', () =>
   runScripts(amount(1, longer(3, 12)), 2_000, () => ({})));
 
-test('a full cache of 16,400 byte entries does as its twin', () =>
+test('a full cache of 16,400 byte entries matches the model', () =>
   forSeeds(longer(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, byteSetup(bytes, { maxSize: 16_400, keys: 50_000 })),

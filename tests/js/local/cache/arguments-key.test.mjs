@@ -172,7 +172,7 @@ for (const [name, argument] of Object.entries({
   'an object with a symbol for a name': { [Symbol('s')]: 1 },
   'an instance inside a Map': new Map([['a', new Point()]]),
 })) {
-  test(`${name} cannot be told apart by a key, and asks for one`, async () => {
+  test(`withCache needs the option key if an argument is ${name}`, async () => {
     let runs = 0;
     const run = () => ++runs;
     const wrapped = withCache(new TTLCache(), run);

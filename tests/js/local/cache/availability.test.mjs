@@ -38,7 +38,7 @@ async function resultsOf(root, ...more) {
   ];
 }
 
-test('each call gives the same result with them, and no warning', async (t) => {
+test('TTLCache ignores whenUnavailable and consistency, without a warning', async (t) => {
   const warn = t.mock.method(console, 'warn', () => {});
   const expected = await resultsOf(new TTLCache());
   for (const options of [BOTH, { whenUnavailable: 'fail' }, { consistency: 'all' }]) {

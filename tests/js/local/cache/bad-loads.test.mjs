@@ -100,7 +100,7 @@ const SET_OPTIONS = LOAD_OPTIONS.filter(([name]) =>
   ['ttl', 'staleWhileRevalidate', 'staleIfError', 'sliding', 'ifAbsent', 'tags'].includes(name),
 );
 
-test('what a set refuses, other writes and namespaces refuse too', () =>
+test('other writes and namespace reject the same invalid options as set', () =>
   unchanged(async (cache) => {
     const { version } = await cache.getEntry('a');
     for (const [name, value, Class, advice] of SET_OPTIONS) {
@@ -160,7 +160,7 @@ for (const [name, call, Class, advice] of CALLS) {
     unchanged((cache) => assert.rejects(call(cache), (error) => isRefusal(error, Class, advice))));
 }
 
-test('keys that are no strings are refused by all of them', () =>
+test('loads, updates and namespaces reject a key that is not a string', () =>
   unchanged(async (cache) => {
     const space = cache.namespace('n');
     for (const key of [undefined, null, 5, {}, Symbol('a')]) {
@@ -183,7 +183,7 @@ test('keys that are no strings are refused by all of them', () =>
     }
   }));
 
-test('what a loader names wrongly by setOptions fails the load, and nothing is stored', async () => {
+test('an invalid option in setOptions fails the load, and nothing is stored', async () => {
   for (const [name, value, Class, advice] of SET_OPTIONS) {
     const cache = new TTLCache();
     const loaded = cache.getOrSet('a', ({ setOptions }) => {

@@ -124,7 +124,7 @@ test('no key of one instance is a key of another, whatever the arguments', async
   }
 });
 
-test('with key, that alone tells calls apart', async () => {
+test('with the option key, all instances share their results', async () => {
   const [ada, bob] = [new Users('ada'), new Users('bob')];
   assert.equal(await ada.shared(1), 'ada 1');
   assert.equal(await bob.shared(1), 'ada 1');

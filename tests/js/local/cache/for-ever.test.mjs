@@ -36,7 +36,7 @@ async function lifetimes(options, part = (cache) => cache) {
   return [...new Set(entries.map(({ expiresAt }) => expiresAt - clock.now()))];
 }
 
-test('a cache with a limit and no defaultTtl gives it no deadline', async (t) => {
+test('entries do not expire in a cache with a limit and no defaultTtl', async (t) => {
   const warn = t.mock.method(console, 'warn', () => undefined);
   assert.deepEqual(await lifetimes({ maxSize: 100 }), [Infinity]);
   assert.deepEqual(await lifetimes({ maxWeight: 100, weigh: () => 1 }), [Infinity]);
@@ -55,7 +55,7 @@ test('a TTL that the program has chosen applies, also one of five minutes', asyn
   assert.equal(warn.mock.callCount(), 0);
 });
 
-test('a cache without a limit keeps it for five minutes, and warns once', async (t) => {
+test('without a limit or defaultTtl, the TTL is five minutes, with one warning', async (t) => {
   const warn = t.mock.method(console, 'warn', () => undefined);
   assert.deepEqual(await lifetimes({}), [300_000]);
   assert.equal(warn.mock.callCount(), 1);

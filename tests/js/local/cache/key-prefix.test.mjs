@@ -52,7 +52,7 @@ test('a result that is being made when its key is deleted is not stored', async 
   assert.equal(cache.size, 0);
 });
 
-test('a load, a refused condition and a snapshot change no key', async () => {
+test('a load, a failed ifAbsent and a restore keep the results under a keyPrefix', async () => {
   const cache = new TTLCache();
   await wrap(cache, 'role:')(7);
   await wrap(cache, undefined)(7);

@@ -114,7 +114,7 @@ test('a stale entry is served while one load is under way', async () => {
   assert.equal(cache.getStats().staleHits, 3);
 });
 
-test('a window is stored with the entry, and a read only shortens it', async () => {
+test('a read can shorten the stale window of an entry, but not extend it', async () => {
   const { cache, clock } = setUp({ staleWhileRevalidate: 50 });
   await cache.set('a', 1);
   clock.advance(120);
@@ -132,7 +132,7 @@ test('a window is stored with the entry, and a read only shortens it', async () 
   assert.equal(await status({ staleWhileRevalidate: '1h' }), 'miss');
 });
 
-test('a stale entry is served in place of an error, and the error is told', async () => {
+test('staleIfError serves the stale entry and emits the error', async () => {
   const { cache, clock } = setUp();
   const told = [];
   cache.on('error', ({ error, key }) => told.push([error.cause.message, key]));
@@ -145,7 +145,7 @@ test('a stale entry is served in place of an error, and the error is told', asyn
   assert.deepEqual(await cache.getOrSetEntry('a', () => 2), { value: 2, status: 'refreshed' });
 });
 
-test('what was evicted during a load is still served in place of its error', async () => {
+test('staleIfError serves an entry that was evicted during the load', async () => {
   const { cache, clock, loader, runs } = setUp({ maxSize: 1, staleIfError: 50 });
   await fill(cache, 1);
   clock.advance(100);
@@ -176,7 +176,7 @@ const VOIDING = [
   ['close', (cache) => cache.close()],
 ];
 for (const [name, call] of VOIDING) {
-  test(`${name} during a load leaves its value to those who wait, and out of the cache`, async () => {
+  test(`after ${name} during a load, its value is returned but not stored`, async () => {
     const { cache, loader, runs } = setUp();
     const asked = cache.getOrSet('a', loader, { tags: ['t'] });
     await turn();
@@ -194,7 +194,7 @@ for (const [name, call] of VOIDING) {
   });
 }
 
-test('tags that the loader names last count for what was invalidated meanwhile', async () => {
+test('a load is not stored if setOptions adds a tag that was invalidated during it', async () => {
   const { cache } = setUp();
   await cache.getOrSet('a', async ({ setOptions }) => {
     await cache.invalidateTags('t');
@@ -226,7 +226,7 @@ test('invalidateTags ends both windows, expire begins them', async () => {
   assert.equal((await cache.getOrSetEntry('a', skipping)).status, 'miss');
 });
 
-test('one who gives up leaves the others; when all have, the loader is told', async () => {
+test('the signal of a loader aborts only when all callers have aborted', async () => {
   const { cache, loader, runs } = setUp();
   const [first, second] = [new AbortController(), new AbortController()];
   const one = cache.getOrSet('a', loader, { signal: first.signal });
@@ -245,7 +245,7 @@ test('one who gives up leaves the others; when all have, the loader is told', as
   assert.equal(runs.length, 1);
 });
 
-test('who aborts is not served what is stale', async () => {
+test('staleIfError does not apply to a caller that aborts', async () => {
   const { cache, clock, loader } = setUp({ staleIfError: 50 });
   await cache.set('a', 1);
   clock.advance(100);
@@ -328,7 +328,7 @@ test('an error is kept as long as cacheErrors says', async () => {
   assert.equal(await fill(cache, 1), 1, 'delete forgets it');
 });
 
-test('a kept error spares the loader behind a stale entry, too', async () => {
+test('cacheErrors also prevents further loads while a stale entry is served', async () => {
   const { cache, clock } = setUp({ staleWhileRevalidate: 50, staleIfError: 500 });
   let runs = 0;
   const failing = () => Promise.reject(new Error(`down ${++runs}`));

@@ -86,7 +86,7 @@ test('a stale entry whose load died is loaded again after the timeout', async (c
   assert.equal(await cache.get('a'), 2);
 });
 
-test('what is slower than the timeouts is stored in the end', async (context) => {
+test('a load that is slower than the timeout is eventually stored', async (context) => {
   const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   context.after(() => timers.restore());
   const cache = new TTLCache();

@@ -21,7 +21,7 @@ const named = (pairs) =>
   pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();
 
 for (const [entry, table] of Object.entries(TABLES)) {
-  test(`each option of tidecache/${entry} has a story, and each story its option`, () => {
+  test(`the option tests cover exactly the options of tidecache/${entry}`, () => {
     const declared = [...declaredOptions(packageFile(`${entry}.d.cts`))];
     const told = Object.entries(table).map(([name, stories]) => [name, Object.keys(stories)]);
     assert.deepEqual(

@@ -32,7 +32,7 @@ test('a process with clients whose nodes are not there ends by itself', async ()
   assert.ok(longestMs < 1_000, `a timer of ${longestMs} ms has held it`);
 });
 
-test('a process that owes removals to a silent node ends by itself', async () => {
+test('pending deletes for an unresponsive node do not keep a process alive', async () => {
   assert.deepEqual(await run('owing-client.mjs'), { debts: 3 });
 });
 

@@ -68,7 +68,7 @@ for (const [kind, optionsOf] of Object.entries(KINDS)) {
     }));
 }
 
-virtualTest('the end of a TTL is told when it comes, without a read or a sweep', async () => {
+virtualTest('subscribe reports an expiration on time, without a read or a sweep', async () => {
   const cache = new TTLCache({ defaultTtl: 100, cleanupInterval: false });
   await cache.set('before', 1);
   const keys = ['before', 'plain', 'stale', 'sliding', 'longer', 'shorter'];
@@ -136,7 +136,7 @@ test('subscribing is neither counted nor a use, and bytes that stay are no chang
   assert.deepEqual([seen, cache.getStats().hits], [[undefined], 0]);
 });
 
-test('restored entries are told when they can be read, and so are other tabs and close', async () => {
+test('subscribe reports restored entries, changes of other tabs, and close', async () => {
   const source = new TTLCache();
   await source.set('a', 'restored');
   const [stored, channel] = [deferred(), new ScheduledChannel()];

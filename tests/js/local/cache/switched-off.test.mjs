@@ -37,7 +37,7 @@ test('loads are shared while they run, and made anew afterwards', async () => {
   assert.equal(await cache.getOrSet('a', () => 'made'), 'made');
 });
 
-test('what was kept in a file stays for when the cache is switched on again', () =>
+test('enabled: false leaves the persisted file unchanged', () =>
   inFolder(async (folder) => {
     const kept = path.join(folder, 'kept');
     const open = (enabled) => new TTLCache({ enabled, persist: file(kept) });

@@ -113,7 +113,7 @@ test('a key that comes twice takes the room of its last value', async () => {
   }
 });
 
-test('what a commit makes lighter, or sets again, is no reason for others to go', async () => {
+test('a commit evicts nothing if its own lighter values make enough room', async () => {
   for (const evictionPolicy of Object.values(EvictionPolicy)) {
     const { told, onEvicted } = recorder();
     const weighed = { maxWeight: 10, weigh: (value) => value };
@@ -129,7 +129,7 @@ test('what a commit makes lighter, or sets again, is no reason for others to go'
   }
 });
 
-test('setMany of more than fits, or with a condition, is a set for each', async () => {
+test('setMany acts as single sets if it exceeds the limit or has a condition', async () => {
   const cache = await fill({ evictionPolicy: 'lfu', maxSize: 10 });
   await cache.setMany(keysFrom(10, 11).map((key) => [key, 'new']));
   assert.deepEqual(await written(cache, keysFrom(0, 21)), ['k20']);

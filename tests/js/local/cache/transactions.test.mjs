@@ -160,7 +160,7 @@ test('sets have a TTL and conditions of their own', async () => {
   assert.equal((await cache.getEntry('c')).expiresAt, clock.now() + 5_000);
 });
 
-test('a life begins at the commit', async () => {
+test('the TTL of a set in a transaction starts at the commit', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: 100 });
   await cache.transaction(async (tx) => {
@@ -323,7 +323,7 @@ test('of two transactions that read and write one key, one conflicts', async () 
   assert.equal(await cache.get('counter'), 21);
 });
 
-test('whoever is told of the removals sees all writes applied', async () => {
+test('onEvicted sees all writes of a commit applied', async () => {
   const seen = [];
   const cache = new TTLCache({
     maxSize: 2,
@@ -344,7 +344,7 @@ test('whoever is told of the removals sees all writes applied', async () => {
   ]);
 });
 
-test('a dead entry that a conflicting commit finds is told of at once', async () => {
+test('a conflicting commit immediately reports the expired entry that it finds', async () => {
   const clock = manualClock();
   const { told, onEvicted } = recorder();
   const cache = await cacheWith({ a: 1 }, { clock, defaultTtl: 10, onEvicted });

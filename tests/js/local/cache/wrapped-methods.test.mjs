@@ -64,7 +64,7 @@ test('invalidate removes the results of all instances for these arguments', asyn
   assert.deepEqual(runs, ['ada 7', 'bob 7', 'ada 8', 'ada 7', 'bob 7']);
 });
 
-test('what an instance was running when it was invalidated is not kept', async () => {
+test('invalidate keeps the result of a running method from being stored', async () => {
   const cache = new TTLCache();
   const gate = deferred();
   class Slow {}
@@ -80,7 +80,7 @@ test('what an instance was running when it was invalidated is not kept', async (
   assert.equal(cache.size, 0);
 });
 
-test('everything else shares: own properties, bare calls, and what does not use this', async () => {
+test('plain calls, own properties and methods without `this` share their results', async () => {
   let runs = 0;
   async function count() {
     return [this === undefined, ++runs];
@@ -95,7 +95,7 @@ test('everything else shares: own properties, bare calls, and what does not use 
   assert.deepEqual(await new Request().user(7), await new Request().user(7));
 });
 
-test('with key that alone tells calls apart', async () => {
+test('with the option key, all instances share their results', async () => {
   const { Users } = makeUsers(new TTLCache(), { key: (id) => `user ${id}` });
   assert.equal(await new Users('ada').find(7), 'ada 7');
   assert.equal(await new Users('bob').find(7), 'ada 7');

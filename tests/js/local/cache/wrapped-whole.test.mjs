@@ -6,7 +6,7 @@ import { load } from '../../../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();
 
-test('a function that looks at more than it names gets all that it is given', async () => {
+test('a function with default or rest parameters gets all arguments', async () => {
   const cache = new TTLCache();
   const list = ['x', 'y'];
   const page = withCache(cache, async (id, at = 0, all = []) => `${id} ${at + 1}/${all.length}`);
@@ -22,7 +22,7 @@ test('a function that looks at more than it names gets all that it is given', as
   assert.deepEqual(await Promise.all(list.map(row)), ['0:x', '1:y']);
 });
 
-test('each instance has its result where wraps lie in one another, or come late to the class', async () => {
+test('instances have separate results with nested or late-assigned withCache', async () => {
   const price = async function () {
     return this.price;
   };
@@ -40,7 +40,7 @@ test('each instance has its result where wraps lie in one another, or come late 
   }
 });
 
-test('what is invalidated in one namespace stays in another', async () => {
+test('invalidate of a method does not affect another namespace', async () => {
   const cache = new TTLCache();
   const calls = { a: 0, b: 0 };
   const [A, B] = ['a', 'b'].map((name) => {
@@ -57,7 +57,7 @@ test('what is invalidated in one namespace stays in another', async () => {
   assert.deepEqual([await a.count(), await b.count()], [2, 1]);
 });
 
-test('the condition of a namespace is that of set alone', async () => {
+test('ifAbsent of a namespace does not apply to increment, update or getOrSet', async () => {
   const part = new TTLCache().namespace('part', { ifAbsent: true });
   assert.deepEqual([await part.set('a', 1), await part.set('a', 2)], [true, false]);
   assert.equal(await part.increment('a'), 2);

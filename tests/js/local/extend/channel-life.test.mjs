@@ -26,7 +26,7 @@ for (const storage of ['values', 'bytes']) {
     return { channel, a: await make(channel, options), b: await make(channel, options) };
   };
 
-  test(`invalidated tags are heard, as one message (${storage})`, async () => {
+  test(`invalidateTags reaches other caches in one message (${storage})`, async () => {
     const { channel, a, b } = await pair();
     for (const cache of [a, b]) {
       await cache.set(`of ${cache === a}`, '1', { tags: ['x'] });
@@ -46,7 +46,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(channel.waiting.length, 0);
   });
 
-  test(`what happens in a namespace is heard in that namespace (${storage})`, async () => {
+  test(`a change reaches only the same namespace of other caches (${storage})`, async () => {
     const { channel, a, b } = await pair();
     // The same one has another number there.
     b.namespace('first');
@@ -71,7 +71,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(await there.namespace('m').get('k'), undefined);
   });
 
-  test(`whatever writes a key is heard (${storage})`, async () => {
+  test(`every kind of write invalidates the key in other caches (${storage})`, async () => {
     const { channel, a, b } = await pair();
     const calls = {
       set: () => a.set('k', 'new'),
@@ -99,7 +99,7 @@ for (const storage of ['values', 'bytes']) {
     }
   });
 
-  test(`what a load stores is left to the others, unless it is to be fresh (${storage})`, async () => {
+  test(`a load invalidates other caches only with fresh: true (${storage})`, async () => {
     const { channel, a, b } = await pair();
     let loads = 0;
     const read = async (cache, options) => {
@@ -140,7 +140,7 @@ for (const storage of ['values', 'bytes']) {
     }
   });
 
-  test(`a newcomer gets tags, windows and namespaces too (${storage})`, async () => {
+  test(`warm also copies tags, stale windows and namespaces (${storage})`, async () => {
     const clock = manualClock(1e12);
     const channel = new ScheduledChannel();
     const a = await make(channel, { clock, defaultTtl: 100 });
@@ -163,7 +163,7 @@ for (const storage of ['values', 'bytes']) {
   });
 }
 
-test('a change in a namespace that is not used here makes none, and no tag of a strange text', async () => {
+test('a message about an unused namespace or an odd tag creates no namespace', async () => {
   const channel = new ScheduledChannel();
   const [a, b] = [1, 2].map(() => new TTLCache({ channel: joinBy(channel.join()) }));
   for (const cache of [a, b]) await cache.start();
@@ -178,7 +178,7 @@ test('a change in a namespace that is not used here makes none, and no tag of a 
   assert.equal(b.size, 0);
 });
 
-test('what was removed before a newcomer came is removed from what it has loaded', async () => {
+test('a new cache drops restored entries that others removed before it joined', async () => {
   const clock = manualClock(1e12);
   const channel = new ScheduledChannel();
   const spaces = (cache) => [cache.namespace('n'), cache.namespace('n').namespace('m')];
@@ -212,7 +212,7 @@ test('what was removed before a newcomer came is removed from what it has loaded
   }
 });
 
-test('a text that is no key of a namespace makes its message one of strangers', async () => {
+test('a message with a malformed namespace key is ignored entirely', async () => {
   const channel = new ScheduledChannel();
   const [a, b] = [1, 2].map(() => new TTLCache({ channel: joinBy(channel.join()) }));
   for (const cache of [a, b]) await cache.start();
@@ -236,7 +236,7 @@ test('a text that is no key of a namespace makes its message one of strangers', 
   }
 });
 
-test('increment is heard', async () => {
+test('increment invalidates the key in other caches', async () => {
   const channel = new ScheduledChannel();
   const [a, b] = [1, 2].map(() => new TTLCache({ channel: joinBy(channel.join()) }));
   for (const cache of [a, b]) await cache.start();

@@ -208,7 +208,7 @@ test('invalidate: a clear that is reported after the read has no key either', as
   assert.deepEqual([clears, await itemsOf(cache)], [[], { new: 1 }]);
 });
 
-test('what a listener removes in reaction to a missed removal is not restored', async (t) => {
+test('a key that a listener deletes after a missed removal is not restored', async (t) => {
   const clock = manualClock();
   const { cache, hold, channel } = await open(t, { clock });
   const other = await otherTab(t, channel, { clock });

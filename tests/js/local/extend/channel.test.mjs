@@ -25,7 +25,7 @@ async function tabs(channel, count, options = {}) {
   return caches;
 }
 
-test('sets, deletes and clears are heard by the others, once', async () => {
+test('set, delete and clear reach the other caches, which do not echo them', async () => {
   const channel = new ScheduledChannel();
   const [a, b, c] = await tabs(channel, 3);
   await b.set('k', 'old');
@@ -69,7 +69,7 @@ test('the changes of one turn are one message', async () => {
   assert.equal(channel.posted, 1);
 });
 
-test('messages of strangers do nothing', async () => {
+test('foreign and malformed messages are ignored', async () => {
   const channel = new ScheduledChannel();
   const [a, b] = await tabs(channel, 2);
   const stranger = channel.join();
@@ -91,7 +91,7 @@ test('messages of strangers do nothing', async () => {
   assert.deepEqual([await a.get('k'), await b.get('mine')], [1, 1]);
 });
 
-test('a newcomer that wants it gets the entries of a living one', async () => {
+test('warm: a new cache copies the entries of a running cache', async () => {
   const channel = new ScheduledChannel();
   // The first has nothing to give.
   const [, a] = await tabs(channel, 2);
@@ -107,7 +107,7 @@ test('a newcomer that wants it gets the entries of a living one', async () => {
   assert.equal(b.size, 100);
 });
 
-test('what changes while the state is on its way is not taken from it', async () => {
+test('warm: keys that change during the transfer are not copied', async () => {
   const channel = new ScheduledChannel();
   const [a, c] = await tabs(channel, 2);
   for (const key of ['stays', 'set', 'deleted']) await a.set(key, 'old');
@@ -171,7 +171,7 @@ for (const [method, ...args] of [
   });
 }
 
-test('nobody there is a cold start, after the time that was given', async () => {
+test('warm: a cache starts empty after warmTimeout if no other cache answers', async () => {
   const channel = joinBy(new ScheduledChannel().join(), { warm: true, warmTimeout: 10 });
   const cache = new TTLCache({ channel });
   assert.equal(await cache.get('k'), undefined);
@@ -276,7 +276,7 @@ parentPort.on('message', async ([method, ...args]) => {
 });
 `;
 
-test('threads hear of one another', async (t) => {
+test('broadcast sends invalidations between worker threads', async (t) => {
   const worker = new Worker(THREAD, { eval: true, workerData: project });
   t.after(() => worker.terminate());
   const ask = async (...call) => {

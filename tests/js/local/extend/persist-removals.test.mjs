@@ -44,7 +44,7 @@ test('removals that pile up while IndexedDB fails become one clear', async (t) =
   assert.deepEqual(offered.at(-1).slice(0, 2), ['clear']);
 });
 
-test('a tab that only hears of removals writes them when they are many', async (t) => {
+test('an idle tab persists the removals of other tabs once there are many', async (t) => {
   const offered = fullDatabase(t);
   const persist = indexedDb('idle', { delay: 1 });
   const idle = new TTLCache({ channel: broadcast('idle'), persist });

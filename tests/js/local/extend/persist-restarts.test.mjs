@@ -196,7 +196,7 @@ function fillDisk(t, isFull) {
   t.mock.method(promises, 'open', (...args) => (isFull() ? Promise.reject(full) : real(...args)));
 }
 
-test('what is cleared on a full disk does not come back, and the file works on', async (t) => {
+test('clear on a full disk erases the entries, and the file stays usable', async (t) => {
   const { name, cache } = await withSecrets();
   fillDisk(t, () => true);
   await cache.clear();

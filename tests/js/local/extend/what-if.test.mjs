@@ -167,7 +167,7 @@ test('a cache that is switched off gets no estimates', () => {
   assert.deepEqual(lruRates(watch), UNKNOWN);
 });
 
-test('what has no limit of its own is refused with the reason', async () => {
+test('whatIf throws for anything but a local root cache with a limit', async () => {
   const { port1 } = new MessageChannel();
   const shared = new DistributedCache({
     nodes: [{ address: port1, id: 'a' }],

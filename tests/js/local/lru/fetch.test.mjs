@@ -158,7 +158,7 @@ async function run(Class, [options, limit], script) {
   return seen;
 }
 
-test('random fetches do as those of lru-cache', async () => {
+test('random fetches match lru-cache', async () => {
   const scripts = fc.array(steps, { minLength: 10, maxLength: 40, size: 'max' });
   await fc.assert(
     fc.asyncProperty(settings, scripts, async (chosen, script) => {
@@ -182,7 +182,7 @@ test('callers of one key share a load, and a set wins over it', async () => {
   assert.equal(seen[0].filter(([what]) => what === 'load').length, 2);
 });
 
-test('a signal that is aborted already ends a fetch, and one that lives on is let go', async () => {
+test('fetch rejects for an aborted signal, and leaves no listener on a signal', async () => {
   const [refused, , listeners] = await both(async (Class) => {
     const cache = new Class({ max: 3, fetchMethod: async (name) => name });
     const ended = await cache.fetch('a', { signal: AbortSignal.abort() }).catch(String);
@@ -211,7 +211,7 @@ test('after staleFetchTimeout a fetch gives the stale value and goes on', async 
   assert.deepEqual(told.slice(1), [['got', 'a', 'old'], ['left', 'old', 'a', 'set'], 'new']);
 });
 
-test('without a fetch method fetch is get, and forceFetch insists', () =>
+test('fetch and forceFetch without a fetchMethod match lru-cache', () =>
   both(async (Class) => {
     const cache = new Class({ max: 3 });
     cache.set('a', 1);
@@ -219,7 +219,7 @@ test('without a fetch method fetch is get, and forceFetch insists', () =>
     return [await cache.fetch('a'), await cache.fetch('b'), await cache.forceFetch('a'), refused];
   }));
 
-test('a method that throws or gives a value at once does as with lru-cache', () =>
+test('a fetchMethod that throws or returns synchronously matches lru-cache', () =>
   both(async (Class) => {
     const cache = new Class({
       max: 3,
@@ -274,7 +274,7 @@ test('a fetch has no TTL before its value, and outlasts a purge of the stale one
   assert.deepEqual([cache.getRemainingTTL('a'), cache.getRemainingTTL('b')], [10, 10]);
 });
 
-test('a fetch that hears of its end may use the cache, which goes on', async () => {
+test('the abort listener of an evicted fetch may use the cache', async () => {
   for (const evictionPolicy of ['lru', 'adaptive']) {
     const cache = new LRUCache({
       max: 5_000,
@@ -292,7 +292,7 @@ test('a fetch that hears of its end may use the cache, which goes on', async () 
   }
 });
 
-test('a method that evicts its own key leaves the others their values', async () => {
+test('a fetchMethod that evicts its own key overwrites no other entry', async () => {
   const cache = new LRUCache({
     max: 2,
     fetchMethod: (key) => {
@@ -308,7 +308,7 @@ test('a method that evicts its own key leaves the others their values', async ()
   assert.deepEqual([cache.get('a'), cache.get('new')], ['a again', 1]);
 });
 
-test('fetches that are removed hear of it though a callback throws', async () => {
+test('clear rejects pending fetches even if dispose throws', async () => {
   const cache = new LRUCache({
     max: 9,
     dispose: () => {

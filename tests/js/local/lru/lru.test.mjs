@@ -35,7 +35,7 @@ test('every policy keeps to the limits, with keys of all types', () => {
   }
 });
 
-test('fifo leaves what is used where it is', () => {
+test('with fifo, get does not change the eviction order', () => {
   const cache = new LRUCache({ max: 2, evictionPolicy: 'fifo' });
   cache.set('a', 1).set('b', 2);
   cache.get('a');
@@ -144,7 +144,7 @@ test('an iteration that uses or removes its entry goes on without a search', (t)
   }
 });
 
-test('what lru-cache has and this class lacks is said, once', (t) => {
+test('unsupported features of lru-cache warn once or throw', (t) => {
   const warn = t.mock.method(console, 'warn', () => {});
   const listener = () => {};
   subscribe('lru-cache:metrics', listener);

@@ -58,7 +58,7 @@ function drawPair(random, limits) {
   return { setup, pair: new Pair(TTLCache, setup, time, random, { cleanupInterval }) };
 }
 
-test('a cache does as its twin when each call moves the memory', async () => {
+test('a cache matches the model when each call moves the wasm memory', async () => {
   isGrowing = true;
   await forSeeds(longer(6, 36), async (random, seed) => {
     const limits = { policy: POLICIES[seed % 3], maxSize: random.below(24) + 1 };
@@ -71,7 +71,7 @@ test('a cache does as its twin when each call moves the memory', async () => {
 
 for (const grows of [false, true]) {
   const where = grows ? ', also when each call moves the memory' : '';
-  test(`the order of uses is exact where stamps begin anew${where}`, async () => {
+  test(`the eviction order stays exact when the use counter wraps around${where}`, async () => {
     isGrowing = grows;
     await forSeeds(amount(3, longer(6, 24)), async (random, seed) => {
       const limits = { policy: POLICIES[seed % 3], maxSize: random.below(12) + 1, keys: 16 };

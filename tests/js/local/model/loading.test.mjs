@@ -173,7 +173,7 @@ class Script {
 
 const sorted = (outcomes) => [...outcomes].sort(([a], [b]) => a - b);
 
-test('loads do as their twin in every order of events', async () => {
+test('loads match the model in random orders of events', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 40 }), async (commands) => {
       const script = new Script();
@@ -275,7 +275,7 @@ class Orders {
   }
 }
 
-test('no order of Promises stores what is void, loads a key twice at once or for good', async () => {
+test('no order of Promises stores an invalidated load, duplicates one or hangs', async () => {
   const loads = ['load', 'load', 'load', 'hang', 'hang', 'abort', 'wait', 'wait'];
   const kinds = fc.constantFrom(...loads, 'delete', 'invalidate', 'clear', 'evict');
   await fc.assert(

@@ -35,7 +35,7 @@ function runScripts(seedCount, steps, drawLimits) {
   });
 }
 
-test('hits without a clock of their own do as their twins', () =>
+test('LRU hits on the default clock match the model', () =>
   runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({
     policy: 'lru',
     sliding: false,
@@ -43,7 +43,7 @@ test('hits without a clock of their own do as their twins', () =>
     cleanupInterval: false,
   })));
 
-test('caches of every kind on the coarse clock do as their twins', () =>
+test('caches of every kind on the coarse clock match the model', () =>
   runScripts(amount(2, longer(4, 15)), 3_000, (random) => ({
     maxWeight: 60,
     cleanupInterval: random.pick([7, false]),

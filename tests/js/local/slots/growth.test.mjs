@@ -29,7 +29,7 @@ const filled =
 
 /** Tests that `call` does not do much more than tenfold for tenfold what `make` makes. */
 function grows(name, make, call) {
-  test(`the work grows as what is asked for: ${name}`, async () => {
+  test(`the work grows linearly with the input: ${name}`, async () => {
     const factor = await growth(amount(100, 300), make, call);
     assert.ok(factor < 20, `${factor} times the work for ten times as much`);
   });

@@ -49,7 +49,7 @@ for (const [name, isThere] of Object.entries(QUESTIONS)) {
 
 for (const [name, ask] of Object.entries(QUESTIONS)) {
   if (!['items', 'size', 'stats'].includes(name)) {
-    test(`whoever finds a dead entry has it told of at once: ${name}`, async () => {
+    test(`a call that finds an expired entry reports it immediately: ${name}`, async () => {
       const { cache, clock, told } = makeCache();
       await cache.set('a', 1, 10);
       clock.advance(10);
@@ -122,7 +122,7 @@ test('touch changes neither the value nor when it was set', async () => {
   assert.deepEqual([touched.value, touched.version, touched.createdAt], [1, version, createdAt]);
 });
 
-test('a use starts the life of a sliding entry anew, with its own TTL', async () => {
+test("get restarts a sliding entry with that entry's own TTL", async () => {
   const { cache, clock } = makeCache({ defaultTtl: 100, sliding: true });
   await cache.set('a', 1);
   await cache.set('b', 1, 10);
@@ -149,7 +149,7 @@ test('has, peek, items and getEntry do not slide; getMany and getEntry with touc
   assert.equal((await cache.getEntry('a', { touch: true })).expiresAt, 1_018);
 });
 
-test('an entry may slide alone, or alone not slide', async () => {
+test('sliding of a set overrides sliding of the cache', async () => {
   for (const sliding of [false, true]) {
     const { cache, clock } = makeCache({ defaultTtl: 10, sliding });
     await cache.set('usual', 1);
@@ -260,7 +260,7 @@ test('a clock that steps back revives nothing and lets nothing live longer', asy
   assert.equal(await cache.has('a'), false);
 });
 
-test('what an entry says of its times is in the units of the clock as it goes now', async () => {
+test('createdAt and expiresAt follow a clock that was set back', async () => {
   const { cache, clock } = makeCache({ defaultTtl: 100 });
   await cache.set('a', 1);
   clock.advance(10);
@@ -314,7 +314,7 @@ test('a clock that moves with every reading never shows half an entry', async ()
   }
 });
 
-test('dead entries make room before living ones have to', async () => {
+test('expired entries are removed before live entries are evicted', async () => {
   for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
     const { cache, clock, told } = makeCache({ evictionPolicy, maxSize: 3 });
     await cache.set('old', 1, Infinity);
@@ -328,7 +328,7 @@ test('dead entries make room before living ones have to', async () => {
   }
 });
 
-test('a new value brings a life of its own', async () => {
+test('set replaces the TTL of an existing entry', async () => {
   const { cache, clock } = makeCache({ defaultTtl: 100 });
   await cache.set('a', 1, 10);
   clock.advance(5);

@@ -29,7 +29,7 @@ async function loseForEachReason(cache, clock) {
   await cache.clear();
 }
 
-test('onEvicted is told of evicted and expired entries unless notifyOn says otherwise', async () => {
+test('by default, onEvicted gets only evicted and expired entries', async () => {
   const { cache, clock, told } = makeCache({ maxSize: 2, maxWeight: 100 });
   await loseForEachReason(cache, clock);
   assert.deepEqual(told, [
@@ -38,7 +38,7 @@ test('onEvicted is told of evicted and expired entries unless notifyOn says othe
   ]);
 });
 
-test('with every reason in notifyOn, onEvicted is told of all, in order', async () => {
+test('with every reason in notifyOn, onEvicted gets all removals in order', async () => {
   const { cache, clock, told } = makeCache({ maxSize: 2, maxWeight: 100, notifyOn: REASONS });
   await loseForEachReason(cache, clock);
   assert.deepEqual(told, [
@@ -52,7 +52,7 @@ test('with every reason in notifyOn, onEvicted is told of all, in order', async 
 });
 
 for (const reason of REASONS) {
-  test(`with notifyOn: ['${reason}'], onEvicted is told of that alone`, async () => {
+  test(`with notifyOn: ['${reason}'], onEvicted gets only that reason`, async () => {
     const { cache, clock, told } = makeCache({ maxSize: 2, maxWeight: 100, notifyOn: [reason] });
     await loseForEachReason(cache, clock);
     assert.deepEqual(
@@ -62,13 +62,13 @@ for (const reason of REASONS) {
   });
 }
 
-test('with an empty notifyOn, onEvicted is told of nothing', async () => {
+test('with an empty notifyOn, onEvicted is never called', async () => {
   const { cache, clock, told } = makeCache({ maxSize: 2, maxWeight: 100, notifyOn: [] });
   await loseForEachReason(cache, clock);
   assert.deepEqual(told, []);
 });
 
-test('take and deleteMany are told as deleted', async () => {
+test("take and deleteMany call onEvicted with the reason 'deleted'", async () => {
   const { cache, told } = makeCache({ notifyOn: REASONS });
   await cache.setMany({ a: 1, b: 2, c: 3 });
   await cache.take('a');
@@ -108,7 +108,7 @@ test('onEvicted runs before the operation resolves and before sync returns', asy
   assert.equal(await set, true);
 });
 
-test('setMany tells all it evicts when all is stored', async () => {
+test('setMany calls onEvicted only after it has stored all entries', async () => {
   const sizes = [];
   const cache = new TTLCache({
     maxSize: 2,
@@ -152,7 +152,7 @@ test('dead entries that nobody has freed are cleared like others', async () => {
   }
 });
 
-test('whoever is told that the cache was cleared finds it empty', async () => {
+test('onEvicted sees an empty cache during clear', async () => {
   const sizes = [];
   const cache = new TTLCache({ notifyOn: ['cleared'], onEvicted: () => sizes.push(cache.size) });
   await cache.setMany({ a: 1, b: 2 });
@@ -160,7 +160,7 @@ test('whoever is told that the cache was cleared finds it empty', async () => {
   assert.deepEqual(sizes, [0, 0]);
 });
 
-test('the values of entries that have left are let go', async () => {
+test('the cache keeps no reference to removed keys and values', async () => {
   const source = await loadSource('entry/default.ts');
   const cache = new source.TTLCache({ maxSize: 2 });
   for (let at = 0; at < 10; at++) {
@@ -175,7 +175,7 @@ test('the values of entries that have left are let go', async () => {
   );
 });
 
-test('one that is told twice for one key is told the values in order', async () => {
+test('onEvicted gets the replaced values of a key in order', async () => {
   const { cache, told } = makeCache({ notifyOn: ['replaced'] });
   for (let at = 0; at < 4; at++) {
     cache.sync.set('a', at);

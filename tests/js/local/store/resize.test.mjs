@@ -11,7 +11,7 @@ const { bytes } = await load('tidecache/bytes');
 
 const keysOf = (cache) => [...cache.sync.keys()].sort().join('');
 
-test('what is too many leaves at once, in the order of the policy', async () => {
+test('lowering maxSize evicts immediately, in the order of the policy', async () => {
   const removed = [];
   const cache = new TTLCache({
     maxSize: 5,
@@ -32,7 +32,7 @@ test('what is too many leaves at once, in the order of the policy', async () => 
   assert.deepEqual([cache.size, cache.maxSize], [104, Infinity]);
 });
 
-test('a size before the first use counts, and a wrong one changes nothing', async () => {
+test('maxSize can be set before the first use, and an invalid value throws', async () => {
   const cache = new TTLCache({ maxSize: 5 });
   cache.maxSize = 1;
   for (const wrong of [0, -1, 1.5, '2', null]) {
@@ -42,7 +42,7 @@ test('a size before the first use counts, and a wrong one changes nothing', asyn
   assert.equal(cache.size, 1);
 });
 
-test('under every policy a cache holds what it may, and its newest entry', () =>
+test('every policy stays within a maxSize that keeps changing', () =>
   forSeeds(amount(5, 20), async (chance) => {
     for (const evictionPolicy of Object.values(EvictionPolicy)) {
       for (const options of [{}, { storage: bytes() }]) {
@@ -100,7 +100,7 @@ test('inspect shows the entries of sync, and no internals', async () => {
   for (const closed of [sync, users]) assert.equal(inspect(closed), 'SyncCache(0) Map(0) {}');
 });
 
-test('what inspect meets in a value, a proxy or a stub does no harm', async () => {
+test('inspect handles circular values, proxies and derived objects', async () => {
   const cache = new TTLCache();
   await cache.set('a', { cache });
   await cache.set('b', { cache });
@@ -133,7 +133,7 @@ test('a logger that throws fails nothing', async () => {
   assert.equal(await cache.set('b', 1), true);
 });
 
-test('what is dead on arrival takes no place', async () => {
+test('a set with a deadline in the past evicts nothing', async () => {
   const cache = new TTLCache({ maxSize: 1 });
   await cache.set('a', 1);
   assert.equal(await cache.set('b', 1, new Date(0)), false);

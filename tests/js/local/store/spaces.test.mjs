@@ -21,7 +21,7 @@ test('a new view of a namespace has its size and statistics before its first cal
   assert.equal(cache.namespace('users').size, 0);
 });
 
-test('a namespace counts what it holds, however that leaves', async () => {
+test('the size of a namespace is right after evictions, expirations and clear', async () => {
   for (const storage of ['values', bytes()]) {
     const clock = manualClock();
     const cache = new TTLCache({ maxSize: 4, clock, storage });
@@ -59,7 +59,7 @@ test('a value that is refused leaves no trace in its namespace', async () => {
   assert.equal(await cache.get('a'), 1, 'its slot is that of another now');
 });
 
-test('who sets again what he is iterating over comes to an end', async () => {
+test('an iteration ends even if it deletes and sets each entry again', async () => {
   const space = new TTLCache().namespace('s');
   await space.setMany({ a: 1, b: 2 });
   for await (const [key, value] of space) {

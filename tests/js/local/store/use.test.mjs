@@ -71,7 +71,7 @@ const NO_USES = {
 };
 
 for (const [name, use] of Object.entries(USES)) {
-  test(`${name} counts a hit or a miss and is a use`, async () => {
+  test(`${name} counts a hit or a miss, and affects the eviction order`, async () => {
     const { lru, lfu, fifo } = await fullCaches();
     for (const cache of [lru, lfu, fifo]) {
       cache.resetStats();
@@ -88,7 +88,7 @@ for (const [name, use] of Object.entries(USES)) {
 }
 
 for (const [name, look] of Object.entries(NO_USES)) {
-  test(`${name} counts nothing and is no use`, async () => {
+  test(`${name} affects neither the statistics nor the eviction order`, async () => {
     for (const cache of Object.values(await fullCaches())) {
       await look(cache, 'a');
       await look(cache, 'absent');
