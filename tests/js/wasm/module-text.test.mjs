@@ -9,7 +9,7 @@ import { loadSource } from '../../lib/source.mjs';
 
 const { readModuleText } = await loadSource('wasm/module-text.ts');
 
-test('each byte before and after each other byte comes back', () => {
+test('every pair of bytes survives writeModuleText and readModuleText', () => {
   const bytes = Uint8Array.from({ length: 2 * 65_536 }, (_, at) =>
     at % 2 === 0 ? at >> 9 : (at >> 1) % 256,
   );
@@ -20,17 +20,17 @@ test('each byte before and after each other byte comes back', () => {
   }
 });
 
-test('what is larger than there is room for is not written', () => {
+test('writeModuleText throws for more than 256 KiB', () => {
   const most = writeModuleText(new Uint8Array(2 ** 18).fill(88));
   assert.deepEqual(readModuleText(most), new Uint8Array(2 ** 18).fill(88));
   assert.throws(() => writeModuleText(new Uint8Array(2 ** 18 + 1)), /larger/);
 });
 
-test('what comes back keeps no memory alive but its own', () => {
+test('readModuleText returns a buffer of exactly the decoded size', () => {
   assert.equal(readModuleText('$%&').buffer.byteLength, 3);
 });
 
-test('nothing is nothing', () => {
+test('an empty module is written and read as an empty string', () => {
   assert.equal(writeModuleText(new Uint8Array()), '');
   assert.equal(readModuleText('').length, 0);
 });

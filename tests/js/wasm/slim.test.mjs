@@ -76,7 +76,7 @@ test('before init, every call says to await it', async () => {
   assert.equal(cache.sync.get('a'), 1);
 });
 
-test('where it is required, it has the module inside, and init may bring it all the same', async () => {
+test('the CommonJS build works with and without init', async () => {
   for (const isBrought of [false, true]) {
     const { TTLCache, init } = await loadFresh('slim.cjs');
     if (isBrought) await init(bytes);
@@ -149,7 +149,7 @@ for (const [name, [source, message]] of Object.entries(WRONG)) {
   });
 }
 
-test('one failure after the other, and then each source works', async () => {
+test('init still succeeds after every kind of failure', async () => {
   const { TTLCache, init } = await loadFresh('slim.js');
   for (const [source] of Object.values(WRONG)) {
     await assert.rejects(init(await source()), { code: 'ERR_CACHE_WASM' });
