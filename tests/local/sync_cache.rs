@@ -51,7 +51,7 @@ fn next(seed: &mut u64) -> u64 {
 }
 
 #[test]
-fn while_there_is_room_nothing_leaves() {
+fn nothing_is_evicted_until_the_cache_is_full() {
     for entries in [1, 2, 7, 12, 13, 16, 17, 100, 1_000, 20_000] {
         let cache = Cache::new(entries);
         for key in 0..entries {
@@ -87,7 +87,7 @@ fn memory_for_many_entries_changes_no_limit() {
 }
 
 #[test]
-fn what_is_used_stays() {
+fn popular_keys_survive_a_stream_of_new_keys() {
     let cache = Cache::new(1_000);
     for round in 0..20 {
         for key in 0..500 {
@@ -135,7 +135,7 @@ fn a_lifetime_may_begin_anew_with_each_use() {
 }
 
 #[test]
-fn the_dead_are_freed_while_the_cache_is_used() {
+fn inserts_free_expired_entries() {
     let (cache, clock) = timed(usize::MAX);
     for key in 0..20_000 {
         cache.insert(key, key);
@@ -177,7 +177,7 @@ fn a_replacement_needs_room_for_the_difference_alone() {
 }
 
 #[test]
-fn every_pair_leaves_once_and_says_why() {
+fn on_removal_gets_each_removed_entry_once_with_its_reason() {
     let left = Arc::new(Mutex::new(Vec::new()));
     let (heard, clock) = (left.clone(), Hands::default());
     let cache = Cache::builder()
@@ -233,7 +233,7 @@ fn a_tag_finds_each_of_many_entries() {
 }
 
 #[test]
-fn a_limit_that_is_lowered_refuses_who_waits_for_room() {
+fn insert_rejects_an_entry_above_a_lowered_weight_limit() {
     let builder = Cache::builder().max_weight(100).weigher(|_: &u32, weight: &u64| *weight);
     let cache = builder.build().unwrap();
     cache.insert(1, 60);

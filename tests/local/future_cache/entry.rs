@@ -50,7 +50,7 @@ fn a_load_may_borrow_and_need_not_be_send() {
 }
 
 #[test]
-fn one_call_loads_for_all_of_either_kind() {
+fn entry_calls_and_get_with_share_one_load() {
     let cache = Cache::new(10);
     let calls =
         join(join_all([1, 2].map(|n| get(&cache, slowly(n)))), cache.get_with(1, slowly(3)));
@@ -76,7 +76,7 @@ fn a_load_ends_with_its_caller_and_the_latest_waiter_runs_its_own() {
 }
 
 #[test]
-fn who_loads_in_place_of_another_heeds_the_changes_before_and_during_its_load() {
+fn a_waiter_that_takes_over_a_load_respects_changes_before_and_during_it() {
     let cache = Cache::new(10);
     let take_over = |before: &dyn Fn(), during: &dyn Fn()| {
         cache.clear();
@@ -95,7 +95,7 @@ fn who_loads_in_place_of_another_heeds_the_changes_before_and_during_its_load() 
 }
 
 #[test]
-fn an_error_or_nothing_reaches_the_waiters_who_can_return_it() {
+fn an_error_or_none_is_shared_only_with_waiters_that_can_return_it() {
     let cache = Cache::<u32, u32>::new(10);
     let fail = |error| cache.entry(1).or_try_insert_with(slowly(Err(error)));
     let errors = block_on(join_all([fail("first"), fail("second")]));

@@ -51,7 +51,7 @@ fn a_loaded_value_without_a_lifetime_is_returned_and_not_held() {
 }
 
 #[test]
-fn a_loader_may_fail_or_say_more() {
+fn a_loader_may_return_an_error_or_add_tags() {
     let (cache, _) = timed();
     let down = || Err::<u32, _>("down");
     assert_eq!(cache.try_get_or_load(&1, down), Err(Arc::new("down")));
@@ -61,7 +61,7 @@ fn a_loader_may_fail_or_say_more() {
 }
 
 #[test]
-fn a_tag_that_is_invalidated_during_a_load_concerns_its_value() {
+fn a_load_is_not_stored_if_its_tag_is_invalidated_while_it_runs() {
     let (cache, _) = timed();
     let load = |key, tag: &str| {
         cache.get_or_load_entry(&key, || {
@@ -148,7 +148,7 @@ fn a_hit_does_not_clone_a_borrowed_key() {
 }
 
 #[test]
-fn a_value_that_the_cache_refuses_is_lent_for_a_borrowed_key_too() {
+fn get_or_load_with_a_borrowed_key_returns_a_value_that_is_too_heavy_to_store() {
     let builder = tidecache::Cache::<String, u64>::builder().max_weight(9);
     let mut cache = builder.weigher(|_, weight| *weight).build().unwrap();
     assert_eq!(cache.try_get_or_load("a", || Err("down")), Err("down"));
@@ -158,7 +158,7 @@ fn a_value_that_the_cache_refuses_is_lent_for_a_borrowed_key_too() {
 }
 
 #[test]
-fn who_waits_does_not_hold_the_load_many_times() {
+fn the_future_of_get_with_is_less_than_four_times_the_size_of_its_load() {
     let cache = future::Cache::<u32, u8>::new(9);
     let load = async {
         let page = [7; 1000];
@@ -202,7 +202,7 @@ fn keys_with_the_same_hash_lose_no_invalidation() {
 }
 
 #[test]
-fn a_load_that_fails_leaves_one_load_to_those_who_cannot_have_its_error() {
+fn infallible_callers_share_one_new_load_after_a_fallible_load_fails() {
     let (cache, loads) = (Cache::<u32, u32>::new(100), AtomicU32::new(0));
     let [begun, ready] = [2, 6].map(Barrier::new);
     thread::scope(|scope| {

@@ -120,7 +120,7 @@ fn draw_key(random: &mut Random, keys: u64) -> Vec<u8> {
 }
 
 #[test]
-fn pairs_are_what_a_map_holds() {
+fn byte_pairs_match_a_map() {
     for seed in seeds(1..=amount(1, 24)) {
         let mut random = Random(seed);
         let mut twins = Twins::new(seed);
@@ -192,7 +192,7 @@ fn pages_serve_another_size_as_soon_as_they_are_empty() {
 }
 
 #[test]
-fn what_is_too_long_is_refused_and_nothing_has_changed() {
+fn an_oversized_pair_is_an_error_and_changes_nothing() {
     let mut pairs = BytePairs::new([1, 2]);
     put(&mut pairs, 0, b"held", b"value", 3);
     let hash = pairs.hash(b"held");
@@ -203,7 +203,7 @@ fn what_is_too_long_is_refused_and_nothing_has_changed() {
 }
 
 #[test]
-fn a_reserve_makes_room_for_all_of_it() {
+fn reserve_allocates_all_pages_that_the_following_writes_need() {
     let mut random = Random(5);
     let mut pairs = BytePairs::new([1, 2]);
     for round in 0..amount(8_u32, 40) {

@@ -74,7 +74,7 @@ fn a_clock_that_steps_back_revives_nothing() {
 /// The clock shows a wrong moment once: what is inserted afterwards lives for its time and no
 /// longer.
 #[test]
-fn a_clock_that_leaps_and_comes_back_spoils_nothing() {
+fn ttls_are_right_after_the_clock_jumps_ahead_and_back() {
     for leap in [DAY, Duration::MAX] {
         let Bench { mut cache, clock, .. } =
             Bench::new(CacheBuilder::new().default_ttl(SECOND * 60));
@@ -113,7 +113,7 @@ impl Clock for Coarse {
 }
 
 #[test]
-fn the_exact_time_is_read_near_a_deadline_alone() {
+fn the_exact_clock_is_read_only_near_a_deadline() {
     let (below, exact) = (ManualClock::new(), Arc::new(AtomicU64::new(0)));
     let clock = Coarse { below: below.clone(), exact: exact.clone() };
     let mut cache =
@@ -166,7 +166,7 @@ fn sliding_entries_start_their_own_time_to_live_anew_with_each_use() {
 }
 
 #[test]
-fn what_never_expires_is_alive_at_the_end_of_time() {
+fn an_entry_without_a_deadline_survives_the_largest_instant() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new());
     cache.insert(1, 1);
     cache.insert_with_ttl(2, 2, Duration::MAX);
@@ -193,7 +193,7 @@ fn a_time_to_live_of_zero_is_over_at_once() {
 }
 
 #[test]
-fn nobody_goes_for_an_entry_that_is_dead_on_arrival() {
+fn an_insert_with_a_ttl_of_zero_evicts_nothing() {
     for kind in PolicyKind::ALL {
         let mut bench = Bench::new(CacheBuilder::new().policy(kind).max_entries(2));
         let cache = &mut bench.cache;
@@ -207,7 +207,7 @@ fn nobody_goes_for_an_entry_that_is_dead_on_arrival() {
 }
 
 #[test]
-fn the_dead_go_before_the_living() {
+fn expired_entries_are_removed_before_live_entries_are_evicted() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new().max_entries(3));
     cache.insert(1, 1);
     cache.insert_with_ttl(2, 2, SECOND);
@@ -219,7 +219,7 @@ fn the_dead_go_before_the_living() {
 }
 
 #[test]
-fn inserts_free_the_dead_of_a_cache_that_nobody_advances() {
+fn inserts_free_expired_entries_without_a_call_of_advance() {
     let mut bench = Bench::new(CacheBuilder::new());
     for key in 0..10_000 {
         bench.cache.insert_with_ttl(key, key, SECOND);
@@ -296,7 +296,7 @@ fn a_hit_reads_the_clock_only_if_the_entry_has_a_ttl() {
 }
 
 #[test]
-fn a_pass_ends_though_entries_die_meanwhile() {
+fn a_sweep_ends_although_entries_keep_expiring() {
     let clock = ManualClock::new();
     let mut cache = CacheBuilder::new().build_with_clock(Running(clock.clone())).expect("sound");
     for key in 0..100_000_u32 {
@@ -363,7 +363,7 @@ fn the_timer_is_armed_with_exactly_one_deadline() {
 /// The entry with the first deadline may leave by another way; the wake it had asked for finds
 /// that out, and is the only one in vain.
 #[test]
-fn a_wake_in_vain_corrects_the_next_deadline() {
+fn an_advance_that_frees_nothing_corrects_the_next_deadline() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new());
     cache.insert_with_ttl(1, 1, SECOND);
     cache.insert_with_ttl(2, 2, DAY);
@@ -381,7 +381,7 @@ fn scramble(key: u32) -> u64 {
 
 /// The sweep makes a step once a tick: what dies between two of them may be found by the policy.
 #[test]
-fn an_entry_that_was_dead_when_it_had_to_go_has_expired() {
+fn evicting_an_expired_entry_counts_as_an_expiration() {
     for kind in PolicyKind::ALL {
         let builder = CacheBuilder::new().policy(kind).max_entries(10);
         let Bench { mut cache, clock, .. } = Bench::new(builder);

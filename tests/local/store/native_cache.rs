@@ -60,7 +60,7 @@ fn the_listener_gets_every_pair_that_leaves_in_order() {
 }
 
 #[test]
-fn a_look_can_be_copied_where_a_value_cannot() {
+fn iterators_and_entry_views_can_be_cloned_even_if_values_cannot() {
     struct Unique(u8);
     let mut cache = Cache::builder().build().expect("the defaults are right");
     cache.insert("a", Unique(7));
@@ -73,7 +73,7 @@ fn a_look_can_be_copied_where_a_value_cannot() {
 }
 
 #[test]
-fn a_pair_that_is_given_to_the_caller_goes_to_nobody_else() {
+fn take_and_a_failed_try_insert_do_not_call_the_listener() {
     let (mut cache, _, left) = cache(CacheBuilder::new().max_weight(10));
     cache.insert("a".into(), 1);
     assert_eq!(cache.take("a"), Some(1));
@@ -86,7 +86,7 @@ fn a_pair_that_is_given_to_the_caller_goes_to_nobody_else() {
 }
 
 #[test]
-fn a_refused_value_takes_the_older_one_with_it() {
+fn a_value_that_is_too_heavy_removes_the_old_value_of_its_key() {
     let (mut cache, _, left) = cache(CacheBuilder::new().max_weight(10));
     cache.insert("a".into(), 1);
     assert!(cache.try_insert("a".into(), 11).is_err());
@@ -96,7 +96,7 @@ fn a_refused_value_takes_the_older_one_with_it() {
 }
 
 #[test]
-fn looks_are_neither_counted_nor_uses() {
+fn peek_contains_and_iteration_affect_neither_stats_nor_eviction_order() {
     let (mut cache, _, _) = cache(CacheBuilder::new().max_entries(2));
     cache.insert("a".into(), 1);
     cache.insert("b".into(), 2);
@@ -118,7 +118,7 @@ fn a_value_may_be_changed_in_place_and_keeps_its_weight() {
 }
 
 #[test]
-fn counters_outlive_clear_and_start_anew_when_told() {
+fn stats_survive_clear_and_reset_stats_zeroes_them() {
     let (mut cache, _, _) = cache(CacheBuilder::new().max_entries(1));
     cache.insert("a".into(), 1);
     cache.insert("b".into(), 1);
@@ -130,7 +130,7 @@ fn counters_outlive_clear_and_start_anew_when_told() {
 }
 
 #[test]
-fn an_entry_knows_its_times() {
+fn an_entry_has_its_creation_time_deadline_and_remaining_ttl() {
     let (mut cache, clock, _) = cache(CacheBuilder::new());
     let second = Duration::from_secs(1);
     clock.advance(second);
@@ -219,7 +219,7 @@ fn readers_may_share_a_cache_behind_a_lock_for_reading() -> Result<(), Box<dyn E
 }
 
 #[test]
-fn a_value_is_made_once_and_lent() {
+fn get_or_insert_with_computes_once_and_returns_a_reference() {
     let (mut cache, _, left) = cache(CacheBuilder::new().max_weight(10));
     assert_eq!(cache.get_or_insert_with("a".into(), || 3), &3);
     assert_eq!(cache.get_or_insert_with("a".into(), || unreachable!("it is held")), &3);
@@ -247,7 +247,7 @@ fn a_value_that_is_updated_is_weighed_again() {
 }
 
 #[test]
-fn retain_removes_the_others_and_the_dead() {
+fn retain_removes_rejected_and_expired_entries() {
     let (mut cache, clock, left) = cache(CacheBuilder::new());
     cache.insert_with_ttl("a".into(), 1, Duration::from_secs(1));
     cache.insert("b".into(), 2);
@@ -327,7 +327,7 @@ fn the_least_recently_used_goes_first_after_a_burst_too() {
 }
 
 #[test]
-fn a_copy_goes_on_as_its_original_and_tells_no_listener() {
+fn a_clone_behaves_like_the_original_but_calls_no_listener() {
     for kind in PolicyKind::ALL {
         let builder = CacheBuilder::new().policy(kind).max_entries(50).max_weight(400);
         let (mut original, clock, left) = cache(builder.default_ttl(Duration::from_secs(300)));

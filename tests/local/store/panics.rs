@@ -80,7 +80,7 @@ fn a_cache_is_whole_after_a_hash_or_a_drop_that_panicked() {
 
 /// The key's own dead entry leaves first, then the slot of another dead one is taken over.
 #[test]
-fn nothing_is_kept_of_a_dead_entry_beside_one_whose_drop_panicked() {
+fn the_cache_stays_valid_after_a_panic_while_it_frees_expired_entries() {
     for fuse in 1..6 {
         let clock = ManualClock::new();
         let mut cache = CacheBuilder::new().build_with_clock(clock.clone()).unwrap();

@@ -24,7 +24,7 @@ fn least_losses() -> u64 {
 }
 
 #[test]
-fn a_cache_limited_by_entries_does_as_its_twin() {
+fn a_cache_with_max_entries_matches_the_model() {
     for kind in PolicyKind::ALL {
         let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             let entries = rng.below(64) as usize + 1;
@@ -35,7 +35,7 @@ fn a_cache_limited_by_entries_does_as_its_twin() {
 }
 
 #[test]
-fn a_cache_limited_by_weight_does_as_its_twin() {
+fn a_cache_with_max_weight_matches_the_model() {
     for kind in PolicyKind::ALL {
         let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             let weight = u64::from(rng.below(200)) + 1;
@@ -46,7 +46,7 @@ fn a_cache_limited_by_weight_does_as_its_twin() {
 }
 
 #[test]
-fn a_cache_without_limits_does_as_its_twin() {
+fn a_cache_without_limits_matches_the_model() {
     for kind in PolicyKind::ALL {
         let [evictions, expirations] = run_seeds(kind, scripts(), |rng| {
             Setup::draw(Limits { entries: None, weight: None }, rng)
@@ -58,7 +58,7 @@ fn a_cache_without_limits_does_as_its_twin() {
 
 /// One step of the sweep does not see all of it.
 #[test]
-fn a_cache_larger_than_one_step_of_the_sweep_does_as_its_twin() {
+fn a_cache_larger_than_one_step_of_the_sweep_matches_the_model() {
     for kind in PolicyKind::ALL.into_iter().take(amount(1, usize::MAX)) {
         let [evictions, expirations] =
             run_seeds(kind, amount((1, 100), (longer(1, 2), 4_000)), |rng| {
@@ -78,7 +78,7 @@ proptest! {
 
     /// The same on short scripts, which shrink to the shortest that fails.
     #[test]
-    fn short_scripts_do_as_their_twins(
+    fn short_sequences_of_calls_match_the_model(
         seed in any::<u64>(),
         policy in 0..PolicyKind::ALL.len(),
         script in vec([0..100_u16, 0..64, 0..256], 0..120),

@@ -74,7 +74,7 @@ fn freed(cache: &Shared) -> u64 {
 }
 
 #[test]
-fn the_dead_are_freed_soon_and_an_earlier_deadline_is_heard_of() {
+fn the_sweeper_frees_expired_entries_and_wakes_for_an_earlier_deadline() {
     let (cache, clock) = cache();
     let mut runtime = Runtime::new(Arc::downgrade(&cache), &clock);
     runtime.run();

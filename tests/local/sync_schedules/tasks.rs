@@ -27,7 +27,7 @@ async fn get(cache: Cache<u32, u32>, load: impl Future<Output = u32> + Send + 's
 }
 
 #[test]
-fn one_load_ends_for_all_whoever_gives_up() {
+fn exactly_one_load_completes_even_if_callers_are_cancelled() {
     let loads = || {
         let (cache, ended) = (Cache::new(10), Arc::new(AtomicU32::new(0)));
         let tasks = [true, true, false, false].map(|gives_up| {
@@ -44,7 +44,7 @@ fn one_load_ends_for_all_whoever_gives_up() {
 }
 
 #[test]
-fn a_load_that_changes_hands_does_not_undo_a_removal() {
+fn a_load_that_another_caller_takes_over_does_not_undo_a_removal() {
     let loads = || {
         let (cache, source) = (Cache::new(10), Arc::new(AtomicU32::new(1)));
         let tasks = [true, false, true].map(|gives_up| {
@@ -65,7 +65,7 @@ fn a_load_that_changes_hands_does_not_undo_a_removal() {
 }
 
 #[test]
-fn no_compute_is_lost_whoever_gives_up() {
+fn a_cancelled_compute_loses_no_update_of_other_callers() {
     let computes = || {
         let cache = Cache::<u32, u32>::new(10);
         let tasks = [false, true, false, false].map(|gives_up| {
