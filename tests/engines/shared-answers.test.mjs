@@ -7,16 +7,20 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
 import { TTLCache, withCache } from '../../pkg/index.js';
+import { keysOf } from '../lib/cluster/listed-rows.mjs';
 import { forSeeds, longer, told } from '../lib/random.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
-import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
+import { BACKENDS, KINDS, startServers, stopServers, TODAY } from './lib/backends.mjs';
 import { Clients } from './lib/clients.mjs';
+import { canList, checkOnlyLive, checkPages, checkPrefixes } from './lib/listing.mjs';
 
 before(startServers);
 after(stopServers);
 
 const KEYS = ['a', 'b', 'c'];
 const TAGS = ['x', 'y', 'ü'];
+const LONG_KEY = `a${'語'.repeat(400)}`;
+const LONG_TAG = 't'.repeat(600);
 const PATHS = [[], [], ['n'], ['n', 'm']];
 const DEFAULTS = { n: undefined, m: { tags: ['y'], staleIfError: '1h' } };
 const WINDOWS = [
@@ -68,8 +72,10 @@ function getOrSetMany(cache, call) {
 
 async function getEntry(cache, { key, value }) {
   const entry = await cache.getEntry(key, { allowStale: value % 4 > 0 });
+  // Difference: a long tag is shown as its hash.
+  const tags = entry?.tags.map((tag) => (tag.startsWith('#sha256:') ? LONG_TAG : tag));
   const hours = Math.round(Math.abs(entry?.expiresAt - Date.now()) / 3_600_000);
-  return entry && [entry.key, entry.value, entry.state, entry.tags.toSorted(), hours];
+  return entry && [entry.key, entry.value, entry.state, tags.toSorted(), hours];
 }
 
 async function compareAndSet(cache, { key, value, how, outcome }) {
@@ -111,6 +117,47 @@ const CONDITIONS = {
   compareAndSet: [2, compareAndSet],
 };
 
+const USUAL = { draw, calls: CALLS };
+
+/** Draws a call that may have `fresh`, a long key or tag, or a value of 2 MB. */
+function drawUnlimited(random, at) {
+  const call = draw(random, random.happens(0.15) ? `${at}`.padEnd(2_000_000) : at);
+  const fresh = random.happens(0.3);
+  // Difference: `fresh` leaves a wrapped function's result in place, which only `c` has.
+  const keyOf = (key) => ({ a: 'a', b: LONG_KEY, c: fresh ? 'd' : 'c' })[key];
+  const tagOf = (tag) => (tag === 'ü' ? LONG_TAG : tag);
+  const tags = call.how.tags.map(tagOf);
+  return {
+    ...call,
+    how: { ...call.how, tags },
+    loadHow: { ...call.loadHow, tags, fresh },
+    key: keyOf(call.key),
+    keys: call.keys.map(keyOf),
+    tag: tagOf(call.tag),
+    prefix: random.pick(['', '', 'a', 'a語', 'f:', '*']),
+  };
+}
+
+async function listKeys(cache, { prefix }) {
+  // Each cache begins with a key of its own.
+  const keys = (await keysOf(cache, { prefix })).filter((key) => !key.startsWith('first'));
+  // Difference: a long key is listed by its short name, which has its start.
+  return Promise.all(keys.map(async (key) => [key.slice(0, 9), (await cache.getEntry(key)).value]));
+}
+
+const roomy = (name) => [name, (given) => TODAY[name]({ ...given, maxValueBytes: '3MB' })];
+
+/** The program for backends that have `keys` and `maxValueBytes`. */
+const UNLIMITED = {
+  draw: drawUnlimited,
+  calls: { ...CALLS, keys: [8, listKeys] },
+  options: { hashLongKeys: true },
+  api: {
+    ...TODAY,
+    ...Object.fromEntries(['redisEngine', 'sqliteEngine', 'postgresEngine'].map(roomy)),
+  },
+};
+
 const viewOf = (root, path) =>
   path.reduce((outer, name) => outer.namespace(name, DEFAULTS[name]), root);
 
@@ -137,10 +184,11 @@ async function observe(root, run, call, settled) {
   return { answer, log: log.sort(), counts };
 }
 
-async function compare(clients, random, length) {
+async function compare(clients, random, length, program = USUAL) {
   const options = { defaultTtl: '1h', waitUntil: clients.waitUntil };
   const local = new TTLCache(options);
-  const shared = await Promise.all([0, 1].map(() => clients.open(options)));
+  const open = () => clients.open({ ...options, ...program.options }, undefined, program.api);
+  const shared = await Promise.all([open(), open()]);
   for (const [at, cache] of [local, ...shared].entries()) {
     // Difference: a client's first value whose loader adds tags is not kept.
     await cache.getOrSet(
@@ -150,10 +198,10 @@ async function compare(clients, random, length) {
     // Difference: a client removes the results only of functions that it has wrapped itself.
     for (const path of PATHS) await wrapped(viewOf(cache, path), { value: 0 });
   }
-  const calls = { ...CALLS, ...(clients.isEngine && CONDITIONS) };
+  const calls = { ...program.calls, ...(clients.isEngine && CONDITIONS) };
   const names = Object.entries(calls).flatMap(([name, [weight]]) => Array(weight).fill(name));
   for (let at = 0; at < length; at++) {
-    const [name, call, cache] = [random.pick(names), draw(random, at), random.pick(shared)];
+    const [name, call, cache] = [random.pick(names), program.draw(random, at), random.pick(shared)];
     const [, run] = calls[name];
     const expected = await observe(local, run, call, () => clients.loaded());
     // Difference: a refresh in the background that finds the lease taken is left to the next call.
@@ -161,7 +209,7 @@ async function compare(clients, random, length) {
     try {
       assert.deepEqual(actual, expected);
     } catch (error) {
-      throw told(error, `${name} ${JSON.stringify(call)}`);
+      throw told(error, `${name} ${JSON.stringify({ ...call, value: at })}`);
     }
   }
   await shared[0].clear();
@@ -176,6 +224,32 @@ describe('a random program gets the answers of a TTLCache', { concurrency: 3 }, 
       await forSeeds(1, (random) =>
         compare(clients, random, KINDS.includes(backend) ? longer(70, 200) : 30),
       );
+    });
+  }
+});
+
+describe('so does one with fresh, keys, long keys and values of 2 MB', () => {
+  for (const backend of longer(KINDS, BACKENDS).filter(canList)) {
+    test(backend.name, async (t) => {
+      const clients = await Clients.of(t, backend);
+      await forSeeds(1, (random) => compare(clients, random, longer(100, 600), UNLIMITED));
+    });
+  }
+});
+
+describe('keys yields the live keys with a prefix, or says that the backend cannot', () => {
+  for (const backend of BACKENDS) {
+    test(backend.name, async (t) => {
+      const cache = await (await Clients.of(t, backend)).open();
+      if (!canList(backend)) {
+        await assert.rejects(keysOf(cache), { code: 'ERR_CACHE_UNSUPPORTED' });
+        return;
+      }
+      for (const view of [cache, cache.namespace('n*')]) {
+        await checkPrefixes(view);
+        await checkOnlyLive(view);
+      }
+      await checkPages(cache);
     });
   }
 });

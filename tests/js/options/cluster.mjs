@@ -2,7 +2,8 @@
 import * as ws from 'ws';
 
 import { Cluster } from '../../lib/cluster/in-process.mjs';
-import { load } from '../../lib/package.mjs';
+import { keysOf, ListedRows } from '../../lib/cluster/listed-rows.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { consoleErrors } from '../../lib/tools.mjs';
@@ -10,6 +11,7 @@ import { MapStorage } from '../lib/map-engine.mjs';
 
 const { TTLCache } = await load();
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+const { customEngine } = await loadFresh('engine.js');
 
 const IDS = ['a', 'b', 'c'];
 const enough = () => AbortSignal.abort(new Error('enough'));
@@ -104,6 +106,7 @@ const SHARED = {
     unreachable(cluster, option('load')).getOrSet('k', () => 'v'),
   ),
   consistency: among((cluster, option) => withoutOne(cluster, option('all')).get('k')),
+  hashLongKeys: client(true, (cache) => cache.set('k'.repeat(2000), 'v')),
   reservedPrefix: warmClient('mine:', async (cache, _, cluster) => {
     await cache.set('k', 'v', { tags: ['t'] });
     return cluster.client().invalidateTags('t');
@@ -291,6 +294,13 @@ const loads = (ask) => ({
 
 const METHODS = {
   'DistributedCache.get': reads((cache, options) => cache.get('k', 'none', options)),
+  'DistributedCache.keys': {
+    prefix: async (option) => {
+      const cache = new DistributedCache({ engine: customEngine(new ListedRows().driver()) });
+      await cache.set('a', 'v');
+      return keysOf(cache, option('b')).finally(() => cache.close());
+    },
+  },
   'DistributedCache.getEntry': {
     ...reads((cache, options) => cache.getEntry('k', options)),
     allowStale: among(async (cluster, option) => {
