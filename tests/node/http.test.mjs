@@ -195,7 +195,7 @@ test('a wrong token that is repeated locks out nobody, and the log names its add
     assert.doesNotMatch(native.lines.join('\n'), /s3cret/);
   }));
 
-test('a cluster client that is locked out is told why', () =>
+test('the error of a locked-out cluster client names too many wrong tokens', () =>
   withNative(configured(), async (native) => {
     const guesses = Array.from({ length: 30 }, (_, at) => `AUTH guess-${at}\r\n`).join('');
     // A lockout lasts ten seconds at most, so it is renewed before each read.

@@ -237,7 +237,7 @@ test('a node whose lock was removed saves nothing, since another may have served
   assert.equal(code, 1);
 });
 
-test('a node that is told to stop while it starts keeps its entries', async (t) => {
+test('a node that gets SIGTERM while it starts keeps its entries', async (t) => {
   const { folder, file, start } = place(t);
   await saveOne(start);
   // Many threads take some time to start, after the file is removed.
