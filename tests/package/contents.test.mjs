@@ -109,7 +109,7 @@ const SAME = { 'slim.cjs': './index.cjs', 'http-slim.cjs': './http.cjs' };
 const isOwnPeer = (file, { callee, arguments: given }) =>
   callee?.name === 'require' && [PEERS[file], SAME[file]].includes(given[0].value);
 
-test('the tarball holds what the exports map names, the command, the papers and nothing else', () => {
+test('the tarball has only the exported files, the command, licenses and docs', () => {
   const licenses = ['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'];
   const papers = ['CHANGELOG.md', ...licenses, 'README.md', 'llms.txt'];
   const named = targets([manifest.exports, manifest.bin]).map((target) => target.slice(2));
@@ -163,7 +163,7 @@ test('the package needs no other and runs nothing when it is installed', () => {
   assert.equal(manifest.peerDependencies.vite, '*');
 });
 
-test('what is taken from others comes with their license', async () => {
+test('LICENSE-THIRD-PARTY has the licenses of the bundled libraries', async () => {
   const licenses = await read('LICENSE-THIRD-PARTY');
   assert.match(licenses, /devalue[^]+Permission is hereby granted, free of charge/);
   assert.match(licenses, /picomatch[^]+Permission is hereby granted, free of charge/);
@@ -218,7 +218,7 @@ test('no code awaits at the top level or imports while it runs', async () => {
   }
 });
 
-test('no code asks where it is, requires more than its peer or makes code of text', async () => {
+test('no bundle uses import.meta or eval, or requires more than its peer', async () => {
   const bans = isGlobalCall(['require', 'eval', 'Function', 'importScripts']);
   for (const file of [...MODULES, ...SCRIPTS]) {
     const found = await nodes(
@@ -248,7 +248,7 @@ test('each module imports nothing, but what lies beside it, and its optional pee
   }
 });
 
-test('every entry of a face exports the same names', async () => {
+test('all builds of an entry point export the same names', async () => {
   for (const file of MODULES) {
     const names = [];
     walk(await parseFile(inPackage(file)), (node) => {
@@ -258,7 +258,7 @@ test('every entry of a face exports the same names', async () => {
   }
 });
 
-test('every entry of a face has the same declarations', async () => {
+test('all builds of an entry point have the same declarations', async () => {
   const declarations = files.filter((file) => /\.d\.c?ts$/.test(file));
   for (const face of Object.keys(FACES)) {
     const own = declarations.filter((file) => faceOf(file) === face);

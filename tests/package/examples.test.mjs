@@ -15,7 +15,7 @@ async function runs(code) {
   await run(expectValue, expectThrow);
 }
 
-test('a block is an example unless it says why not', () => {
+test('examplesOf finds code blocks, and requires a reason after no-run', () => {
   const text = [
     `${fence}js\na();\n${fence}`,
     `${fence}js no-run needs a page\nb();\n${fence}`,
@@ -47,7 +47,7 @@ test('a value that is not as the text says fails', async () => {
   assert.throws(() => withChecks('// => 1', 'js'), /no statement/);
 });
 
-test('an error is named or the example fails', async () => {
+test('an example with "throws" passes only if it throws that error', async () => {
   const fail = 'const f = async () => null.a;\n';
   await runs(`${fail}await f(); // => throws TypeError`);
   await assert.rejects(runs(`${fail}await f(); // => throws RangeError`), /throws TypeError/);

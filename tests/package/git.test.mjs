@@ -56,7 +56,7 @@ test("npm's page begins as the README does, without the links to the manual", as
   assert.equal(npms, ours.replaceAll(/\[([^\]]+)\]\(docs\/[^)]*\)/g, '$1'));
 });
 
-test('who has no Rust is told so', async () => {
+test('the build from git says that it needs Rust if that is missing', async () => {
   const prepare = run(process.execPath, ['xtask/js/prepare.mjs'], { env: { PATH: '' } });
   await assert.rejects(prepare, /needs Rust: .*rustup/);
 });

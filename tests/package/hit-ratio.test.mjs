@@ -69,7 +69,7 @@ test('the crate and the package give the same hits for the same keys and seeds',
   }
 });
 
-test('what differs from the reference is named, and the exit code says so', () => {
+test('a result that differs from reference.csv is reported, with exit code 1', () => {
   const ids = Uint32Array.from([1, 2, 1, 2, 3, 1, 2, 4]);
   const line = (lru) => `trace,size,lru,best\nsmall,2,${lru},0.5\n`;
   const right = folderOf('right', { 'small.u32': ids, 'reference.csv': line('0.250000') });

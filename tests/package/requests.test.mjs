@@ -145,7 +145,7 @@ test('odd rows, empty cells and blanks between numbers change no key', async () 
   }
 });
 
-test('numbers of 32 bits are keys, and what is cut off is told', async () => {
+test('a .u32 file is read as 32-bit keys, and a truncated one is an error', async () => {
   const words = Buffer.from(Uint32Array.from(ids).buffer);
   const log = await readRequests(pieces(words), { name: 'ids.u32' });
   assert.deepEqual(
@@ -207,7 +207,7 @@ test('reading a log warns if no key repeats, or if other columns would do', asyn
   assert.equal(await warningsOf(two, 'user'), '');
 });
 
-test('what has no keys is refused with the cause and the remedy', async () => {
+test('a file without keys is an error that names the cause and the remedy', async () => {
   const monitor = lines((key, place) => `17${place}00000000.5 [0 ::1] "get" "page:${key}"`);
   for (const [content, says] of [
     [monitor, /no access log, CSV or JSON.*number of the word/],
@@ -221,7 +221,7 @@ test('what has no keys is refused with the cause and the remedy', async () => {
   assert.equal(names[1], '"page:/products/1"');
 });
 
-test('no more is read than is wanted', async () => {
+test('readRequests stops after `most` requests', async () => {
   const { ids, isCut } = await readRequests(pieces(plain), { name: 'a', most: 100 });
   assert.deepEqual([ids.length, isCut], [100, true]);
   const words = await readRequests(pieces(Buffer.alloc(999)), { name: 'a.u32', most: 9 });
