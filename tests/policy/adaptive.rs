@@ -14,7 +14,7 @@ const SIZE: u32 = 1_000;
 
 /// `None` stands for the shared caches.
 #[test]
-fn in_no_use_is_it_three_points_behind_lru() {
+fn adaptive_is_less_than_three_points_behind_lru_in_every_usage_pattern() {
     for one in uses::USES {
         let hits = |policy| uses::hit_ratio(one, policy, 2_000, 1);
         let [lru, adaptive, shared] = [Some(Lru), Some(Adaptive), None].map(hits);
@@ -25,7 +25,7 @@ fn in_no_use_is_it_three_points_behind_lru() {
 /// LRU has nothing from a loop that is longer than the cache; what W-TinyLFU has from a zigzag
 /// depends on the seed.
 #[test]
-fn it_does_well_where_others_fail() {
+fn adaptive_beats_lru_on_a_loop_and_w_tinylfu_on_a_zigzag() {
     let cycle = |request: u32| request % 1_500;
     assert_eq!(hits(Lru, 7, (0..150_000).map(cycle)), 0);
     assert!(hits(Adaptive, 7, (0..150_000).map(cycle)) > 90_000, "of 100,000");
@@ -37,7 +37,7 @@ fn it_does_well_where_others_fail() {
 }
 
 #[test]
-fn it_follows_a_load_that_changes() {
+fn adaptive_beats_lru_and_w_tinylfu_as_it_follows_a_changing_workload() {
     let mut dice = Dice(3);
     let drift: Vec<u32> = (0..150_000).map(|request| request / 3 + dice.below(900)).collect();
     let cycle = (0..150_000).map(|request| 1_000_000 + request % 1_500);
@@ -49,7 +49,7 @@ fn it_follows_a_load_that_changes() {
 
 /// Ids in order, backwards, scattered: the hash hides them, so all that differs is chance.
 #[test]
-fn other_names_for_the_keys_change_nothing_but_noise() {
+fn renaming_the_keys_changes_the_hit_ratio_by_less_than_a_point() {
     let mut dice = Dice(5);
     let load: Vec<u32> = (0..300_000).map(|_| dice.skewed(8_000)).collect();
     let named =
@@ -68,7 +68,7 @@ fn other_names_for_the_keys_change_nothing_but_noise() {
 /// The enemy knows everything but the seed, and picks keys that under another seed share a few sets
 /// of ghosts.
 #[test]
-fn keys_chosen_against_one_seed_do_no_harm_under_another() {
+fn keys_that_collide_under_one_hash_seed_do_no_harm_under_another() {
     let shares_a_set = |id: &u32| {
         let hash = hash(1, *id);
         (hash ^ hash >> 15).wrapping_mul(0x85eb_ca6b) >> 25 == 3
@@ -102,7 +102,7 @@ fn random_company(kind: PolicyKind, seed: u64) -> u32 {
 }
 
 #[test]
-fn fame_does_not_last() {
+fn past_fame_of_keys_that_are_no_longer_requested_costs_few_hits() {
     let mut replay = Replay::new(Adaptive, 9);
     for request in 0..SIZE * 30 {
         replay.ask(1_000_000 + request / 30);

@@ -11,7 +11,7 @@ use tidecache::{Cache, CacheBuilder, ManualClock, PolicyKind, RemovalReason};
 use PolicyKind::{Adaptive, Fifo, Lfu, Lru, S3Fifo, Sieve, WTinyLfu};
 
 #[test]
-fn policies_go_by_name() {
+fn named_finds_each_policy_by_its_exact_name() {
     for kind in PolicyKind::ALL {
         assert_eq!(PolicyKind::named(kind.name()), Some(kind));
     }
@@ -28,7 +28,7 @@ fn lru_evicts_the_least_recently_used() {
 }
 
 #[test]
-fn lru_takes_a_new_value_for_a_use() {
+fn lru_counts_a_replacement_as_a_use() {
     assert_eq!(victims(Lru, 3, "+a +b +c +a +d +e"), "b c");
 }
 
@@ -75,13 +75,13 @@ fn sieve_spares_what_was_used_since_the_hand_passed() {
 }
 
 #[test]
-fn sieve_takes_a_new_value_for_a_use_and_moves_nobody() {
+fn sieve_counts_a_replacement_as_a_use_without_reordering() {
     assert_eq!(victims(Sieve, 3, "+a +b +c +a +d +e +f"), "b c d");
 }
 
 /// Ten entries: one of them in the small queue, and the first ten fill the main one.
 #[test]
-fn s3_fifo_lets_what_was_used_once_go_and_keeps_what_comes_back() {
+fn s3_fifo_evicts_keys_used_once_and_keeps_keys_that_return() {
     let ten = "+a +b +c +d +e +f +g +h +i +j";
     // a is small, and used no more than once.
     assert_eq!(victims(S3Fifo, 10, &format!("{ten} a +k +l +m")), "a k l");
@@ -92,7 +92,7 @@ fn s3_fifo_lets_what_was_used_once_go_and_keeps_what_comes_back() {
 }
 
 #[test]
-fn s3_fifo_lets_the_main_queue_pay_for_each_round() {
+fn s3_fifo_reinserts_used_entries_of_the_main_queue() {
     // b and c have credit and go round: d is the first of the main queue to go.
     let ten = "+a +b +c +d +e +f +g +h +i +j";
     let script = format!("{ten} b b c +k +a +l +k +m +l +n +m");
@@ -101,7 +101,7 @@ fn s3_fifo_lets_the_main_queue_pay_for_each_round() {
 
 /// Three entries: one in the window, two in the main region.
 #[test]
-fn w_tinylfu_admits_who_was_asked_for_more_often() {
+fn w_tinylfu_admits_a_key_that_is_more_frequent_than_the_victim() {
     // Each was asked for once: who is there stays.
     assert_eq!(victims(WTinyLfu, 3, "+a +b +c +d +e +f"), "c d e");
     // c was asked for twice, a once; then d once, b once.
@@ -136,7 +136,7 @@ fn w_tinylfu_tests_heavy_newcomers_before_they_enter() {
 
 /// Three entries, as it begins: the last one is the newcomer, a and b are residents.
 #[test]
-fn adaptive_begins_with_frequency_and_reuse() {
+fn adaptive_initially_prefers_keys_that_are_used_again() {
     // Each was asked for once: who is there stays.
     assert_eq!(victims(Adaptive, 3, "+a +b +c +d +e"), "c d");
     // c was used again and takes the place of a resident; d was not.
@@ -149,7 +149,7 @@ fn adaptive_begins_with_frequency_and_reuse() {
 
 /// Whoever goes: what is found is what was put last, and no more is held than may be.
 #[test]
-fn a_policy_decides_what_is_held_and_nothing_else() {
+fn every_policy_returns_the_stored_values_and_keeps_the_limits() {
     for kind in [Lru, Lfu, Fifo, Sieve, S3Fifo, WTinyLfu, Adaptive] {
         let (mut cache, _) = cache(CacheBuilder::new().policy(kind).max_entries(40).max_weight(90));
         let (mut put, mut word) = (HashMap::new(), 1_u64);
@@ -177,7 +177,7 @@ fn a_policy_decides_what_is_held_and_nothing_else() {
 /// Silberschatz, Galvin and Gagne, "Operating System Concepts", chapter on page replacement: with
 /// three frames this string faults 15 times under FIFO and 12 times under LRU.
 #[test]
-fn the_textbook_string_faults_as_the_textbook_says() {
+fn fifo_and_lru_match_the_textbook_example_of_page_faults() {
     let (faults, victims) = faults(Fifo, TEXTBOOK);
     assert_eq!((faults, victims.as_str()), (15, "7 0 1 2 3 0 4 2 3 0 1 2"));
     let (faults, victims) = self::faults(Lru, TEXTBOOK);

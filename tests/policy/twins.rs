@@ -45,14 +45,14 @@ fn w_tinylfu_chooses_as_the_papers_do() {
 }
 
 #[test]
-fn adaptive_chooses_as_its_plain_twin_does() {
+fn adaptive_matches_its_reference_model() {
     run(PolicyKind::Adaptive, |capacity| Box::new(AdaptiveTwin::new(capacity)));
 }
 
 /// Long enough for ghosts to outlive their ticks and for steps to become rare, and large enough for
 /// several newcomers. Where entries become heavier, most slots are free.
 #[test]
-fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
+fn adaptive_matches_its_reference_model_while_the_workload_changes() {
     for seed in seeds(0..amount(1, longer(3, 8))) {
         println!("SEED={seed}");
         let mut dice = Dice(seed);
@@ -81,7 +81,7 @@ fn adaptive_chooses_as_its_plain_twin_does_while_the_load_changes() {
 
 /// A limit of weight and entries that weigh one each are a limit of entries.
 #[test]
-fn as_many_entries_of_weight_one_do_as_so_many_entries() {
+fn a_weight_limit_with_weights_of_one_acts_like_an_entry_limit() {
     for kind in [PolicyKind::Sieve, PolicyKind::S3Fifo, PolicyKind::WTinyLfu, PolicyKind::Adaptive]
     {
         for seed in seeds(0..amount(1, longer(3, 8))) {
@@ -135,7 +135,7 @@ fn adaptive_takes_at_most_sixteen_bytes_an_entry_over_lru_from_a_thousand_entrie
 
 /// Whoever tells uses in batches, as JavaScript does, gets what whoever tells each at once gets.
 #[test]
-fn uses_may_be_told_in_batches() {
+fn recording_hits_in_batches_changes_no_eviction() {
     for kind in [PolicyKind::Lfu, PolicyKind::WTinyLfu, PolicyKind::Adaptive] {
         let capacity = Capacity { entries: 100, weight: u64::MAX };
         let mut pairs = [1, 64].map(|batch| (Pair::new(kind, capacity, None), batch));
