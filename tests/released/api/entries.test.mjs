@@ -20,7 +20,7 @@ const CHANGES = [
   ['http-browser.js', / as UndiciStore\b/g, ' as Store'],
 ];
 
-test('an entry, a condition, an export, a code or a version of Node that goes is found', (t) => {
+test('removing an entry, condition, export, error code or Node version is a break', (t) => {
   const folder = mkdtempSync(path.join(root, 'target/released/changed-'));
   t.after(() => rmSync(folder, { recursive: true }));
   cpSync(released, folder, { recursive: true });

@@ -30,7 +30,7 @@ const second = today === released ? first : failuresWith(today);
 // Whoever awaits them says what is wrong.
 void Promise.allSettled([first, second]);
 
-test('the programs are right: with 0.1.0 they fail for its corrected faults alone', async () => {
+test('with 0.1.0, only the programs for its corrected faults fail', async () => {
   const failures = await first;
   const corrected = CORRECTIONS.map(({ program }) => program);
   const failed = [...failures].map(([name]) => name.replace(/-slim$/, ''));

@@ -16,13 +16,13 @@ const pages = await startPages();
 after(() => pages.close());
 
 for (const release of RELEASES) {
-  test(`what ${release} has stored in a browser opens whole`, async () => {
+  test(`today's package reads all browser data of ${release}`, async () => {
     const data = JSON.parse(readFileSync(stored(release, 'browser.json'), 'utf8'));
     const page = await pages.open();
     assert.deepEqual(await page.evaluate(findInPage, ['today', data]), FOUND);
   });
 
-  test(`what is stored in a browser today opens whole in ${release}`, async () => {
+  test(`${release} reads all browser data of today's package`, async () => {
     const page = await pages.open();
     await page.evaluate(storeInPage, 'today');
     assert.deepEqual(await page.evaluate(findInPage, [release]), FOUND);
@@ -30,13 +30,13 @@ for (const release of RELEASES) {
 }
 
 for (const release of since('0.1.1')) {
-  test(`what ${release} has precached is kept, with the copies of its pages`, async () => {
+  test(`today's package keeps the precached files and page copies of ${release}`, async () => {
     const data = JSON.parse(readFileSync(stored(release, 'browser-precache.json'), 'utf8'));
     const page = await pages.open();
     assert.deepEqual(await page.evaluate(findPrecachedInPage, ['today', data]), PRECACHED);
   });
 
-  test(`what is precached today is kept by ${release}`, async () => {
+  test(`${release} keeps the precached files of today's package`, async () => {
     const page = await pages.open();
     await page.evaluate(precacheInPage, 'today');
     assert.deepEqual(await page.evaluate(findPrecachedInPage, [release]), PRECACHED);

@@ -11,7 +11,7 @@ const pages = await startPages();
 after(() => pages.close());
 
 for (const release of ends(RELEASES)) {
-  test(`what ${release} purges and replaces stays so under older hints`, async () => {
+  test(`older eviction hints undo no purge or replacement by ${release}`, async () => {
     const page = await pages.open();
     const run = (version, ...steps) => page.evaluate(liveInPage, [version, steps]);
     await run('today', ['CacheFirst', 'aaaaaabcd']);

@@ -51,7 +51,7 @@ for (const release of RELEASES) {
     });
   }
 
-  test(`what LRUCache of ${release} has dumped loads in its order`, () => {
+  test(`LRUCache loads a dump of ${release} in its order`, () => {
     const cache = new LRUCache({ max: 3 });
     cache.load(JSON.parse(readFileSync(stored(release, 'lru.json'), 'utf8')));
     const entries = [...cache.entries()];
@@ -92,7 +92,7 @@ for (const release of since('0.2.0')) {
 }
 
 for (const release of since('0.3.0')) {
-  test(`revalidations hold that only Next's log of ${release} knows`, async () => {
+  test(`revalidations that are only in Next's log of ${release} still apply`, async () => {
     const cache = new TTLCache({ maxSize: 100, persist: file(stored(release, 'next-log.bin')) });
     await compareAdapters(cache, loadToday);
     await cache.close();

@@ -87,7 +87,7 @@ test('a WebSocket of a released version opens by a token or a ticket', async () 
   }
 });
 
-test('a gateway tells who watches of a change, and keeps it under its prefix', async () => {
+test('a gateway pushes a write to TC.WATCH clients, and stores it under its prefix', async () => {
   const client = await Client.open(gateway.ws, { token: TOKEN });
   client.send('TC.WATCH', 'ON');
   await until('it watches', () => client.heard.includes('OK'));

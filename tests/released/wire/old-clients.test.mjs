@@ -32,7 +32,7 @@ async function withNode(start, setup, work) {
   }
 }
 
-describe('programs of 0.1.0 are answered as by their own nodes', { concurrency: 16 }, () => {
+describe("today's nodes answer clients of 0.1.0 as its nodes did", { concurrency: 16 }, () => {
   for (const [kind, [start, ways]] of Object.entries(NODES)) {
     for (const [name, except] of Object.entries(TAPES)) {
       for (const way of ways.filter((one) => !except.includes(one))) {

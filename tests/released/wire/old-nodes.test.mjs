@@ -39,7 +39,7 @@ const CLIENTS = {
   ],
 };
 
-describe('what nodes and gateways of 0.1.0 know is enough', { concurrency: true }, () => {
+describe("today's clients work with nodes and gateways of 0.1.0", { concurrency: true }, () => {
   for (const [name, [calls, make]] of Object.entries(CLIENTS)) {
     test(name, async (t) => {
       const tape = readTape(new URL(`../0.1.0/wire/${name}.txt`, import.meta.url));

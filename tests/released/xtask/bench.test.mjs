@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 const released = fileURLToPath(new URL('..', import.meta.url));
 const program = path.join(released, '../../benches/js/main.mjs');
 
-test('scripts that measure with arguments of a released version go on to do so', () => {
+test('xtask bench still accepts the arguments of released versions', () => {
   const lists = readdirSync(released)
     .map((version) => path.join(released, version, 'xtask.txt'))
     .filter(existsSync);
