@@ -74,7 +74,7 @@ fn enclosing(mut path: &str, is_module: impl Fn(&str) -> bool) -> Option<&str> {
 }
 
 #[test]
-fn files_that_import_one_another_around_are_caught() {
+fn circular_imports_are_caught() {
     let complaints = |files: &[(&str, &str)]| {
         let sources = files.iter().map(|(path, text)| Source::new(path, text).expect("Rust"));
         circles(&sources.collect::<Vec<_>>())

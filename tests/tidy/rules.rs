@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_a_die_and_a_nap_are_caught() {
+    fn system_clocks_random_numbers_and_sleeps_are_caught() {
         let store = |text| complaints(purity, "src/local/store/a.rs", text);
         assert_eq!(store("use std::time::Instant;"), 1);
         assert_eq!(store("let a = rand::random();"), 1);
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_is_caught() {
+    fn long_files_lines_and_functions_are_caught() {
         assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(800)), 0);
         assert_eq!(complaints(file_length, "tests/a.mjs", &"a\n".repeat(801)), 1);
         assert_eq!(complaints(line_length, "src/ts/a.ts", &"ä".repeat(100)), 0);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_undone_or_skipped_is_caught() {
+    fn unfinished_code_and_skipped_tests_are_caught() {
         assert_eq!(complaints(leftovers, "src/a.rs", "#[ignore]\nfn a() { todo!() }"), 2);
         assert_eq!(complaints(leftovers, "src/a.rs", "unimplemented!()"), 1);
         assert_eq!(complaints(leftovers, "tests/js/a.mjs", "test.skip('a', b)"), 1);
