@@ -147,7 +147,7 @@ test('the table filters, sorts and deletes', async () => {
   });
 });
 
-test('the places of a policy are shown, counted, and change with it', async () => {
+test('the legend names and counts the regions of the selected policy', async () => {
   const names = {
     lru: ['used longest ago', 'in between', 'used last'],
     fifo: ['came first', 'in between', 'came last'],

@@ -137,7 +137,7 @@ test('numbers of 32 bits are the same trace as their text', async () => {
   });
 });
 
-test('a workload runs, and its numbers can be taken along', async () => {
+test('a workload runs, and its results can be downloaded', async () => {
   await visit('policies', async (page) => {
     await slide(page, 'keys', 20);
     await slide(page, 'requests', 0);

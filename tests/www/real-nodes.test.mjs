@@ -110,7 +110,7 @@ test('a node that does not list the page is not reached, and the page says so', 
   await visit('cluster', work, { quiet: false });
 });
 
-test('what is no address is refused in words', async () => {
+test('the page shows an error for an invalid address', async () => {
   await visit('cluster', async (page) => {
     await connect(page, ['nonsense://x y']);
     await waitForText(page, STATUS, /^ERR_CACHE_INVALID_ARGUMENT/);

@@ -6,7 +6,7 @@ import { slide, visit, waitForText } from './visit.mjs';
 
 const says = (page, pattern) => page.locator('.verdict').filter({ hasText: pattern }).waitFor();
 
-test('a response is fresh, then served stale, then asked about, as time moves', async () => {
+test('a response is fresh, then served stale, then revalidated, as time passes', async () => {
   await visit('response', async (page) => {
     await slide(page, 'later', 10);
     await says(page, /^Served from the cache, fresh/);
@@ -41,7 +41,7 @@ test('a stale response is served for a server that is down, within its window on
   });
 });
 
-test('why something is not stored is said with the section', async () => {
+test('the page says why a response is not stored, with the RFC section', async () => {
   await visit('response', async (page) => {
     await page.getByLabel('Example').selectOption('Must not be stored');
     await says(page, /^Sent to the server/);
