@@ -58,7 +58,7 @@ test('a fresh response is served without the handler', async () => {
   assert.deepEqual(calls, ['/list']);
 });
 
-test('many who ask at once wait for one call', async () => {
+test('concurrent requests share one call of the handler', async () => {
   const { app, calls } = setUp();
   const responses = await Promise.all(Array.from({ length: 9 }, () => app.request('/list')));
   for (const response of responses) assert.deepEqual(await response.json(), { call: 1 });
@@ -76,7 +76,7 @@ test('a stale response is served, and validated in the background', async () => 
   assert.match((await app.request('/list')).headers.get('cache-status'), /hit;ttl=\d/);
 });
 
-test('what is private, unsafe or broken goes to the app', async () => {
+test('private responses, POSTs and errors pass through the cache', async () => {
   const { app, calls } = setUp();
   await app.request('/private');
   await app.request('/private');
@@ -112,7 +112,7 @@ test('the environment of the platform reaches the handler', async () => {
   assert.equal(await response.text(), 'edge');
 });
 
-test('what the platform gives to keep a request alive reaches the handler', async () => {
+test("the handler gets the platform's waitUntil", async () => {
   const { app } = setUp();
   const waits = [];
   const context = { waitUntil: (promise) => waits.push(promise), passThroughOnException() {} };
@@ -121,7 +121,7 @@ test('what the platform gives to keep a request alive reaches the handler', asyn
   assert.ok((await Promise.all(waits)).includes('later'));
 });
 
-test('the cache gets what keeps a request alive, if the platform has it', async () => {
+test('the cache gets the execution context, if the platform has one', async () => {
   const given = [];
   const answer = async (request, init, context) => new Response(String(given.push(context)));
   const app = new Hono();
@@ -132,7 +132,7 @@ test('the cache gets what keeps a request alive, if the platform has it', async 
   assert.deepEqual(given, [context, undefined]);
 });
 
-test('what middleware gives to a request is not stored with the response', async () => {
+test('headers that middleware sets for one request are not stored', async () => {
   const cache = createCache({ shared: true, storage: 'memory' });
   const app = new Hono();
   let count = 0;
@@ -222,7 +222,7 @@ test('middleware may replace the request, also that of a renewal', async () => {
   assert.deepEqual([calls, rounds], [['/list', '"1"'], 4]);
 });
 
-test('caching fields and cookies count that middleware sets after the handler', async () => {
+test('Cache-Control, Vary and cookies apply if middleware sets them late', async () => {
   for (const [name, value, expected] of [
     ['Cache-Control', 'max-age=60', 'ada ada'],
     ['Cache-Control', 'private', 'ada bob'],
@@ -241,7 +241,7 @@ test('caching fields and cookies count that middleware sets after the handler', 
   }
 });
 
-test('if the cache cannot see the end of a request, it warns and asks by itself', async (t) => {
+test('a cache that cannot see the final response warns and sends its own request', async (t) => {
   const warn = t.mock.method(console, 'warn', () => undefined);
   const cache = createCache({ shared: true, storage: 'memory' });
   const app = new Hono();
@@ -270,7 +270,7 @@ test('if the cache cannot see the end of a request, it warns and asks by itself'
   assert.equal(warn.mock.callCount(), 1);
 });
 
-test('a cookie counts that is set around the cache within the first middleware', async () => {
+test('a cookie that is set in the same every() as the cache prevents sharing', async () => {
   const app = new Hono();
   const session = async (context, next) => {
     await next();
@@ -418,7 +418,7 @@ test('a HEAD request that the cache does not answer gets no conditions of the ca
   assert.deepEqual(calls, ['/list', '/list']);
 });
 
-test('as the first middleware, the cache stores whichever `fetch` is called', async () => {
+test('as the first middleware, the cache also works with an earlier app.fetch', async () => {
   const app = new Hono();
   const { fetch } = app;
   app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));

@@ -128,7 +128,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
     });
   }
 
-  test(`${name}: a full log costs only entries whose markers are lost, too`, async () => {
+  test(`${name}: a full revalidation log keeps entries that have their tag markers`, async () => {
     const cache = new TTLCache({ maxSize: 1_000 });
     const handler = open(cache);
     for (const key of ['kept', 'changed']) await handler.set(key, [key]);

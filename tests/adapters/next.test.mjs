@@ -190,7 +190,7 @@ const renewed = (app, at, old) =>
     return page.isHit && page.made !== old.made && page;
   });
 
-test('what the build has prerendered is served as it was built', async () => {
+test('prerendered pages are served from the build', async () => {
   for (const app of [local, shared]) {
     for (const at of ['/', '/item/a', '/bytes']) {
       const { made, isHit } = await visit(app, at);
@@ -374,7 +374,7 @@ test('bytes come back from a DistributedCache as the Buffers that Next stored', 
   }
 });
 
-test('a handler forgets what it is told to, and what is older than its tags', async () => {
+test('the handler drops an entry after revalidateTag, or a set of null', async () => {
   const Handler = nextCacheHandler(new TTLCache({ maxSize: 100 }));
   const [one, other] = [new Handler({}), new Handler({})];
   assert.equal(await one.get('a'), null);

@@ -41,7 +41,7 @@ function contract({ load, test, expect }) {
     expect([...(await cache.get('bytes'))]).toEqual([1, 2]);
   });
 
-  test('what a cache dumps another one loads', async () => {
+  test('load restores the dump of another cache', async () => {
     const { TTLCache } = await load('tidecache');
     const { dump, load: loadDump } = await load('tidecache/persist');
     const [one, other] = [new TTLCache(), new TTLCache()];
@@ -94,7 +94,7 @@ function contract({ load, test, expect }) {
     await node[Symbol.asyncDispose]();
   });
 
-  test('a cached fetch asks the network where there are no requests', async () => {
+  test('a cached fetch passes calls through if there is no global Request', async () => {
     const { createCache } = await load('tidecache/http');
     const { Request } = globalThis;
     delete globalThis.Request;

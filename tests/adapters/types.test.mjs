@@ -82,7 +82,7 @@ export const inferred: preHandlerHookHandler = fastifyRoute(pages, {
 });
 `;
 
-test('each adapter is what its framework asks for', async () => {
+test('each adapter type-checks against its framework', async () => {
   const compilerOptions = {
     lib: ['ES2022', 'DOM', 'DOM.Iterable', 'ESNext.Disposable'],
     module: 'NodeNext',
