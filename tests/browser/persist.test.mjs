@@ -130,7 +130,7 @@ test(`after ${KILLS} kills of the renderer the state is whole, with all that was
   await context.close();
 });
 
-test('two tabs and a worker hear of one another', async () => {
+test('broadcast sends changes between two tabs and a worker', async () => {
   const context = await browser.newContext();
   const tabs = [
     await open(context, '/page.html', 'ready'),
