@@ -44,7 +44,7 @@ after(async () => {
   server?.close();
 });
 
-test('a link, an anchor or a picture that is not there is told, and what comes from elsewhere', async () => {
+test('the site check reports broken links, anchors and images, and external files', async () => {
   const folder = inRoot('target/docs-site/sample');
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
