@@ -19,7 +19,7 @@ async function started(t, more, options) {
   return { redis, native: await gateway(t, url(redis.port), options) };
 }
 
-test('tokens reach as far as their scope, of an engine as of a node', async (t) => {
+test('a gateway limits each token to its prefix and access', async (t) => {
   const file = path.join(mkdtempSync(path.join(tmpdir(), 'tidecache-')), 'node.toml');
   const tokens = [
     "secret = 'all'",
@@ -77,7 +77,7 @@ test('tokens reach as far as their scope, of an engine as of a node', async (t) 
   assert.equal(await one(all, 'TC.WIPE'), 'OK');
 });
 
-test('values are at most 1 MiB with their header, by every door', async (t) => {
+test('values are limited to 1 MiB with their header, for commands and HTTP', async (t) => {
   const { native } = await started(t);
   const client = await open(t, native);
   const { bytes, read } = wrapped('x'.repeat((1 << 20) - 20));
@@ -161,7 +161,7 @@ test('HTTP: frames and Upstash’s commands reach the engine', async (t) => {
   );
 });
 
-test('an engine that ends is said to be away, and back when it is', async (t) => {
+test('a gateway reports that its engine is down, and recovers after its restart', async (t) => {
   const { redis, native } = await started(t, [], {
     flags: ['--max-timeout', `${ENDLESS_TIMEOUT_MS}ms`],
   });
@@ -204,7 +204,7 @@ test('an engine that is away at the start is no reason not to start', async (t) 
   assert.equal(await one(await open(t, native), 'SET', 'k', 'v'), 'OK');
 });
 
-test('the password comes by the environment, and is never told', async (t) => {
+test('TIDECACHE_ENGINE_PASSWORD logs in, and appears in no log or error', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis, ['requirepass hush-hush']);
   t.after(() => redis.stop());
   const ask = async (env) => {

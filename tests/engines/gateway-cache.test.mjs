@@ -120,7 +120,7 @@ test('a client of Redis and a page behind the gateway share one cache', async (t
   assert.deepEqual([both, loads], [['loaded', 'loaded'], 1]);
 });
 
-test('a near cache is told of what others write, and empties when the gateway is gone', async (t) => {
+test('near copies are dropped when another client writes or the gateway stops', async (t) => {
   const native = await startGateway(of('redis', servers.ports));
   const near = new TTLCache({ maxSize: 100 });
   t.after(() => near.close());
@@ -176,7 +176,7 @@ test('a gateway that comes back is used again', async (t) => {
   );
 });
 
-test('another gateway stands in for one that has ended, and for one that was never there', async (t) => {
+test('a client fails over if its first gateway stops or is down from the start', async (t) => {
   const first = await startGateway(of('redis', servers.ports));
   for (const way of ['ws', 'http']) {
     const cache = open(t, { url: [first[way], gateway[way]] });
@@ -195,7 +195,7 @@ test('another gateway stands in for one that has ended, and for one that was nev
   assert.equal(await open(t, { url: [first.ws, gateway.ws] }).get('stand-in ws'), 1);
 });
 
-test('an engine that is away is an error, never a miss', async (t) => {
+test('calls reject, and never miss, while the engine is down', async (t) => {
   const alone = await RedisServers.start(PROGRAMS.redis);
   const native = await startGateway(of('redis', alone.ports));
   t.after(() => native.end());
@@ -260,7 +260,7 @@ for (const scheme of ['ws', 'http']) {
   });
 }
 
-test('what is no gateway is refused by connect()', async (t) => {
+test('connect() rejects if the URL leads to a plain node or to no server', async (t) => {
   await withNative({}, async (node) => {
     for (const url of [node.ws, node.http]) {
       await assert.rejects(open(t, { url }).connect(), { code: 'ERR_CACHE_UNSUPPORTED' });

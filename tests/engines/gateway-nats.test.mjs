@@ -123,7 +123,7 @@ test('the standard commands, and HTTP, act on the bucket', async (t) => {
   assert.deepEqual(told, [{ result: 'OK' }, { result: '1' }, { result: null }]);
 });
 
-test('a life is right to the millisecond, and one below a second is refused', async (t) => {
+test('a TTL has millisecond precision, and one below a second is an error', async (t) => {
   const startMs = performance.now();
   const { client } = await start(t, 'lives');
   const value = wrapped('v');
@@ -198,7 +198,7 @@ test('a prefix keeps a cache apart from others in its bucket', async (t) => {
   assert.deepEqual(new Set(keys()), new Set(['', 'k', 'other']));
 });
 
-test('what loses lives or is no such bucket is refused in words', async (t) => {
+test('an old NATS server or an unsuitable bucket is an error that says why', async (t) => {
   const refused = async (engine, message) => {
     const native = await gateway(t, engine);
     for (const url of [native.ws, native.http]) {
@@ -237,7 +237,7 @@ test('what loses lives or is no such bucket is refused in words', async (t) => {
   await same.connect();
 });
 
-test('logins open the servers, and are told to nobody', async (t) => {
+test('a gateway logs in with a token or password, and shows no wrong one', async (t) => {
   for (const [more, login, wrong] of [
     ['authorization { token: "s3cret" }', 's3cret', 'wr0ng'],
     ['authorization { user: u, password: "s3cret" }', 'u:s3cret', 'u:wr0ng'],
@@ -254,7 +254,7 @@ test('logins open the servers, and are told to nobody', async (t) => {
   }
 });
 
-test('without its server it says so, in time, and serves again when that is back', async (t) => {
+test('a gateway reports that NATS is down, and recovers when it is back', async (t) => {
   const alone = await NatsServers.start();
   t.after(() => alone.stop());
   const [server] = alone.servers;

@@ -67,14 +67,14 @@ test('a pipeline is answered in its order, whatever comes first', async () => {
   assert.equal((await gateway.metrics()).engine_failures_total, 0);
 });
 
-test('who sends and then only listens is answered', async () => {
+test('a client that half-closes its connection still gets its replies', async () => {
   const wire = gateway.connect();
   wire.socket.end('SET half v\r\nGET half\r\n');
   await wire.closed;
   assert.equal(wire.text, '+OK\r\n$1\r\nv\r\n');
 });
 
-test('entries with headers: conditions, lives, leases', async () => {
+test('the TC commands support conditions, TTLs and leases', async () => {
   const client = await Client.open(gateway.ws);
   const header = (mark) => Buffer.concat([Buffer.from([0xff, 1, 0, 0]), Buffer.alloc(16, mark)]);
   const one = async (words) => (await client.ask(words))[0];
@@ -154,7 +154,7 @@ test('a watching connection hears what others write, below its prefix only', asy
   await client.close();
 });
 
-test('without its engine it says so, and serves again when the engine is back', async () => {
+test('a gateway is unhealthy while its engine is down, and then recovers', async () => {
   const alone = await RedisServers.start(PROGRAMS.valkey);
   const native = await startGateway(of('redis', alone.ports));
   try {
@@ -174,7 +174,7 @@ test('without its engine it says so, and serves again when the engine is back', 
   }
 });
 
-test('an engine that hangs is an error in time, for each call', async () => {
+test('each command times out with an ENGINE error while the engine hangs', async () => {
   const alone = await RedisServers.start(PROGRAMS.redis);
   const native = await startGateway(of('redis', alone.ports), {
     flags: ['--max-timeout', '1s'],
