@@ -62,7 +62,7 @@ test('an address in the wrong place or form is not shown', () => {
   }
 });
 
-test('what is no token is not shown', () => {
+test('the error for an invalid token does not show it', () => {
   for (const token of [['hush'], { hush: 'hush' }, 'hush hush', 'hüsh hush', 'hush\nhush']) {
     hides(() => new DistributedCache({ nodes: [['a', 1]], token }), 'a token');
     hides(() => new CacheNode({ tokens: [token] }), 'a token of a node');

@@ -74,14 +74,14 @@ test('sync.set, increment and namespace take a duration, too', async () => {
   assert.equal(await cache.namespace('part').has('c'), false);
 });
 
-test('a Date that has passed leaves nothing, also of what was held', async () => {
+test('set with a Date in the past stores nothing and removes the old value', async () => {
   const cache = new TTLCache();
   await cache.set('session', 'old');
   assert.equal(await cache.set('session', 'new', new Date(Date.now() - 1)), true);
   assert.equal(await cache.get('session'), undefined);
 });
 
-test('the end that a Date says does not wait for a slow load', async () => {
+test('a slow load does not move a deadline that is passed as a Date', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock });
   const slow = async () => {
@@ -92,7 +92,7 @@ test('the end that a Date says does not wait for a slow load', async () => {
   assert.equal((await cache.getEntry('a')).expiresAt, 11_000);
 });
 
-test('a value may say how long it lives', async () => {
+test('a ttl function computes the TTL from the loaded value', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock });
   let runs = 0;
@@ -109,7 +109,7 @@ test('a value may say how long it lives', async () => {
   assert.equal(await cache.has('a'), false);
 });
 
-test('what a value says may be a Date, nothing, or over', async () => {
+test('a ttl function may return a Date, undefined, or a TTL that has passed', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: '1h' });
   const expiresAt = async (ttl) => {
