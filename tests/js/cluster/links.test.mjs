@@ -112,7 +112,7 @@ test(
 );
 
 test(
-  'a token that is not to be had is asked for again, and no socket is opened without it',
+  'a failing token function is retried, and no socket opens without a token',
   withSocketServer(undefined, async ({ connect, sockets }) => {
     const answers = [
       () => {
@@ -159,7 +159,7 @@ for (const [what, spoil] of [
 }
 
 test(
-  'a link that is lost fails what is under way at once and is there again',
+  'a lost connection fails its calls before their timeout, and is reopened',
   withSocketServer(undefined, async ({ connect, sockets }) => {
     const client = connect();
     await put(client, 'k');
@@ -180,7 +180,7 @@ test(
 );
 
 test(
-  'a server that closes for its policy is a node that does not know the client',
+  'a WebSocket that is closed with 1008 counts as an authentication failure',
   withSocketServer(
     (socket) => {
       socket.close(1008);
@@ -209,7 +209,7 @@ test('an address at which nobody listens fails in time, and closing ends all att
   client.close();
 });
 
-test('a constructor that throws and a URL that is none are nodes that are down', async () => {
+test('a node counts as down if its URL is invalid or new WebSocket throws', async () => {
   class Refusing {
     constructor() {
       throw new Error('no sockets here');
@@ -265,7 +265,7 @@ const right = (core, body) => {
 };
 
 test(
-  'a body of its own is a session of its own: each begins with a greeting',
+  'over HTTP, concurrent calls share one POST, and each POST has the token',
   withHttpServer(right, async ({ connect, seen }) => {
     const client = connect('secret');
     await Promise.all(Array.from({ length: 50 }, (_, n) => put(client, `k${n}`)));
@@ -287,7 +287,7 @@ for (const [status, state] of [
   [500, 'open'],
 ]) {
   test(
-    `status ${status} is a node that is not there${state === 'auth' ? ' for this client' : ''}`,
+    `status ${status} fails connect${state === 'auth' ? ' for this client' : ''}`,
     withHttpServer(
       () => [status, 'no'],
       async ({ connect }) => {

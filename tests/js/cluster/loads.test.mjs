@@ -74,7 +74,7 @@ test("with whenUnavailable: 'load' one loader runs for a key while the nodes are
   assert.equal(loads, 1);
 });
 
-test('what is held is not loaded', async (cluster) => {
+test('getOrSet does not call the loader for a cached null', async (cluster) => {
   const cache = cluster.client();
   await cache.set('held', null);
   assert.equal(await cache.getOrSet('held', () => assert.fail('loads')), null);
@@ -104,7 +104,7 @@ test('callers that come while a loader runs join it, and none that come after a 
   }
 });
 
-test('what another client writes, deletes or clears during a load wins over it', async (cluster) => {
+test('a set, delete or clear by another client wins over a running load', async (cluster) => {
   const [cache, other] = [cluster.client(), cluster.client()];
   for (const [write, left] of [
     [() => other.set('others', 'newer'), 'newer'],
@@ -124,7 +124,7 @@ test('what another client writes, deletes or clears during a load wins over it',
   assert.equal(cache.getStats().unstored, 3);
 });
 
-test('the loader knows the key and says how to store', async (cluster) => {
+test('the loader gets its key, and can set the TTL with setOptions', async (cluster) => {
   const cache = cluster.client({ defaultTtl: '10m' });
   const life = async (key) => {
     const { createdAt, expiresAt } = await cache.getEntry(key);
@@ -154,7 +154,7 @@ test('the loader knows the key and says how to store', async (cluster) => {
   await assert.rejects(cache.getOrSet('d', sliding), { code: 'ERR_CACHE_UNSUPPORTED' });
 });
 
-test('what is not to be stored is returned all the same', async (cluster) => {
+test('getOrSet returns a value that skip or shouldCache keeps from the cache', async (cluster) => {
   const cache = cluster.client();
   const skipped = await cache.getOrSet('store:a', ({ skip }) => (skip(), 1));
   const refused = await cache.getOrSet('store:b', () => 2, { shouldCache: (value) => value > 2 });
@@ -180,7 +180,7 @@ test("a loader's error reaches everybody as it is, nothing is stored, and the ne
   assert.deepEqual({ loads, loadErrors }, { loads: 3, loadErrors: 2 });
 });
 
-test('a value that cannot be carried is an error, not a value that is never kept', async (cluster) => {
+test('getOrSet rejects if the loaded value cannot be serialized', async (cluster) => {
   const cache = cluster.client();
   await assert.rejects(
     cache.getOrSet('carry', () => () => 1),
@@ -188,7 +188,7 @@ test('a value that cannot be carried is an error, not a value that is never kept
   );
 });
 
-test('a loader that takes longer than its timeout is told so and left alone', async (cluster) => {
+test('timeout rejects all callers and aborts the signal of the loader', async (cluster) => {
   const cache = cluster.client();
   let told;
   const loader = ({ signal }) => {
@@ -206,7 +206,7 @@ test('a loader that takes longer than its timeout is told so and left alone', as
   assert.equal(await cache.getOrSet('late', () => 1, { timeout: Infinity }), 1);
 });
 
-test('one of several callers may give up; the loader is told when all have', async (cluster) => {
+test('the signal of a loader aborts only when all callers have aborted', async (cluster) => {
   const cache = cluster.client();
   const slow = deferred();
   let told;
@@ -267,7 +267,7 @@ test('a key can be loaded at once when the load before has failed or was deleted
   }
 });
 
-test('closing rejects who waits for a loader, and tells the loader', async (cluster) => {
+test("close rejects the callers of a load and aborts the loader's signal", async (cluster) => {
   const cache = cluster.client();
   const signals = [];
   const never = ({ signal }) => (signals.push(signal), new Promise(() => undefined));

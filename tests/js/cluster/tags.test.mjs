@@ -179,7 +179,7 @@ test('a cache that is switched off needs no node, and still shares loads', async
   assert.equal(loader.runs, 1);
 });
 
-test('what only local caches have is refused or warned of, with the reason', async ({ open }) => {
+test('local-only options throw and hooks cause a warning, with the reason', async ({ open }) => {
   assert.throws(() => open({ maxSize: 1 }), {
     name: 'TypeError',
     message: /'maxSize'.*servers limit/,

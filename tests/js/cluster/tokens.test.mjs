@@ -34,7 +34,7 @@ const withNodes = (work) => async () => {
 };
 
 test(
-  'tokenFor is told the id and the address of each node, also of a new address',
+  'tokenFor gets the id and address of each node, also after reconfigure',
   withNodes(async ([a, b, c], open) => {
     const asked = {};
     const tokenFor = (target) => {

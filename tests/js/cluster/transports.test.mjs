@@ -82,7 +82,7 @@ test(
   }),
 );
 
-test('the constructor is what was given, else the platform has, else that of ws', () => {
+test('findWebSocket prefers the option, then the global, then the package ws', () => {
   class Given {}
   assert.equal(findWebSocket(Given), Given);
   const own = globalThis.WebSocket;
@@ -270,7 +270,7 @@ test('a transport of the caller is asked for replies, and disposed of when the c
 });
 
 test(
-  'whatever a token, a constructor or a transport does, a call ends in its time and says so',
+  'a call rejects in time if its token, WebSocket or transport fails or hangs',
   withServers({ tokens: ['s3cr3t'] }, async ({ urls, connect }) => {
     const fail = () => {
       throw new Error('theirs');
