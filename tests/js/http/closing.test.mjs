@@ -25,7 +25,7 @@ async function start(t, options) {
   return { cache: createCache({ storage: { directory }, ...options }), state };
 }
 
-test('requests pass a closed cache by, and its files stay as they are', async (t) => {
+test('requests bypass a closed cache, and its files stay unchanged', async (t) => {
   let count = 0;
   const fetch = async () => new Response(`${++count}`, FRESH);
   const { cache, state } = await start(t, { fetch });
@@ -46,7 +46,7 @@ test('requests pass a closed cache by, and its files stay as they are', async (t
   assert.deepEqual(await state(), before);
 });
 
-test('what the origin says after the end is not stored', async (t) => {
+test('a revalidation that ends after close is not stored', async (t) => {
   const { cache, state } = await start(t);
   const answers = [new Response('old', { headers: { 'cache-control': 'no-cache', etag: '"1"' } })];
   const [asked, answered] = [deferred(), deferred()];
@@ -69,7 +69,7 @@ test('what the origin says after the end is not stored', async (t) => {
   assert.deepEqual(await state(), before);
 });
 
-test('a response that begins after the end is whole, and not stored', async (t) => {
+test('a response that arrives after close is served in full, and not stored', async (t) => {
   const { cache, state } = await start(t);
   const [asked, answered] = [deferred(), deferred()];
   const get = cache.fetch(() => {
@@ -97,7 +97,7 @@ test('a caller who does not read keeps nobody from closing', async (t) => {
   }
 });
 
-test('what would change a closed cache is refused with a typed error', async (t) => {
+test('methods that change a closed cache reject with ERR_CACHE_CLOSED', async (t) => {
   const { cache } = await start(t);
   await cache.close();
   const calls = {

@@ -113,7 +113,7 @@ async function live(directory, disk) {
 
 for (const way of ['die', 'half']) {
   const when = way === 'die' ? 'before each call' : 'in the middle of each write';
-  test(`a death ${when} leaves the old or the new`, async (t) => {
+  test(`a crash ${when} leaves the old or the new response`, async (t) => {
     const root = await mkdtemp(path.join(tmpdir(), 'tidecache-deaths-'));
     t.after(() => rm(root, { recursive: true, force: true }));
     const diedIn = new Set();

@@ -46,14 +46,14 @@ test('a response that nobody touches meanwhile is stored', async () => {
   assert.equal(await interrupted(async () => {}), 0);
 });
 
-test('a purge reaches what is being stored', async () => {
+test('purge and clear also remove a response that is still being stored', async () => {
   assert.equal(await interrupted((cache) => cache.purge({ url: URL_A })), 1);
   assert.equal(await interrupted((cache) => cache.purge({ prefix: 'https://example.com/' })), 1);
   assert.equal(await interrupted((cache) => cache.clear()), 1);
   assert.equal(await interrupted((cache) => cache.clearPartition('')), 1);
 });
 
-test('what is purged beside it leaves what is being stored, unless that is very much', async () => {
+test('unrelated purges cancel a running write only if there are very many', async () => {
   const beside = (count) => async (cache) => {
     for (let at = 0; at < 500; at++) await cache.purge({ tag: `${at % count}` });
   };
@@ -61,7 +61,7 @@ test('what is purged beside it leaves what is being stored, unless that is very 
   assert.equal(await interrupted(beside(300)), 1, 'not all of them are remembered');
 });
 
-test('a POST makes invalid what is being stored', async () => {
+test('a POST invalidates a response that is still being stored', async () => {
   const post = (_, ask) => ask(URL_A, { method: 'POST', body: 'x' });
   assert.equal(await interrupted(post), 1);
 });

@@ -58,7 +58,7 @@ test('a response may say that its cookie is for everybody, or left out of what i
   }
 });
 
-test('the cookie that comes with a 304 is for who has asked, and not stored', async (t) => {
+test('the cookie of a 304 reaches only its own client, and is not stored', async (t) => {
   let now = Date.now();
   const clock = { now: () => now };
   const says = { 'cache-control': 'max-age=60, private="set-cookie"' };
@@ -140,7 +140,7 @@ test('CachePolicy has each client ask for what sets a cookie, unless it is publi
   assert.equal(isReused('max-age=9', false), true);
 });
 
-test("what a shared cache's partition says to be one user's is kept for him, cookies and all", async (t) => {
+test('partition: a shared cache stores responses with cookies for each user', async (t) => {
   const partition = (request) => request.headers.get('x-user') ?? undefined;
   const says = { 'cache-control': 'max-age=60' };
   const { origin, visit } = await setUp(t, says, { shared: true, partition });
@@ -156,7 +156,7 @@ test("what a shared cache's partition says to be one user's is kept for him, coo
   assert.equal(origin.asked.length, 4);
 });
 
-test('what a 304 or a HEAD says to one user of a shared cache is for him alone', async (t) => {
+test('a shared cache does not share the private headers of a 304 or a HEAD', async (t) => {
   let now = Date.now();
   const origin = await startOrigin(t, (request, response) => {
     response.sendDate = false;
@@ -182,7 +182,7 @@ test('what a 304 or a HEAD says to one user of a shared cache is for him alone',
   }
 });
 
-test('a plugin may take out what is one user’s, and what it returns is looked at', async (t) => {
+test('cacheWillUpdate can make a response shareable by removing Set-Cookie', async (t) => {
   const without = ({ response }) => {
     const made = new Response(response.body, response);
     made.headers.delete('set-cookie');

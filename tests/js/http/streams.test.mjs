@@ -34,7 +34,7 @@ function start(t, type, options = {}, strategy = new CacheFirst()) {
 }
 
 for (const type of ['text/event-stream; charset=utf-8', 'multipart/x-mixed-replace; boundary=a'])
-  test(`${type} is passed on and forgotten`, async (t) => {
+  test(`a stream of ${type} passes through, and delays neither calls nor close`, async (t) => {
     const { cache, get, ends, refused } = start(t, type);
     assert.ok(await ends(Promise.all([get(URL_A), get(URL_A)]), 0));
     assert.ok(await ends(cache.close(), 0));
