@@ -120,7 +120,7 @@ const NOT_BYTES = {
   'what says that it is one': { [Symbol.toStringTag]: 'Uint8Array', length: 1, 0: 1 },
 };
 
-test('a value that is neither is a CacheSerializationError, and nothing has changed', async () => {
+test('a value other than text or bytes is a CacheSerializationError', async () => {
   const cache = new TTLCache({ storage: bytes() });
   await cache.set('held', 'before');
   for (const [name, value] of Object.entries(NOT_BYTES)) {
@@ -203,7 +203,7 @@ test('memory stays within its bound while sizes shift', async () => {
   assert.ok(cache.getStats().wasmBytes < 20_000, `${cache.getStats().wasmBytes}`);
 });
 
-test('what leaves is told with copies of what it was', async () => {
+test('onEvicted gets a copy of the removed bytes', async () => {
   const told = [];
   const cache = new TTLCache({
     storage: bytes(),

@@ -15,7 +15,7 @@ function makeCache(onEvicted, options = {}) {
   return { cache, errors };
 }
 
-test('a callback that sets another entry evicts, and hears of it behind those that wait', async () => {
+test('evictions that onEvicted causes are reported in order', async () => {
   const told = [];
   const { cache } = makeCache((key) => {
     told.push(key);
@@ -99,7 +99,7 @@ test('a callback that rejects is reported by the error event too', async () => {
   );
 });
 
-test('whatever a callback throws, the next one is told', async () => {
+test('onEvicted is still called after it has thrown a value of any type', async () => {
   for (const thrown of [undefined, null, 'text', Symbol('s'), Object.create(null), 12n]) {
     for (const fail of [
       () => {
@@ -171,7 +171,7 @@ test('an error that nobody listens for goes to the console', async () => {
   assert.match(errors[0].message, /users/);
 });
 
-test('a listener hears until it is removed, and one that throws harms nobody', async () => {
+test('an error listener is called until it is removed, even if another throws', async () => {
   const heard = [];
   const failing = new TTLCache({
     maxSize: 1,
@@ -213,7 +213,7 @@ test('callbacks that cause evictions without end let the program go on', async (
   assert.ok(calls <= last + 10_000);
 });
 
-test('more removals than are told in one go are all told, in order', async () => {
+test('onEvicted gets thousands of removals in order, without a further call', async () => {
   const told = [];
   const many = new TTLCache({ notifyOn: ['cleared'], onEvicted: (key) => void told.push(key) });
   const keys = Array.from({ length: 4_500 }, (_, at) => `k${at}`);
@@ -259,7 +259,7 @@ test('a callback may close the cache', async () => {
   }
 });
 
-test('a callback that is told of the close cannot put anything into the cache', async () => {
+test('a set in onEvicted during close throws ERR_CACHE_CLOSED', async () => {
   const outcomes = [];
   const closing = new TTLCache({
     notifyOn: ['cleared'],

@@ -361,7 +361,7 @@ test('sync of a cache with hooks says that it cannot wait for them', () => {
   }
 });
 
-test('no watch is left when all hooks are done', async () => {
+test('no key stays watched after all hooks have ended', async () => {
   const cache = new TTLCache();
   const { sync } = cache;
   cache.preSet = async (key, value) => {

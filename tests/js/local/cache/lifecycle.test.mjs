@@ -57,7 +57,7 @@ const SYNC_CALLS = {
 };
 
 for (const maxSize of [10, 16_384]) {
-  test(`after close everything says so (maxSize ${maxSize})`, async () => {
+  test(`every call after close fails with ERR_CACHE_CLOSED (maxSize ${maxSize})`, async () => {
     const cache = new TTLCache({ maxSize });
     const { sync } = cache;
     sync.set('a', 1);
@@ -73,7 +73,7 @@ for (const maxSize of [10, 16_384]) {
   });
 }
 
-test('a cache that was closed before its first use says so too', async () => {
+test('calls also reject if the cache was closed before its first use', async () => {
   for (const [name, call] of Object.entries(CALLS)) {
     const cache = new TTLCache();
     await cache.close();
@@ -82,7 +82,7 @@ test('a cache that was closed before its first use says so too', async () => {
   }
 });
 
-test('the error says what to do', async () => {
+test('the error of a closed cache says to make a new cache', async () => {
   const cache = new TTLCache();
   await cache.close();
   await assert.rejects(cache.get('a'), (error) => {
@@ -116,7 +116,7 @@ test('a call that is under way when the cache closes settles', async () => {
   );
 });
 
-test('close tells of each live entry as cleared, once', async () => {
+test("close calls onEvicted once for each live entry, with 'cleared'", async () => {
   const { told, onEvicted } = recorder();
   const cache = new TTLCache({ notifyOn: ['cleared'], onEvicted });
   await cache.setMany({ a: 1, b: 2 });
@@ -155,7 +155,7 @@ test('the calls of a new cache run in their order, sync among them', async () =>
   assert.equal(await cache.get('a'), 2);
 });
 
-test('stop ends sweeping, data stays, what is dead is a miss, and use does not start it', async () => {
+test('stop pauses sweeping until start, and expired entries are still misses', async () => {
   const clock = sinon.useFakeTimers({ toNotFake: ['nextTick', 'queueMicrotask'] });
   try {
     const { told, onEvicted } = recorder();

@@ -111,7 +111,7 @@ const WALKS = {
 
 for (const [name, wrap] of Object.entries(WRAPS)) {
   for (const [walk, through] of Object.entries(WALKS)) {
-    test(`a function of ${name} is given its own arguments by ${walk}`, async () => {
+    test(`a function of ${name} ignores the extra arguments of ${walk}`, async () => {
       const cache = new TTLCache();
       const runs = [];
       const user = wrap(cache, async (id) => {
@@ -125,7 +125,7 @@ for (const [name, wrap] of Object.entries(WRAPS)) {
   }
 }
 
-test('user.invalidate is given its own, too', async () => {
+test('invalidate ignores the extra arguments of map', async () => {
   let runs = 0;
   const user = withCache(new TTLCache(), async (id) => [id, ++runs]);
   await Promise.all([7, 8].map(user));
@@ -136,7 +136,7 @@ test('user.invalidate is given its own, too', async () => {
   ]);
 });
 
-test('a function that names more parameters is given them', async () => {
+test('a function that declares the extra parameters of map gets them', async () => {
   const cache = new TTLCache();
   const pair = withCache(cache, async (id, at) => [id, at]);
   assert.deepEqual(await Promise.all([7, 8].map(pair)), [
@@ -190,7 +190,7 @@ for (const [name, work] of Object.entries(COUNTS)) {
   });
 }
 
-test('numbers that count up and are meant cause no warning', async () => {
+test('an index that is passed on purpose causes no warning', async () => {
   const warnings = [];
   const { warn } = console;
   console.warn = (message) => warnings.push(message);

@@ -15,7 +15,7 @@ test('a callback may close the cache that is being closed', async () => {
   assert.equal(cache.closed, true);
 });
 
-test('close tells of every entry, however many there are', async () => {
+test('close calls onEvicted for each of thousands of entries', async () => {
   let told = 0;
   const cache = new TTLCache({ notifyOn: ['cleared'], onEvicted: () => void told++ });
   for (let at = 0; at < 5_000; at++) {
@@ -25,7 +25,7 @@ test('close tells of every entry, however many there are', async () => {
   assert.equal(told, 5_000);
 });
 
-test('what preSet makes of a value is weighed and copied, not what it was given', async () => {
+test('weigh and clone get the result of preSet, not the original value', async () => {
   const weighed = [];
   class Texts extends TTLCache {
     preSet(_key, value) {

@@ -54,7 +54,7 @@ for (const storage of ['values', 'bytes']) {
   }
 
   for (const [name, change] of Object.entries(CHANGES)) {
-    test(`${name} of another key is none (${storage})`, async () => {
+    test(`${name} of another key is not a conflict (${storage})`, async () => {
       const { cache, clock } = make();
       await cache.set('a', 'old', { tags: ['t'], staleIfError: 100 });
       await cache.set('z', 'read', { ttl: 1_000 });

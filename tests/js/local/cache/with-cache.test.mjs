@@ -199,7 +199,7 @@ test('a call after a delete does not join the run from before it', async () => {
   assert.equal(runs.length, 2);
 });
 
-test('ttl and sliding are those of the wrap', async () => {
+test('ttl and sliding of withCache override the defaults of the cache', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: 1_000 });
   let runs = 0;

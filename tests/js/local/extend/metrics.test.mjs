@@ -175,7 +175,7 @@ test('publish tells the diagnostics channels what a cache does', async () => {
   ]);
 });
 
-test('what is no cache, no API and no channel is a TypeError', () => {
+test('metricsText, publish and instrument throw a TypeError for wrong arguments', () => {
   const refusal = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT' };
   const cache = new TTLCache();
   for (const wrong of [undefined, null, {}, 5, new Map()]) {

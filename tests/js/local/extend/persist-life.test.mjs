@@ -81,7 +81,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(await to.get('a'), undefined);
   });
 
-  test(`a kept error is not saved (${storage})`, async () => {
+  test(`dump leaves out a cached error (${storage})`, async () => {
     const from = make();
     const down = () => Promise.reject(new Error('down'));
     await assert.rejects(from.getOrSet('a', down, { cacheErrors: '1h' }), /down/);
@@ -180,7 +180,7 @@ test('a snapshot goes from values to bytes and back', async () => {
   assert.deepEqual(await to.get('bytes'), Uint8Array.of(1, 2));
 });
 
-test('what bytes mode cannot hold loads nothing of the snapshot', async () => {
+test('bytes mode loads nothing of a snapshot that has an unsupported value', async () => {
   const from = new TTLCache();
   await from.setMany({ a: 'text', b: { no: 'text' }, c: 'text' });
   const to = new TTLCache({ storage: bytes() });
@@ -205,7 +205,7 @@ test('a value that cannot be carried is named with its namespace', async () => {
   await assert.rejects(dump(cache), { code: 'ERR_CACHE_SERIALIZATION', key: 'n:bad' });
 });
 
-test('wraps of a cache that outlives its process need keys that do too', async () => {
+test('with persist, withCache and @cached throw without stable keys', async () => {
   const cache = new TTLCache({ persist: persistIn(memory()) });
   assert.throws(() => withCache(cache, (id) => id), wrong);
   assert.equal(await withCache(cache, (id) => id, { keyPrefix: 'user' })(7), 7);

@@ -109,7 +109,7 @@ for (const [Class, left] of [
   });
 }
 
-test('what LFU and SIEVE would give up first comes first in a snapshot', async () => {
+test('a snapshot lists the entries of LFU and SIEVE in eviction order', async () => {
   for (const evictionPolicy of ['lfu', 'sieve']) {
     const from = new TTLCache({ maxSize: 4, evictionPolicy });
     for (const key of ['a', 'b', 'c', 'd']) await from.set(key, key);
@@ -161,7 +161,7 @@ test('every cut and every flipped bit is refused, and nothing is loaded', async 
   assert.equal(to.size, 0);
 });
 
-test('a value that cannot be carried is named, and nothing is written', async () => {
+test('dump rejects with the key of a value that cannot be serialized', async () => {
   const cache = new TTLCache();
   await cache.set('good', 1);
   await cache.set('bad', { call() {} });
@@ -186,7 +186,7 @@ test("dump rejects a value of Temporal's polyfill if there is no global to read 
   await assert.rejects(dump(cache), { code: 'ERR_CACHE_SERIALIZATION', key: 'day' });
 });
 
-test('a value that cannot be carried is left out of what is persisted, and told once', async () => {
+test('persist skips a value that cannot be serialized, and reports it once', async () => {
   const store = memory();
   const errors = [];
   const cache = new TTLCache({ persist: persistIn(store, { delay: 1 }) });
@@ -204,7 +204,7 @@ test('a value that cannot be carried is left out of what is persisted, and told 
   await again.close();
 });
 
-test('what is no cache, or a closed one, is refused', async () => {
+test('dump rejects for a closed cache and for anything that is not a cache', async () => {
   for (const none of [undefined, null, 5, {}]) await assert.rejects(dump(none), wrong);
   const cache = new TTLCache();
   await cache.close();
@@ -272,7 +272,7 @@ test('changes are written together, and the last ones at close', async () => {
   await again.close();
 });
 
-test('what a store does wrong is an error event, and no call fails', async () => {
+test('a store that throws causes an error event, and no call fails', async () => {
   const errors = [];
   const store = {
     read: async () => {
@@ -291,7 +291,7 @@ test('what a store does wrong is an error event, and no call fails', async () =>
   assert.deepEqual(errors.slice(0, 3), ['no read', 'no write', 'no write']);
 });
 
-test('a store that never answers, or has bytes of others, is a cold start', async () => {
+test('a cache starts empty if its store hangs or has foreign bytes', async () => {
   for (const read of [() => new Promise(() => {}), async () => new Uint8Array(9)]) {
     const errors = [];
     const persist = persistIn({ ...memory(), read }, { loadTimeout: 10 });
@@ -303,7 +303,7 @@ test('a store that never answers, or has bytes of others, is a cold start', asyn
   }
 });
 
-test('a cache closed while it loads does first what it was asked before', async () => {
+test('close during the initial load first completes the earlier calls', async () => {
   const from = new TTLCache();
   await from.set('old', 0);
   const { promise, resolve } = deferred();

@@ -130,17 +130,16 @@ function check(runs, options, setOptions) {
   assert.ok(left > runs, `only ${left} have left`);
 }
 
-test('a cache limited by entries does as lru-cache', () =>
-  check(amount(50, longer(150, 500)), byCount, put));
+test('a cache with max matches lru-cache', () => check(amount(50, longer(150, 500)), byCount, put));
 
-test('a cache limited by sizes does as lru-cache', () =>
+test('a cache with maxSize matches lru-cache', () =>
   check(
     amount(50, longer(150, 500)),
     bySize,
     some({ ttl, size: fc.constantFrom(1, 3, 0, -1, 1.5, 30), noUpdateTTL: flag, status }),
   ));
 
-test('a cache large enough for a table of its own does as lru-cache', () => {
+test('a cache that is large enough for its own hash table matches lru-cache', () => {
   const twins = new Twins({ max: 5_000, ttl: 1_000 });
   let state = Number(SEED);
   const below = (limit) => {
@@ -197,7 +196,7 @@ test('methods call the same methods of a subclass as those of lru-cache', () => 
   assert.deepEqual(callsOf(ours), callsOf(theirs));
 });
 
-test('what lru-cache has taken for no option up to 11.6.2 is none', async () => {
+test('a falsy option counts as absent, as in lru-cache up to 11.6.2', async () => {
   const { LRUCache } = await load('tidecache/lru');
   for (const none of [null, false, undefined, 0]) {
     const names = ['ttl', 'maxEntrySize', 'sizeCalculation', 'staleFetchTimeout'];
@@ -208,7 +207,7 @@ test('what lru-cache has taken for no option up to 11.6.2 is none', async () => 
   }
 });
 
-test('what lru-cache refuses is refused', () => {
+test('the constructor throws for the same invalid options as lru-cache', () => {
   const bad = [
     ...[{}, { max: -1 }, { max: 1.5 }, { max: '5' }, { max: 5, ttl: -1 }, { maxSize: 2.5 }],
     ...[

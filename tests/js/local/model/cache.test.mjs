@@ -30,22 +30,22 @@ async function runScripts(seedCount, steps, drawLimits) {
   assert.ok(left > 20 * seedCount || process.env.SEED !== undefined, `only ${left} have left`);
 }
 
-test('a cache limited by entries does as its twin', () =>
+test('a cache with maxSize matches the model', () =>
   runScripts(amount(4, longer(12, 125)), 3_000, (random) => ({ maxSize: random.below(24) + 1 })));
 
-test('a cache limited by weight does as its twin', () =>
+test('a cache with maxWeight matches the model', () =>
   runScripts(amount(3, longer(8, 70)), 3_000, (random) => ({ maxWeight: random.below(100) + 1 })));
 
-test('a cache limited by both does as its twin', () =>
+test('a cache with maxSize and maxWeight matches the model', () =>
   runScripts(amount(2, longer(8, 30)), 3_000, (random) => ({
     maxSize: random.below(12) + 1,
     maxWeight: 60,
   })));
 
-test('a cache without limits does as its twin', () =>
+test('a cache without limits matches the model', () =>
   runScripts(amount(1, longer(5, 20)), 3_000, () => ({})));
 
-test('a cache with a table of its own for keys does as its twin', () =>
+test('a cache that is large enough for its own hash table matches the model', () =>
   runScripts(amount(1, longer(6, 24)), 3_000, (random) => ({
     maxSize: 16_384,
     maxWeight: random.below(100) + 1,
@@ -102,7 +102,7 @@ class Command {
   }
 }
 
-test('short scripts, which shrink to the shortest that fails, do as their twins', async () => {
+test('short, shrinkable sequences of calls match the model', async () => {
   const { SEED } = process.env;
   const property = fc.asyncProperty(
     fc.nat(),

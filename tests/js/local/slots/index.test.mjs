@@ -89,14 +89,14 @@ function cacheWithSeed(maxSize = TABLE_SIZE) {
   }
 }
 
-test('the table does as a Map does, however small it began', () =>
+test('HashIndex matches a Map while it grows', () =>
   forSeeds(amount(3, 8), (random, seed) => {
     const pairs = [];
     const index = new HashIndex(Infinity, pairs, seed);
     compareWithMap(random, index, pairs, { steps: 6_000, keys: 300, keyOf: (at) => `k${at}` });
   }));
 
-test('the table does as a Map does while keys wrap around its end', () =>
+test('HashIndex matches a Map while keys wrap around the end of its table', () =>
   forSeeds(amount(3, 8), (random) => {
     const pairs = [];
     const index = new HashIndex(16, pairs, SEED);
@@ -109,7 +109,7 @@ test('the table does as a Map does while keys wrap around its end', () =>
     compareWithMap(random, index, pairs, { steps: 4_000, keys: 9, keyOf: (at) => last[at] });
   }));
 
-test('keys with equal hashes are told apart', () => {
+test('keys with equal hashes have separate entries', () => {
   const cache = cacheWithSeed(200_000);
   for (const [one, other] of collidingKeys(3)) {
     cache.sync.set(one, 1);
@@ -139,7 +139,7 @@ test('a full cache finds what it holds by hashes that it kept', () =>
     assert.equal(cache.slots.index.size, 0, 'no place is left behind');
   }));
 
-test('a table that keys crowd hashes all of them, then turns into a Map, and loses none', () => {
+test('after many collisions the index hashes whole keys, then becomes a Map', () => {
   const cache = cacheWithSeed();
   const { index } = cache.sync.slots;
   for (let at = 0; at < 5_000; at++) {
@@ -170,7 +170,7 @@ test('a table that keys crowd hashes all of them, then turns into a Map, and los
   assert.equal(cache.sync.get(keys[1]), 'again');
 });
 
-test('keys that crowd, but not too much, stay in the table and are found', () =>
+test('with moderate collisions the index stays a table and finds all keys', () =>
   forSeeds(amount(2, 4), (random) => {
     const pairs = [];
     const index = new HashIndex(TABLE_SIZE / 4, pairs, SEED);

@@ -20,7 +20,7 @@ function read(cache, key, times) {
   cache.set('telling', 0);
 }
 
-test('what is not held has no mark, and asking is no use', async () => {
+test('a missing key has no policy mark, and reading a mark does not count as a use', async () => {
   const { cache, mark } = await open('lru', 2);
   cache.set('a', 1);
   cache.set('b', 1);

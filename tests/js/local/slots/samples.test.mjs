@@ -124,7 +124,7 @@ test('an id after a common prefix needs one sample, however long the rest of the
   assert.ok(samples.length <= 3, `samples at ${samples}`);
 });
 
-test('an index that is a Map for its long keys is a table again when one is too long for that', () => {
+test('an index switches from a Map back to a table for a very long key', () => {
   const keyOf = (at) => (at < 2_000 ? SHAPES['many places'](at) : `${at}`.repeat(5_000));
   const index = fill(Infinity, keyOf, 2_010);
   assert.deepEqual([index.map, index.isSampling], [undefined, false]);
@@ -142,7 +142,7 @@ test('an index that is a table again with a single key has room for more', () =>
   }
 });
 
-test('long keys do not go into a Map while one is held that is too long for that', () => {
+test('an index does not switch to a Map while it holds a very long key', () => {
   const keyOf = (at) => (at === 0 ? 'x'.repeat(17_000) : SHAPES['many places'](at));
   const { map, isSampling } = fill(2_000, keyOf);
   assert.deepEqual([map, isSampling], [undefined, false]);
@@ -176,7 +176,7 @@ test('a large table hashes keys as a whole, also one that has grown', () => {
   }
 });
 
-test('keys that crowd only since samples were taken elsewhere are hashed as a whole when read', () => {
+test('reads switch to hashing whole keys if new sample positions cause collisions', () => {
   const md5 = (at) => createHash('md5').update(`${at}`).digest('hex');
   const [pages, users] = [400, 6];
   const keyOf = (at) =>

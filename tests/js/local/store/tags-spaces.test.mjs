@@ -72,7 +72,7 @@ test('namespaces have keys of their own, whatever their spelling', async () => {
   assert.equal(cache.size, 0);
 });
 
-test('a namespace has statistics of its own, and room in common', async () => {
+test('namespaces have separate statistics and share the capacity', async () => {
   const cache = new TTLCache({ maxSize: 2 });
   const [left, right] = [cache.namespace('left'), cache.namespace('right')];
   await left.set('a', 1);
@@ -156,7 +156,7 @@ test('update and compareAndSet change in one step', async () => {
   assert.deepEqual([hits, misses], [2, 0]);
 });
 
-test('update and increment resolve with what is held, whatever came of theirs', async () => {
+test('update and increment return the current value if their write is not stored', async () => {
   const limits = { maxWeight: 10, weigh: (value) => value };
   for (const cache of [
     new TTLCache(limits),
@@ -200,7 +200,7 @@ test('tags of a call join those of its namespace', async () => {
   assert.equal(await cache.invalidateTags('u1'), 1);
 });
 
-test('increment keeps the life of an entry, whatever it is told for a new one', async () => {
+test('increment keeps the TTL and tags of an existing entry', async () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: 100 });
   assert.equal(await cache.increment('n', 1, { tags: ['t'], staleIfError: 5 }), 1);
@@ -303,7 +303,7 @@ test('events tell of hits, misses, sets and removals, after the operation and in
   }
 });
 
-test('a listener that fails is told by the error event, and harms nothing', async () => {
+test('a listener that fails causes an error event, and no call fails', async () => {
   const cache = new TTLCache({ name: 'users' });
   const errors = [];
   cache.on('set', () => {

@@ -21,7 +21,7 @@ test('a miss is undefined, and null is a value like others', async () => {
   assert.equal(await cache.take('a'), null);
 });
 
-test('values that look like nothing are held like others', async () => {
+test('falsy and empty values are stored like any other', async () => {
   const cache = new TTLCache();
   for (const value of [0, -0, NaN, '', false, 0n, [], () => 1, Symbol('s')]) {
     await cache.set('a', value);
@@ -109,7 +109,7 @@ test('with clone, setMany and transactions copy what they are given', async () =
   assert.deepEqual([...(await cache.getMany(['a', 'b'])).values()], [{ list: [1] }, { list: [1] }]);
 });
 
-test("what a transaction's reader changes is not what the transaction commits", async () => {
+test('with clone, changing the result of tx.get does not change the commit', async () => {
   const cache = new TTLCache({ clone: true });
   await cache.transaction(async (tx) => {
     await tx.set('a', { list: [1] });
@@ -151,7 +151,7 @@ for (const [name, ask] of Object.entries(SHARED)) {
   });
 }
 
-test('what a load gives and clone cannot copy is given as it is', async () => {
+test('with clone, a skipped load may return a value that cannot be cloned', async () => {
   const cache = new TTLCache({ clone: true });
   const load = async ({ skip }) => {
     skip();
@@ -277,7 +277,7 @@ test('ifAbsent and ifVersion together never set', async () => {
   assert.equal(await cache.set('a', 2, conditions), false);
 });
 
-test('a set whose condition loses is no use, starts no life and evicts nobody', async () => {
+test('a set whose condition fails changes no TTL or order, and evicts nothing', async () => {
   const clock = manualClock();
   const { told, onEvicted } = recorder();
   const cache = new TTLCache({ clock, maxSize: 2, onEvicted, sliding: true, defaultTtl: 100 });

@@ -23,7 +23,7 @@ test('entries are held up to maxWeight, itself included', async () => {
   assert.equal(cache.getStats().weight, 7);
 });
 
-test('as many leave as must, and no more', async () => {
+test('maxWeight evicts only as many entries as needed', async () => {
   const { cache, told } = makeCache();
   await cache.setMany({ a: 1, b: 2, c: 3, d: 4 });
   await cache.set('e', 5);
@@ -33,14 +33,14 @@ test('as many leave as must, and no more', async () => {
   );
 });
 
-test('an entry as heavy as the cache may be is alone in it', async () => {
+test('an entry that weighs exactly maxWeight evicts all others', async () => {
   const { cache } = makeCache();
   await cache.setMany({ a: 1, b: 2 });
   assert.equal(await cache.set('c', 10), true);
   assert.deepEqual(await cache.items(), [['c', 10]]);
 });
 
-test('an entry heavier than that is refused and nobody leaves for it', async () => {
+test('an entry above maxWeight is not stored, and evicts nothing', async () => {
   const { cache, told } = makeCache();
   await cache.setMany({ a: 1, b: 2 });
   assert.equal(await cache.set('c', 10.5), false);
@@ -53,7 +53,7 @@ test('an entry heavier than that is refused and nobody leaves for it', async () 
   assert.equal(await cache.has('c'), false);
 });
 
-test('a refused value takes the older one of its key with it', async () => {
+test('a value above maxWeight removes the old value of its key', async () => {
   const { cache, told } = makeCache();
   await cache.setMany({ a: 1, b: 2 });
   assert.equal(await cache.set('a', 11), false);
@@ -66,13 +66,13 @@ test('a refused value takes the older one of its key with it', async () => {
   assert.equal(cache.getStats().evictions, 0);
 });
 
-test('what is refused in a batch is left out', async () => {
+test('setMany skips an entry above maxWeight and stores the others', async () => {
   const { cache } = makeCache();
   await cache.setMany({ a: 1, b: 11, c: 2 });
   assert.deepEqual(new Map(await cache.items()), new Map(Object.entries({ a: 1, c: 2 })));
 });
 
-test('a heavier value of a held key makes others leave, never itself', async () => {
+test('a heavier value for an existing key evicts other entries, never itself', async () => {
   for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
     const { cache, told } = makeCache({ evictionPolicy });
     await cache.setMany({ a: 2, b: 4, c: 4 });
@@ -98,7 +98,7 @@ test('a lighter value gives room back', async () => {
   assert.deepEqual(told, [['a', 8, 'replaced']]);
 });
 
-test('entries that weigh nothing are held without number', async () => {
+test('maxWeight does not limit the number of entries of weight 0', async () => {
   const { cache } = makeCache();
   await cache.set('heavy', 10);
   for (let at = 0; at < 1_000; at++) {
