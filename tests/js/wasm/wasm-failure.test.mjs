@@ -120,7 +120,7 @@ for (const [name, call] of Object.entries(FIRST_CALLS)) {
   });
 }
 
-test('there, sync works once init() was awaited', async () => {
+test('if only an asynchronous compile is allowed, sync works after init()', async () => {
   const { TTLCache, init } = await loadFresh();
   await whileRefused(['large Module'], async () => {
     const cache = new TTLCache();
@@ -131,7 +131,7 @@ test('there, sync works once init() was awaited', async () => {
   });
 });
 
-test('there, the first calls keep their order and compile once', async () => {
+test('calls that wait for an asynchronous compile share it and keep their order', async () => {
   const { TTLCache } = await loadFresh();
   let compiles = 0;
   await whileRefused(['large Module'], async () => {
@@ -158,7 +158,7 @@ test('there, the first calls keep their order and compile once', async () => {
   assert.equal(compiles, 1);
 });
 
-test('there, a cache that closes before it could compile says so', async () => {
+test('close during an asynchronous compile rejects the waiting calls', async () => {
   const { TTLCache } = await loadFresh();
   await whileRefused(['large Module'], async () => {
     const cache = new TTLCache();
@@ -191,7 +191,7 @@ test('the module is compiled on first use and not before, once for all caches', 
   }
 });
 
-test('an init that fails leaves the module inside of use', async () => {
+test('the embedded module still works after a failed init', async () => {
   const { TTLCache, init } = await loadFresh();
   await assert.rejects(init(new Uint8Array([1, 2, 3])), { code: 'ERR_CACHE_WASM' });
   const cache = new TTLCache();
