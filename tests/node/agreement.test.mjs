@@ -65,7 +65,7 @@ describe(
   { concurrency: 4 },
   () => {
     for (const [kind, start] of Object.entries(KINDS)) {
-      test(`${kind}: who differs is refused until the others are gone`, async (t) => {
+      test(`${kind}: a different node list is rejected until the others close`, async (t) => {
         const { client } = await begin(t, start, 4);
         const [shop, admin] = [client('n'), client('x')];
         await admitted(shop);
@@ -92,7 +92,7 @@ describe(
         assert.equal(await admin.get('k'), 2);
       });
 
-      test(`${kind}: a client that asks by HTTP is compared, too`, async (t) => {
+      test(`${kind}: the node list of an HTTP client is checked too`, async (t) => {
         const { urls, client } = await begin(t, start, 4);
         const nodes = urls.map((url) => url.replace('ws:', 'http:'));
         const shop = newCache({ nodes });
@@ -106,7 +106,7 @@ describe(
         assert.equal(await shop.get('k'), 1);
       });
 
-      test(`${kind}: what the nodes were told counts`, async (t) => {
+      test(`${kind}: clients must match the node list that is set on the nodes`, async (t) => {
         const { client } = await begin(t, start, 3, ['n2', 'n0', 'n1']);
         await assert.rejects(client('x').get('k'), isRefused('x0,x1,x2', 'was told n0,n1,n2'));
         assert.equal(await client('n').set('k', 1), true);
@@ -143,7 +143,7 @@ describe(
       });
     }
 
-    test('where every node holds all keys it does not matter what they are called', async (t) => {
+    test('node ids may differ between clients if every node holds all keys', async (t) => {
       const { urls, client } = await begin(t, startScript, 3);
       const clients = [client('n'), client('x')];
       await Promise.all(clients.map(admitted));
@@ -160,7 +160,7 @@ describe(
     });
 
     test(
-      'a client that asks by ports is let in over the same ports',
+      'a rejected client is admitted over the same ports once the other has closed',
       withCluster({ ids: ['a', 'b', 'c', 'd', 'e'] }, async (cluster) => {
         const shop = cluster.client();
         await admitted(shop);

@@ -163,7 +163,7 @@ test('programs in other languages share JSON with a cache on a node', async (t) 
   await assert.rejects(cache.get('text'), { code: 'ERR_CACHE_SERIALIZATION', key: 'text' });
 });
 
-test('clients that ask for the version of Redis are told one', async () => {
+test('INFO reports a redis_version', async () => {
   for (const { respPort } of Object.values(servers)) {
     const [info] = await said(respPort, ['INFO']);
     assert.match(info, /^redis_version:7\.\d/m);
