@@ -72,7 +72,7 @@ for (const { version, program } of longer([NODES.at(-1)], NODES)) {
   });
 }
 
-test(`three processes of Node ${NODES[0].version} do so by HTTP, without ws`, async () => {
+test(`the example also runs in Node ${NODES[0].version} over HTTP, without ws`, async () => {
   const text = await play(NODES[0].program, []);
   assert.match(text, /node a listens +http:/);
   checkStory(text);

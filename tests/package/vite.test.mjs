@@ -127,7 +127,7 @@ test('include and exclude choose files, and a warning names one that is too larg
   assert.deepEqual(missed.map(path.extname).sort(), ['.css', '.js', '.js']);
 });
 
-test('what a page loads statically is precached at any size, and nothing else is', async () => {
+test('only files that a page loads statically are precached above maxFileBytes', async () => {
   const tags = '<script src="/plain.js"></script><link rel="prefetch" href="/later.js"></head>';
   const root = await makeApp({
     'index.html': PAGE.replace('</head>', tags),
