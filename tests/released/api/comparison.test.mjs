@@ -130,11 +130,11 @@ const found = compare([
   ...rewritten.pairs.map(({ was, is }) => ({ was: is, is: was })),
 ]);
 
-test('each kind of break is found and said', () => {
+test('each kind of breaking change is reported', () => {
   assertFound(found.slice(0, breaks.pairs.length).flat().map(asBreak), breaks.expected);
 });
 
-test('what is added breaks nothing and is listed', () => {
+test('an addition to the API is listed, and is not a breaking change', () => {
   const [start, { length }] = [breaks.pairs.length, swapped];
   assert.deepEqual(
     found
@@ -147,7 +147,7 @@ test('what is added breaks nothing and is listed', () => {
   assertFound(added.flat().map(asAddition), additions.expected);
 });
 
-test('what is only written otherwise is neither', () => {
+test('an equivalent declaration is neither a breaking change nor an addition', () => {
   assert.deepEqual(
     found
       .slice(-2 * rewritten.pairs.length)

@@ -58,7 +58,7 @@ test('a flag counts before a variable, and a variable before the file', async (t
   assert.equal(JSON.parse(native.lines[0]).threads, 2);
 });
 
-test('who leaves is chosen by the policy, and by S3-FIFO where none is named', async (t) => {
+test('--policy selects the eviction policy, and the default is S3-FIFO', async (t) => {
   const isKept = async (flags) => {
     const native = await start(t, ['--max-entries', '100', ...flags]);
     const others = Array.from({ length: 300 }, (_, key) => `SET once-${key} v`);
@@ -89,7 +89,7 @@ test('WebSockets and HTTP may have addresses of their own', async (t) => {
   assert.equal(await status('ws', '/v1/tickets', 'POST'), 200);
 });
 
-test('tokens reach as far as their tables say', async (t) => {
+test('tokens are limited by their configured prefix, access and expiry', async (t) => {
   const tokens = [
     `secret = 'reader'\nprefix = 'user:'\naccess = 'read'`,
     `secret = 'writer'\nprefix = 'user:'\naccess = 'write'`,
@@ -125,7 +125,7 @@ test('tokens reach as far as their tables say', async (t) => {
 /** Longer than the default: a busy machine can only add to the wait. */
 const DRAIN_MS = 10_250;
 
-test('there are so many connections, and so long a drain', async (t) => {
+test('--max-connections and --drain take effect', async (t) => {
   const flags = ['--max-connections', '1', '--log', 'debug', '--drain', `${DRAIN_MS}`];
   const native = await start(t, flags);
   // In the middle of a command, which the server waits for when it is told to end.

@@ -50,7 +50,7 @@ function withRefused(answer, work) {
   return withClient(CLIENTS.today, answer, afterRefusal, '500ms');
 }
 
-describe('versions that are to come', { concurrency: true }, () => {
+describe('future protocol versions', { concurrency: true }, () => {
   for (const [kind, start] of Object.entries({
     CacheNode: startScript,
     'tidecache-node': startNative,
@@ -71,7 +71,7 @@ describe('versions that are to come', { concurrency: true }, () => {
   }
 
   for (const [version, client] of Object.entries(CLIENTS)) {
-    test(`a client of ${version} passes over what a greeting is answered beside`, () => {
+    test(`a client of ${version} ignores extra fields in the handshake reply`, () => {
       const longer = (text) => `${text.replace('*11', '*13')}:7\r\n*1\r\n+more\r\n`;
       return withClient(client, longer, async (cache) => {
         await cache.connect();
@@ -81,7 +81,7 @@ describe('versions that are to come', { concurrency: true }, () => {
     });
   }
 
-  test('a client says in the words of a newer node why that refuses it', () => {
+  test('the error quotes the reason why a newer node rejects the client', () => {
     const words = 'NOPROTO this node speaks versions 3 to 5, the client 1; upgrade the client';
     const said = () => `-${words}\r\n`;
     return withRefused(said, async (cache) => {
