@@ -134,7 +134,7 @@ test('a node that is started anew is empty, and takes only what is written later
   });
 });
 
-test('quorums that do not meet are refused, in words', async () => {
+test('the page shows an error for quorums that do not overlap', async () => {
   await visit('cluster', async (page) => {
     await slide(page, 'read', 1);
     await waitForText(page, '.holds', /^These quorums are refused: ERR_CACHE_/);
@@ -143,7 +143,7 @@ test('quorums that do not meet are refused, in words', async () => {
   });
 });
 
-test('messages travel where motion is welcome, and nowhere else', async () => {
+test('messages are animated unless the user prefers reduced motion', async () => {
   const watch = async (page) => {
     // Writes and reads begin by themselves.
     await page

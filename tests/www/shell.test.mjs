@@ -19,7 +19,7 @@ test('the first load is small and holds no panel but the first', async () => {
   assert.ok(bytes <= FIRST_LOAD_BYTES_MAX, `${bytes}`);
 });
 
-test('the browser asks for no script or style that the first load is not said to have', async () => {
+test('the first load requests exactly the listed scripts and styles', async () => {
   const asked = [];
   const prepare = (page) => page.on('request', (request) => asked.push(request.url()));
   const isOfPage = (name) => /\.(?:js|css)$/.test(name) && !name.includes('service-worker');
@@ -28,7 +28,7 @@ test('the browser asks for no script or style that the first load is not said to
   assert.deepEqual([...names].sort(), firstLoad().filter(isOfPage).sort());
 });
 
-test('when the page marks itself as interactive, the first screen stands', async () => {
+test('the first screen is rendered before the performance mark "interactive"', async () => {
   const prepare = (page) =>
     page.addInitScript(() => {
       const mark = performance.mark.bind(performance);
@@ -203,7 +203,7 @@ test('a link shows its panel, names the page and moves the focus', async () => {
   });
 });
 
-test('the link over the navigation skips it', async () => {
+test('the skip link moves the focus to the main content', async () => {
   await visit('live', async (page) => {
     await page.locator('live-panel').waitFor();
     await page.keyboard.press('Tab');
@@ -213,7 +213,7 @@ test('the link over the navigation skips it', async () => {
   });
 });
 
-test('who wants less motion gets a drawing a second', async () => {
+test('with reduced motion, the page draws once a second', async () => {
   const watch = (page) =>
     page.evaluate(
       () =>
