@@ -22,7 +22,7 @@ async function errors(cache) {
 }
 
 e2e(
-  'a wrong token or none is an error that says so and not the token',
+  'a wrong or missing token is an auth error that hides the token',
   { options: OPTIONS }, //
   async (world) => {
     for (const scheme of ['ws:', 'http:']) {

@@ -6,7 +6,7 @@ import { e2e } from '../lib/cluster/world.mjs';
 
 const HOUR_MS = 3_600_000;
 
-e2e('clients an hour early and an hour late write and read as others do', {}, async (world, t) => {
+e2e('clients whose clocks are an hour off read and write correctly', {}, async (world, t) => {
   const load = new Load(world, 'clocks');
   const [clients, pauseMs] = [10, 15];
   await Promise.all([

@@ -90,7 +90,7 @@ e2e('the newest value wins, not that of the majority', {}, async (world) => {
   }
 });
 
-e2e('what has expired is not served, by no replica and after no repair', {}, async (world) => {
+e2e('no replica serves an expired entry, even after a read repair', {}, async (world) => {
   const cache = world.client();
   const reader = world.client();
   await Promise.all(
@@ -159,7 +159,7 @@ e2e('a delete is not undone by a node that has missed it', {}, async (world) => 
   }
 });
 
-e2e('a repair and a hint keep the end of a life', {}, async (world) => {
+e2e('read repair and hints keep the deadline of an entry', {}, async (world) => {
   await world.warm();
   const { nodes, without } = await divided(world);
   const cache = world.client({ nodes });
@@ -233,7 +233,7 @@ e2e(
   },
 );
 
-e2e('lengths are limited, and too long is an error of its own', {}, async (world) => {
+e2e('an oversized key or value is ERR_CACHE_TOO_LARGE', {}, async (world) => {
   await world.warm();
   const cache = world.client();
   const tooLarge = { code: 'ERR_CACHE_TOO_LARGE' };
@@ -283,7 +283,7 @@ const HOSTILE = {
   'flags of another codec': [255, 'value'],
 };
 
-e2e('values of strangers run nothing and pollute nothing', {}, async (world, t) => {
+e2e('hostile stored values run no code and pollute no prototype', {}, async (world, t) => {
   await world.warm();
   const cache = world.client();
   const before = JSON.stringify(Object.getOwnPropertyNames(Object.prototype));

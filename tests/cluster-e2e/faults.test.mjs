@@ -89,7 +89,7 @@ e2e('a read goes to another replica when one is silent for long', {}, async (wor
 });
 
 for (const [way, direction] of Object.entries({ toNode: 'up', toClient: 'down' })) {
-  e2e(`nothing gets through ${way}`, {}, async (world, t) => {
+  e2e(`the cluster survives a partition ${way}`, {}, async (world, t) => {
     const proxy = await world.proxy('b');
     await survive(world, t, `partition-${way}`, {
       plan: { nodes: world.addresses({ b: proxy }) },
