@@ -96,7 +96,7 @@ fn hits_in_the_log_count_before_the_next_victim_is_chosen() {
 
 /// Whoever takes over the slots that SIEVE names evicts those that calls would evict.
 #[wasm_bindgen_test]
-fn named_victims_are_those_that_calls_evict() {
+fn victims_that_are_announced_in_advance_match_those_that_inserts_evict() {
     let mut doors = [Door::new(SIEVE, 100, NEVER), Door::new(SIEVE, 100, NEVER)];
     let (mut taken, mut random) = (0, 7_u32);
     for step in 0..20_000 {
@@ -141,7 +141,7 @@ fn a_replaced_entry_keeps_its_slot_and_is_used_last_in_lru_only() {
 }
 
 #[wasm_bindgen_test]
-fn a_sweep_frees_the_dead_and_no_one_else() {
+fn a_sweep_frees_exactly_the_expired_entries() {
     let mut door = Door::new(LRU, UNLIMITED, NEVER);
     let slots: Vec<u32> = (0..5000).map(|n| door.insert(0.0, f64::from(n + 1), 1.0)).collect();
     assert_eq!(door.next_deadline().to_bits(), 1_f64.to_bits());
@@ -165,7 +165,7 @@ fn a_sweep_frees_the_dead_and_no_one_else() {
 }
 
 #[wasm_bindgen_test]
-fn inserts_sweep_on_their_way_unless_told_not_to() {
+fn inserts_free_expired_entries_unless_sweeping_is_off() {
     let mut door = Door::new(FIFO, 2, NEVER);
     let old = door.insert(0.0, NEVER, 1.0);
     let dying = door.insert(0.0, 5.0, 1.0);
@@ -231,7 +231,7 @@ fn records_stay_readable_while_memory_grows() {
 }
 
 #[wasm_bindgen_test]
-fn counters_go_on_after_clear_and_count_who_was_given_up() {
+fn counters_survive_clear_and_give_up_counts_as_an_eviction() {
     let mut door = Door::new(FIFO, 1, NEVER);
     door.insert(0.0, 5.0, 1.0);
     let slot = door.insert(0.0, 5.0, 1.0);
@@ -244,7 +244,7 @@ fn counters_go_on_after_clear_and_count_who_was_given_up() {
 }
 
 #[wasm_bindgen_test]
-fn a_random_script_does_as_its_naive_twin() {
+fn random_sequences_of_calls_match_the_model() {
     let chosen: Option<u32> = option_env!("SEED").and_then(|seed| seed.parse().ok());
     let seeds = chosen.map_or(1..=6, |seed| seed..=seed);
     for seed in seeds {

@@ -43,7 +43,7 @@ extern "C" {
 }
 
 #[wasm_bindgen_test]
-async fn what_is_written_by_one_transport_is_read_by_the_other() {
+async fn websocket_and_http_clients_share_entries() {
     let hosts = start_nodes("").await;
     let [sockets, requests] = SCHEMES.map(|scheme| client(scheme, &hosts, TOKEN));
     sockets.set("k", "by socket").await.expect("it is stored");
@@ -132,7 +132,7 @@ async fn a_killed_node_fails_no_call_and_is_used_again_when_it_is_back() {
 }
 
 #[wasm_bindgen_test]
-async fn a_page_that_cannot_connect_is_told_of_the_option_origins() {
+async fn the_connection_error_of_a_page_names_the_option_origins() {
     let hosts = start_nodes("origin=https://other.example").await;
     for scheme in SCHEMES {
         failure(&client(scheme, &hosts, TOKEN), "origins lists http://127.0.0.1:").await;
