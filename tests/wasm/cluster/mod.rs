@@ -11,7 +11,7 @@ use gloo_timers::future::TimeoutFuture;
 use wasm_bindgen_test::wasm_bindgen_test;
 
 #[wasm_bindgen_test]
-fn what_is_stored_is_read_until_it_is_deleted() {
+fn get_returns_a_stored_value_until_it_is_deleted() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.ask(GET, "k", "").tag, MISS);
     assert_eq!(cluster.ask(PUT, "k", "value").tag, STORED);
@@ -24,7 +24,7 @@ fn what_is_stored_is_read_until_it_is_deleted() {
 }
 
 #[wasm_bindgen_test]
-fn what_is_begun_together_shares_a_frame_to_each_node() {
+fn concurrent_calls_share_one_frame_to_each_node() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.ask(GET, "k", "").tag, MISS);
     let before = cluster.frames;
@@ -46,7 +46,7 @@ fn a_load_is_filled_unless_something_newer_was_written() {
 }
 
 #[wasm_bindgen_test]
-fn a_silent_node_fails_nothing_and_two_of_them_a_quorum() {
+fn calls_survive_one_unresponsive_node_and_fail_with_two() {
     let mut cluster = Cluster::new();
     cluster.silent[0] = true;
     assert_eq!(cluster.ask(PUT, "k", "value").tag, STORED);
@@ -58,7 +58,7 @@ fn a_silent_node_fails_nothing_and_two_of_them_a_quorum() {
 }
 
 #[wasm_bindgen_test]
-fn nonsense_ends_its_link_and_nothing_else() {
+fn an_invalid_reply_closes_only_its_own_link() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.ask(PUT, "k", "value").tag, STORED);
     for nonsense in ["<html>\r\n", "*3\r\n+held\r\n", "+OK\r\n"] {
