@@ -76,9 +76,9 @@ virtualTest('keys yields a short name that can be read and deleted, but not writ
 
 virtualTest('hashLongKeys leaves the hashes of cached functions as they are', async () => {
   const rows = new ListedRows();
-  const wrap = (cache, result) => withCache(cache, (_url) => result, { keyPrefix: 'f:' });
+  const wrap = (cache, result) => withCache(cache, (url) => result + url, { keyPrefix: 'f:' });
   await wrap(open(rows, PLAIN), 'first')(LONG);
-  assert.equal(await wrap(open(rows), 'second')(LONG), 'first');
+  assert.equal(await wrap(open(rows), 'second')(LONG), `first${LONG}`);
 });
 
 virtualTest("delete removes a cached function's result under a long key", async () => {
