@@ -190,6 +190,21 @@ for (const options of [LOAD, { timeout: '1s' }]) {
   );
 }
 
+virtualTest("with 'load', a burst is stored if its claims take less than timeout", async () => {
+  const { cache, countMissing } = setUp(4, () => 20, LOAD);
+  await cache.set('first', 1);
+  const keys = keysOf(180);
+  // One read, and 360 writes on four connections that are never idle.
+  assert.equal(await timeOf(() => BURSTS.getOrSet(cache, keys)), 20 + 1800);
+  assert.equal(await countMissing(keys), 0);
+});
+
+virtualTest('getOrSetMany stores more keys than the driver can keep leases for', async () => {
+  const { cache, countMissing } = setUp(2, () => 40);
+  await BURSTS.getOrSetMany(cache, keysOf(150));
+  assert.equal(await countMissing(keysOf(150)), 0);
+});
+
 virtualTest('a driver without a pool takes a burst whole, once it has shown that', async () => {
   const roundTripsOf = async (ms, options) => {
     const { cache, countMissing } = setUp(Infinity, () => ms, options);

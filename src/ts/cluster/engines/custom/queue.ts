@@ -10,8 +10,9 @@
  *   times the *target*, which is a round trip and a short wait.
  * - If the first window of a burst is answered in one round trip, the driver can take far more.
  *
- * **Claims** wait in a separate line, and get every third turn. Otherwise the first loaded values
- * of a burst would wait behind all its claims, while their leases run out.
+ * **Patient claims** wait in a separate line, and get every third turn. Otherwise the first loaded
+ * values of a burst would wait behind all its claims, while their leases run out. Other claims
+ * have no time to let those values pass.
  */
 
 import { onAbort, reasonOf } from '../../../base/waiting.js';
@@ -46,12 +47,15 @@ const WINDOW_MIN = 4;
 /** The window of a driver that has stopped answering. */
 const WINDOW_SILENT = 8;
 /** The growth of a window that is far too small. */
-const LEAP = 16;
+const LEAP = 32;
 /** The wait inside the driver that the window aims at, unless a round trip takes longer. */
 const WAIT_MS = 100;
 /** A timeout of this many round trips leaves a call the time for the window to grow. */
 const ROUND_TRIPS_TO_GROW = 8;
-/** For how long a timeout makes all requests keep to the window. */
+/**
+ * For how long a timeout counts as overload: all requests keep to the window, and late ones
+ * are skipped.
+ */
 const STRICT_MS = 10_000;
 /** An answer this close to the end of its call may only say that the deadline has passed. */
 const DEADLINE_MARGIN_MS = 20;
@@ -115,7 +119,8 @@ export class DriverQueue {
       };
       this.#waiting++;
       if (waits) {
-        (purpose === 'claim' ? this.#claims : this.#others).push(request);
+        const isPatientClaim = purpose === 'claim' && (signal.patienceMs ?? 0) > 0;
+        (isPatientClaim ? this.#claims : this.#others).push(request);
       } else {
         this.#send(request, now);
       }
@@ -190,7 +195,8 @@ export class DriverQueue {
       const request = line.shift();
       const now = performance.now();
       // Without skipping, every request would start too late under lasting overload.
-      const isSkipped = this.#isTooLate(request, now) && !this.#isTooLate(newest, now);
+      const isSkipped =
+        now < this.#strictUntil && this.#isTooLate(request, now) && !this.#isTooLate(newest, now);
       if (!request.signal.aborted && !isSkipped) {
         this.#turns++;
         this.#send(request, now);
