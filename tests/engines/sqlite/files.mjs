@@ -203,6 +203,16 @@ test('a read-only file takes writes again once it is writable', async (t) => {
   assert.deepEqual([await cache.set('k', 3), await cache.get('k')], [true, 3]);
 });
 
+test('a process that holds a removed file does not damage the one that replaces it', async (t) => {
+  const { file, engine, sql } = newPlace(t);
+  const cache = cacheOn(t, engine());
+  await cache.setMany(Array.from({ length: 100 }, (_, at) => [`k${at}`, 'x'.repeat(5000)]));
+  rmSync(file);
+  await startChild({ task: 'killed', path: file }).result;
+  assert.deepEqual([await cache.get('k1'), await cache.get('last')], [undefined, 'awaited']);
+  assert.equal((await sql('PRAGMA integrity_check'))[0].integrity_check, 'ok');
+});
+
 test('a full disk gives an error that says so, and a delete makes room', async (t) => {
   const open = (file) => {
     const database = new DatabaseSync(file);

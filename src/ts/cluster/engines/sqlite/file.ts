@@ -37,9 +37,15 @@ interface PathModule {
   dirname(path: string): string;
 }
 
+interface FileStats {
+  readonly ino: number;
+  readonly size: number;
+}
+
 interface FileModule {
   mkdirSync(path: string, options: { recursive: true }): unknown;
-  statSync(path: string, options: { throwIfNoEntry: false }): { readonly ino: number } | undefined;
+  statSync(path: string, options: { throwIfNoEntry: false }): FileStats | undefined;
+  rmSync(path: string, options: { force: true }): void;
 }
 
 interface Threads {
@@ -244,6 +250,8 @@ export class SqliteFile {
       this.#phase = 'opened';
     }
     if (this.#phase === 'opened') {
+      this.#session!.exec('PRAGMA busy_timeout = 0');
+      this.#removeOldIndex(this.#session!);
       setUp(this.#session!, this.#table);
       this.#phase = 'ready';
     }
@@ -256,11 +264,32 @@ export class SqliteFile {
       return undefined;
     }
     try {
-      return this.#files?.statSync(this.#path, { throwIfNoEntry: false })?.ino;
+      return this.#stat(this.#path)?.ino;
     } catch {
       // A process that has dropped its privileges can still use the file that it has opened.
       return this.#inode;
     }
+  }
+
+  /**
+   * Removes the -shm file that a removed database has left. While another process has it open,
+   * SQLite would use it for the new database, and fail. An empty database has none of its own, and
+   * the lock keeps it empty.
+   */
+  #removeOldIndex(session: Session): void {
+    const index = `${this.#path}-shm`;
+    const isOld = () => this.#stat(this.#path)?.size === 0 && this.#stat(index) !== undefined;
+    if (this.#inode !== undefined && isOld()) {
+      session.inTransaction(() => {
+        if (isOld()) {
+          this.#files!.rmSync(index, { force: true });
+        }
+      });
+    }
+  }
+
+  #stat(path: string): FileStats | undefined {
+    return this.#files?.statSync(path, { throwIfNoEntry: false });
   }
 
   #disconnect(): void {
@@ -306,7 +335,6 @@ export class SqliteFile {
 
 /** Configures a connection, and creates the table. It changes nothing if the table is not ours. */
 function setUp(session: Session, table: Table): void {
-  session.exec('PRAGMA busy_timeout = 0');
   const hasTable = session.hasTable(table);
   // NORMAL flushes only at checkpoints. A flush for each write would block for milliseconds.
   session.exec(`
