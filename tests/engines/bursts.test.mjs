@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { DistributedCache } from '../../pkg/cluster.js';
 import { customEngine } from '../../pkg/engine.js';
 import { forSeeds, longer, told } from '../lib/random.mjs';
-import { loadSource } from '../lib/source.mjs';
+import { loadSource, loadSources } from '../lib/source.mjs';
 import { block, elapse, inVirtualTime, timeOf, virtualTest } from '../lib/time/virtual-time.mjs';
 import { MemoryDriver } from './lib/memory-driver.mjs';
 import { PooledDriver } from './lib/pooled-driver.mjs';
@@ -229,6 +229,28 @@ virtualTest('under lasting overload most writes of the driver are in time', asyn
   // In the last five seconds, the driver can write 250 rows.
   const stored = (await Promise.all(calls.slice(500))).filter((it) => it === true).length;
   assertBelow(200, stored);
+});
+
+test('without a queue, as on NATS, calls get more time only while the loop is blocked', async () => {
+  const { calls, backlog, patience } = await loadSources({
+    calls: 'cluster/engines/calls.ts',
+    backlog: 'cluster/engines/backlog.ts',
+    patience: 'cluster/client/patience.ts',
+  });
+  /** The answers come one after the other, and each is followed by `work`. */
+  const countFailures = async (timeout, work) => {
+    const engine = new calls.EngineCalls('nats', { backlog: new backlog.Backlog() }, () => {});
+    let last = Promise.resolve();
+    const send = () => (last = last.then(() => elapse(1)).then(work));
+    const outcomes = await each(keysOf(20), () => outcomeOf(engine.run(timeout, send)));
+    await last;
+    return outcomes.filter((it) => it instanceof Error).length;
+  };
+  await inVirtualTime(async () => {
+    assert.equal(await countFailures(patience.PATIENT_TIMEOUT_MS, () => block(400)), 0);
+    assert.notEqual(await countFailures(1000, () => block(400)), 0);
+    assert.equal(await countFailures(patience.PATIENT_TIMEOUT_MS, () => elapse(400)), 18);
+  });
 });
 
 test('beyond 100,000 waiting calls, a call rejects immediately', async () => {

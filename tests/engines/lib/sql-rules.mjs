@@ -59,6 +59,7 @@ export const countRows = async ({ sql, table }) =>
 
 /** Declares the tests. */
 export function testSqlRules(newPlace) {
+  testBursts(newPlace);
   testOptions(newPlace);
   testFormat(newPlace);
   testSweeps(newPlace);
@@ -249,5 +250,20 @@ function testSweeps(newPlace) {
       await cache.close();
     }
     assert.equal(await countRows(place), 10);
+  });
+}
+
+function testBursts(newPlace) {
+  test('a hit overtakes a burst of writes, all of which are stored', async (t) => {
+    const { engine } = await newPlace(t);
+    await cacheOn(t, engine()).set('hot', 1);
+    const cache = cacheOn(t, engine());
+    let stored = 0;
+    const writes = range(300).map((at) => cache.set(`k${at}`, at).then(() => stored++));
+    assert.equal(await cache.get('hot'), 1);
+    assert.ok(stored < 250, `the hit came after ${stored} writes`);
+    await Promise.all(writes);
+    const found = await cache.getMany(range(300).map((at) => `k${at}`));
+    assert.deepEqual([...found.values()], range(300));
   });
 }
