@@ -117,7 +117,7 @@ test('a continued load is passed to waitUntil once, and its error reported once'
   assert.equal(await cache.getOrSet('k', () => 'next', HOW), 'next');
 });
 
-test("close aborts a continued load, and a caller's signal one before its timeout", async (given) => {
+test('close aborts a continued load; a signal does so only before the timeout', async (given) => {
   const reasons = [];
   const loader = ({ signal }) =>
     new Promise((_, reject) => {
