@@ -38,7 +38,7 @@ impl Now {
 
 /// The clock of a node, from one of its answers.
 #[derive(Debug, Clone, Copy)]
-struct Sample {
+pub(super) struct Sample {
     taken: Now,
     /// The node's wall clock at `taken`, with an error of up to half the round trip.
     wall_ms: u64,
@@ -46,7 +46,7 @@ struct Sample {
 }
 
 impl Sample {
-    fn new(taken: Now, wall_ms: u64, round_trip: Duration) -> Self {
+    pub(super) fn new(taken: Now, wall_ms: u64, round_trip: Duration) -> Self {
         let wall_ms = wall_ms.saturating_add((round_trip / 2).as_millis() as u64);
         Self { taken, wall_ms: wall_ms.min(MS_MAX), round_trip }
     }
@@ -66,6 +66,32 @@ impl Sample {
         let error = (self.error(now) + other.error(now)) / 2;
         let apart_ms = self.wall_ms_at(now).abs_diff(other.wall_ms_at(now));
         apart_ms <= drift_ms.saturating_add(error.as_millis() as u64)
+    }
+
+    /// Whether this clock is certainly more than `drift_ms` behind the other one. Either of the
+    /// client's clocks may have jumped between the two samples, so both have to show it.
+    pub(super) fn is_behind(&self, other: &Self, drift_ms: u64) -> bool {
+        let by_instant = |now: Now| now.instant.as_nanos() / 1_000_000;
+        let by_wall = |now: Now| now.wall_ms.min(MS_MAX);
+        let error_ms = ((self.round_trip + other.round_trip) / 2).as_millis() as u64 + ROUNDING_MS;
+        let shows = |own_at: u64, other_at: u64| {
+            let lag_ms = (other.wall_ms + own_at).saturating_sub(self.wall_ms + other_at);
+            lag_ms > drift_ms.saturating_add(error_ms + own_at.abs_diff(other_at) / SLEW_DIVISOR)
+        };
+        shows(by_instant(self.taken), by_instant(other.taken))
+            && shows(by_wall(self.taken), by_wall(other.taken))
+    }
+
+    /// Whether `floor_ms` is further ahead of this clock at `now` than a correct clock puts it.
+    pub(super) fn is_far_before(&self, now: Now, floor_ms: u64, drift_ms: u64) -> bool {
+        let age_ms = now.since(self.taken).as_millis() as u64;
+        let error_ms = self.round_trip.as_millis() as u64 + ROUNDING_MS + age_ms / SLEW_DIVISOR;
+        floor_ms.saturating_sub(self.wall_ms_at(now) + error_ms) > drift_ms.saturating_mul(2)
+    }
+
+    /// Returns the maximum error at `taken`.
+    fn half_trip_ms(&self) -> u64 {
+        (self.round_trip / 2).as_millis() as u64
     }
 }
 
@@ -210,6 +236,20 @@ impl HybridClock {
         self.sample.map_or(now.wall_ms, |sample| sample.wall_ms_at(now))
     }
 
+    /// Returns corrected time plus the error of its measurement.
+    pub(super) fn latest_ms(&self, now: Now) -> u64 {
+        self.wall_ms(now) + self.sample.map_or(0, |sample| sample.half_trip_ms())
+    }
+
+    /// Returns from when the nodes' time is certainly past `wall_ms`. Here running ahead is not
+    /// safe, so only the monotonic clock counts.
+    pub(super) fn surely_past(&self, wall_ms: u64) -> Instant {
+        let Some(sample) = self.sample else { return Instant::NEVER };
+        let end_ms = wall_ms.saturating_add(sample.half_trip_ms() + ROUNDING_MS);
+        let left_ms = end_ms.saturating_sub(sample.wall_ms);
+        sample.taken.instant + Duration::from_millis(left_ms)
+    }
+
     /// Returns a new version above all that were drawn or observed. O(1).
     pub(super) fn tick(&mut self, now: Now) -> Version {
         self.last = self.last.saturating_add(1).max(self.wall_ms(now) << 16);
@@ -238,6 +278,12 @@ const MS_MAX: u64 = 1 << 47;
 
 /// The error of a sample grows by its age divided by this: 100 µs a second.
 const DRIFT_DIVISOR: u32 = 10_000;
+
+/// Two clocks that NTP slews in opposite directions move apart by a millisecond a second.
+const SLEW_DIVISOR: u64 = 1_000;
+
+/// Covers the rounding of several times to whole milliseconds.
+const ROUNDING_MS: u64 = 5;
 
 #[cfg(test)]
 mod tests {

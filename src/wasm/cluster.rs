@@ -5,7 +5,7 @@
 //! end of the turn of its event loop.
 //!
 //! The result of a call has the outcomes of requests ([`TurnWriter`]), then:
-//! 1. the flags [`IS_OVER`], [`IS_PROVEN`] and [`IS_APART`];
+//! 1. the flags [`IS_OVER`], [`IS_PROVEN`], [`IS_APART`] and [`HAS_WARNING`];
 //! 2. the time of the next call;
 //! 3. the longest timeout of an operation;
 //! 4. the nodes to connect to at once, and those whose links need a check, one bit each;
@@ -51,6 +51,8 @@ const RENEW: u32 = 10;
 const CHECK: u32 = 11;
 /// Gets the lease of a missing key, or a miss if that is taken. With `flags`, in one round trip.
 const CLAIM: u32 = 12;
+/// Names the marker of an entry that is written; `key` starts with its version. No outcome.
+const NOTE_MARKER: u32 = 13;
 
 // The events of `ClientCore::tell`.
 
@@ -77,6 +79,8 @@ const IS_OVER: u8 = 1;
 const IS_PROVEN: u8 = 2;
 /// Flag: close all connections, because other clients have other nodes configured.
 const IS_APART: u8 = 4;
+/// Flag: there is a warning to take.
+const HAS_WARNING: u8 = 8;
 
 const REPAIR_BLOCKING: u64 = 0;
 const REPAIR_ASYNC: u64 = 1;
@@ -167,6 +171,11 @@ impl ClientCore {
                 self.coordinator.claim(now, id, timeout, key, flags != 0);
                 return self.turn(now, LinkReport::default());
             }
+            NOTE_MARKER => {
+                let LoadLease { key, version } = lease(&key);
+                self.coordinator.note_marker(now, &key, version, timeout);
+                return self.turn(now, LinkReport::default());
+            }
             _ => unreachable!("unknown request"),
         };
         let request = ClientRequest { id, timeout, action };
@@ -230,6 +239,12 @@ impl ClientCore {
     /// Returns why `node` is excluded from quorums although it answers; empty if it is not.
     pub fn conflict(&self, node: u32) -> Vec<u8> {
         self.coordinator.conflict(node).unwrap_or_default()
+    }
+
+    /// Returns the next warning for the operator; empty if there is none.
+    #[wasm_bindgen(js_name = takeWarning)]
+    pub fn take_warning(&mut self) -> Vec<u8> {
+        self.coordinator.take_warning().unwrap_or_default()
     }
 
     /// Whether the near copy of `key` is valid now. If `version` is not empty, the copy must have
@@ -329,7 +344,8 @@ impl ClientCore {
         writer.byte(
             (u8::from(report.is_over()) * IS_OVER)
                 | (u8::from(report.is_proven) * IS_PROVEN)
-                | (u8::from(self.coordinator.is_apart()) * IS_APART),
+                | (u8::from(self.coordinator.is_apart()) * IS_APART)
+                | (u8::from(self.coordinator.has_warning()) * HAS_WARNING),
         );
         writer.number(self.coordinator.deadline().map_or(f64::INFINITY, to_ms));
         writer.span(self.coordinator.longest());

@@ -19,6 +19,7 @@ use std::time::Instant;
 use search::{amount, longer, seeds};
 use sim::cost::{Cost, Load, at_capacity};
 use sim::life::{Report, run};
+use sim::markers::{entries_without_markers, late_invalidation, markers_under_faults};
 use sim::mutants::scenario;
 use sim::network::MS;
 use sim::plan::Dating;
@@ -169,6 +170,34 @@ fn every_mistake_in_the_version_of_a_replacement_is_noticed_within_20_seeds() {
         let mut violations = (1..=20).flat_map(|seed| closest_races(seed, dating));
         assert!(violations.any(|violation| violation.ends_with(expected)), "{dating:?}");
     }
+}
+
+#[test]
+fn markers_let_an_entry_survive_wherever_a_plain_key_does_with_one_node_away() {
+    for seed in seeds(1..=amount(6, longer(30, 2_000))) {
+        assert_eq!(entries_without_markers(seed, true), [""; 0], "SEED={seed}");
+    }
+    let lost = entries_without_markers(3, false);
+    assert!(lost.iter().any(|what| what.contains("has no marker")), "without renewals: {lost:?}");
+}
+
+#[test]
+fn markers_stay_invalidated_however_late_the_invalidation_arrives() {
+    for seed in seeds(1..=amount(40, longer(200, 10_000))) {
+        assert_eq!(late_invalidation(seed), [""; 0], "SEED={seed}");
+    }
+}
+
+#[test]
+fn markers_stay_invalidated_whatever_goes_wrong() {
+    let mut renewed = 0;
+    for seed in seeds(1..=amount(4, longer(20, 2_000))) {
+        let (violations, count) = markers_under_faults(seed);
+        assert_eq!(violations, [""; 0], "SEED={seed}");
+        renewed += count;
+    }
+    println!("{renewed} reads found a renewed marker");
+    assert!(renewed > 0 || number("SEED").is_some());
 }
 
 /// What nodes evict by unless told otherwise, on five loads, and LRU on one.

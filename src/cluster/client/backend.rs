@@ -67,6 +67,9 @@ pub(super) trait Backend: Send + Sync {
         timeout: Duration,
     ) -> Answer<'a, bool>;
 
+    /// Records that an entry is written with this marker, so that all its replicas get the marker.
+    fn note_marker(&self, _key: &str, _version: Version, _timeout: Duration) {}
+
     /// Removes a key; returns whether it had a live entry.
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool>;
 

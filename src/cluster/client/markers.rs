@@ -135,6 +135,9 @@ impl Client {
             let end_ms = backend.now_ms().saturating_add(needed_ms as u64);
             let is_done = marker.as_ref().map_or(!creates, |it| it.deadline_ms >= end_ms);
             if is_done || writes == WRITES_MAX {
+                if let Some(marker) = &marker {
+                    backend.note_marker(&key, marker.version, self.timeout);
+                }
                 if let Some(marker) = marker.filter(|it| cfg!(feature = "nats") && it.is_old) {
                     self.renew_marker(&key, marker, read_at)?;
                 }

@@ -17,7 +17,7 @@ use super::event::{Cause, Output, Purpose, Stats};
 use super::health::{Budget, SeededRandom};
 use super::node::{LinkState, Node, NodeLimits};
 use super::window::{WINDOW_START, Window};
-use crate::cluster::clock::{HybridClock, Now};
+use crate::cluster::clock::{HybridClock, Now, Sample};
 use crate::cluster::near::NearCache;
 use crate::cluster::replica::namespace_of;
 use crate::cluster::rules::Rule;
@@ -66,6 +66,8 @@ pub(super) struct Exchange {
     pub(super) random: SeededRandom,
     /// Whether to ask the nodes for their time.
     pub(super) wants_time: bool,
+    /// The nodes that have just accepted a connection or reported another floor, one bit each.
+    pub(super) joined: u32,
 }
 
 /// The start and timeout of an operation, and the ids of its messages.
@@ -151,6 +153,7 @@ impl Exchange {
             is_established: false,
             random: SeededRandom(config.seed),
             wants_time: false,
+            joined: 0,
             config,
         }
     }
@@ -263,11 +266,14 @@ impl Exchange {
         match *reply {
             Reply::Hello { wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms, .. } => {
                 let state = &mut self.nodes[node as usize];
+                let has_restarted = state.allowed.is_some_and(|old| old.floor_ms != floor_ms);
+                self.joined |= u32::from(has_restarted || state.link != LinkState::Up) << node;
                 (state.greetings, state.link, state.refuses_nodes) = (0, LinkState::Up, false);
                 self.update_agreement();
                 let [ttl, op] = [max_ttl_ms, max_op_ms].map(Duration::from_millis);
                 self.set_limits(node, NodeLimits { ttl, op, drift_ms: max_drift_ms, floor_ms });
                 self.clock.measure(self.now, node, wall_ms, round_trip, self.limits.drift_ms);
+                self.compare_clocks(node, Sample::new(self.now, wall_ms, round_trip));
             }
             Reply::Held(ReplicaRecord { version, .. })
             | Reply::Gone { version, .. }
@@ -278,7 +284,10 @@ impl Exchange {
                     self.clock.observe(version);
                 }
             }
-            Reply::Clock { wall_ms } => self.clock.refused(self.now, node, wall_ms, round_trip),
+            Reply::Clock { wall_ms } => {
+                self.clock.refused(self.now, node, wall_ms, round_trip);
+                self.compare_clocks(node, Sample::new(self.now, wall_ms, round_trip));
+            }
             _ => {}
         }
     }

@@ -28,7 +28,7 @@ pub enum NodeState {
     /// The node has not accepted the greeting yet, or failed several times in a row. It is asked
     /// last.
     Suspect,
-    /// There is no connection, or the node rejects the client.
+    /// There is no connection, the node rejects the client, or its clock makes it refuse writes.
     Down,
 }
 

@@ -10,7 +10,8 @@
 //! (`node.rs`). Drivers turn messages into frames with `link.rs`.
 //!
 //! Every operation ends by its deadline, also repairs, hints and probes. So an idle coordinator
-//! needs no timer, except to probe connected nodes that do not answer.
+//! needs no timer, except to probe connected nodes that do not answer, and to renew markers shortly
+//! after a node has restarted (`renewal.rs`).
 
 mod admission;
 pub(super) mod config;
@@ -30,11 +31,13 @@ mod node;
 mod operation;
 pub(super) mod placement;
 mod read;
+mod renewal;
 pub(super) mod replace;
 mod silence;
 mod touch;
 mod window;
 mod write;
+mod wrong_clock;
 
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
@@ -53,6 +56,7 @@ use self::node::{LinkState, Node};
 use self::operation::{HintDelivery, Operation, Task};
 use self::placement::Placement;
 use self::read::{LeaseCheck, Read};
+use self::renewal::Renewals;
 use self::touch::Touch;
 use self::write::{Subject, Write};
 use crate::cluster::clock::Now;
@@ -75,6 +79,7 @@ pub struct Coordinator {
     admission: AdmissionQueue,
     /// The nodes that are receiving hints, one bit each.
     delivering: u32,
+    renewals: Renewals,
     next_operation: u64,
     /// The time of the last event that was no request, if stalls are excused.
     last_event: Option<Instant>,
@@ -89,6 +94,7 @@ impl Coordinator {
         config.check()?;
         Ok(Self {
             placement: Placement::new(config.hash_key, &config.nodes, config.quorum.replicas),
+            renewals: Renewals::new([config.seed, config.writer]),
             exchange: Exchange::new(config),
             operations: Sequence::default(),
             timers: Timers::default(),
@@ -189,15 +195,22 @@ impl Coordinator {
 
     /// Returns the state of each node, in the order of the configuration.
     pub fn nodes(&self) -> Vec<NodeHealth> {
+        let refuses = |node: &Node| self.is_apart() || node.clock.fault.is_some();
         let health = |node: &Node| NodeHealth {
-            state: if self.is_apart() { NodeState::Down } else { node.state() },
+            state: if refuses(node) { NodeState::Down } else { node.state() },
             round_trip: node.health.round_trip(),
         };
         self.exchange.nodes.iter().map(health).collect()
     }
 
-    /// Returns why a node has not answered.
+    /// Returns why a node has not answered; [`Cause::Clock`] if it answers, and is down only
+    /// because of its clock.
     pub fn why_silent(&self, node: u32) -> Cause {
+        let known = &self.exchange.nodes[node as usize];
+        let answers = known.state() == NodeState::Up && !self.is_apart();
+        if answers && known.clock.fault.is_some() {
+            return Cause::Clock;
+        }
         self.exchange.why_silent(node)
     }
 
@@ -241,7 +254,7 @@ impl Coordinator {
     pub fn deadline(&self) -> Option<Instant> {
         let timer = self.timers.first().map(|(at, _)| at);
         let nodes = self.exchange.nodes.iter().flat_map(|node| [node.probe_at(), node.silence.due]);
-        nodes.flatten().chain(timer).min()
+        nodes.flatten().chain(timer).chain(self.renewals.next_start(&self.exchange)).min()
     }
 
     /// Returns the statistics.
@@ -485,6 +498,7 @@ impl Coordinator {
                 let stored = &mut self.exchange.nodes[node as usize].hints;
                 hints.into_iter().flatten().for_each(|undelivered| stored.keep(undelivered));
             }
+            Task::Renewal(renewal) => self.renewals.end(self.exchange.now.instant, renewal),
             Task::Write(write) if operation.is_written && self.exchange.config.hints => {
                 write.leave_hints(&mut self.exchange);
             }
@@ -604,6 +618,7 @@ impl Coordinator {
         for node in 0..self.node_count() {
             self.deliver_hints(node);
         }
+        self.renew_markers();
         self.exchange.watch_links(!self.parked.is_empty());
         self.exchange.output_drops();
         let operations = &self.operations;

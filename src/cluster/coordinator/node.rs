@@ -12,6 +12,7 @@ use super::hint::Hints;
 use super::identity::Identity;
 use super::silence::Silence;
 use super::window::Window;
+use super::wrong_clock::NodeClock;
 
 #[derive(Debug, Default)]
 pub(super) struct Node {
@@ -38,6 +39,7 @@ pub(super) struct Node {
     /// When it first reported the startup floor in those limits. It has not restarted since.
     pub(super) known_since: Option<Instant>,
     pub(super) health: Health,
+    pub(super) clock: NodeClock,
     pub(super) silence: Silence,
     pub(super) identity: Identity,
     pub(super) hints: Hints,
@@ -101,10 +103,16 @@ impl Node {
         self.health.probe_at().filter(|_| self.is_connected())
     }
 
+    /// Whether it has stopped answering.
+    pub(super) const fn is_failing(&self) -> bool {
+        self.health.is_open() || self.silence.is_silent
+    }
+
+    /// Returns whether it answers, regardless of its clock.
     pub(super) fn state(&self) -> NodeState {
         match self.link {
             LinkState::Down(_) | LinkState::Dialed | LinkState::Refused(_) => NodeState::Down,
-            LinkState::Up if !self.health.is_open() && !self.silence.is_silent => NodeState::Up,
+            LinkState::Up if !self.is_failing() => NodeState::Up,
             LinkState::Up | LinkState::Greeted | LinkState::Opening => NodeState::Suspect,
         }
     }

@@ -16,6 +16,7 @@ use super::exchange::{Correlation, Event, Exchange, OperationTime};
 use super::hint::Hint;
 use super::lease::{Load, Release};
 use super::read::Read;
+use super::renewal::Renewal;
 use super::touch::Touch;
 use super::write::{Subject, Write};
 use crate::cluster::clock::Now;
@@ -52,6 +53,8 @@ pub(super) enum Task {
     Hello(u32),
     /// Sends missed writes to a node.
     Hints(HintDelivery),
+    /// Brings a marker to a node that has restarted.
+    Renewal(Renewal),
 }
 
 #[derive(Debug)]
@@ -82,6 +85,7 @@ impl Task {
             (Self::Write(write), event) => return write.handle(exchange, event),
             (Self::Touch(touch), event) => return touch.handle(exchange, event),
             (Self::Load(load), event) => return load.handle(exchange, event),
+            (Self::Renewal(renewal), event) => renewal.handle(exchange, event),
             (Self::Release(release), Event::Start) => return Some(release.start(exchange)),
             (Self::Hello(node), Event::Start) => {
                 let Config { epoch, near, .. } = exchange.config;
@@ -103,7 +107,11 @@ impl Task {
             Self::Load(load) => Some(&load.key),
             Self::Touch(touch) => Some(&touch.read.key),
             Self::Write(Write { subject: Subject::Record { key, .. }, .. }) => Some(key),
-            Self::Write(_) | Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
+            Self::Write(_)
+            | Self::Release(_)
+            | Self::Hello(_)
+            | Self::Hints(_)
+            | Self::Renewal(_) => None,
         }
     }
 
@@ -124,7 +132,7 @@ impl Task {
             Self::Touch(touch) => Some(touch.into_action()),
             Self::Load(load) => Some(Action::Load { key: load.key }),
             Self::Release(release) => Some(release.into_action()),
-            Self::Hello(_) | Self::Hints(_) => None,
+            Self::Hello(_) | Self::Hints(_) | Self::Renewal(_) => None,
         }
     }
 
@@ -135,6 +143,7 @@ impl Task {
             Self::Write(write) => write.next_wake(exchange),
             Self::Touch(touch) => touch.next_wake(exchange),
             Self::Load(load) => load.next_wake(exchange),
+            Self::Renewal(renewal) => renewal.next_wake(exchange),
             Self::Hints(delivery) if delivery.waits => Some(exchange.at_fraction((1, 1))),
             Self::Release(_) | Self::Hello(_) | Self::Hints(_) => None,
         }
@@ -148,7 +157,7 @@ impl Task {
             Self::Touch(touch) => Some(touch.expire(exchange)),
             Self::Load(load) => Some(load.expire(exchange)),
             Self::Release(_) => Some(Outcome::Released),
-            Self::Hello(_) | Self::Hints(_) => None,
+            Self::Hello(_) | Self::Hints(_) | Self::Renewal(_) => None,
         }
     }
 }

@@ -19,6 +19,9 @@
 //! A loaded value is written in one round with the version of its lease. If replicas refuse it, it
 //! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
 //! of a namespace's floor to all nodes.
+//!
+//! A delete or clear never succeeds with a version that is much older than the longest timeout, as
+//! it could after a stall of the client. It takes another round instead; `renewal.rs` needs that.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -231,6 +234,13 @@ impl Write {
         let forgot_acks = if rules.holds(Rule::ForgotNoAck) { 0 } else { tally.forgot };
         let superseded_acks = if counts_superseded { tally.superseded } else { 0 };
         let acks = tally.applied + superseded_acks + forgot_acks;
+        if acks >= self.needed && self.is_overdue_removal(exchange) {
+            if self.round == self.rounds_max {
+                return Some(self.failure(exchange));
+            }
+            exchange.wants_time = true;
+            return self.start_round(exchange);
+        }
         if acks >= self.needed {
             let (version, rounds, removed) = (self.version, self.round, self.removed);
             return Some(Outcome::Stored { version, rounds, removed });
@@ -273,6 +283,24 @@ impl Write {
         for version in observed {
             exchange.clock.observe(version);
         }
+        self.start_round(exchange)
+    }
+
+    /// Whether this is a delete or clear whose version is too old for a replica that has taken it.
+    fn is_overdue_removal(&self, exchange: &Exchange) -> bool {
+        if matches!(self.subject, Subject::Record { value: Some(_), .. }) {
+            return false;
+        }
+        let latest_ms = exchange.clock.latest_ms(exchange.now);
+        let age_ms = latest_ms.saturating_sub(self.version.ms() + REMOVAL_SPARE_MS);
+        self.replicas.iter().any(|replica| {
+            let allowed = exchange.nodes[replica.node as usize].allowed;
+            matches!(replica.state, WriteState::Applied | WriteState::Superseded(_))
+                && allowed.is_some_and(|allowed| Duration::from_millis(age_ms) > allowed.op)
+        })
+    }
+
+    fn start_round(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         exchange.stats.second_rounds += 1;
         self.round += 1;
         self.version = exchange.tick();
@@ -395,6 +423,10 @@ impl Write {
 
 /// After this many rounds that floors have refused, the write fails.
 const ROUNDS_MAX: u8 = 8;
+
+/// How much older than the longest timeout the version of a removal may be. It covers the error of
+/// corrected time on the slowest connection, which is half the longest wait for a greeting.
+pub(super) const REMOVAL_SPARE_MS: u64 = 2_000;
 
 /// The numbers of replicas by [`WriteState`].
 #[derive(Debug, Clone, Copy, Default)]

@@ -36,7 +36,7 @@ pub use crate::deprecated::{Near, NearFound as Found, NearTicket as Ticket};
 
 #[cfg(test)]
 mod tests;
-mod version_queue;
+pub(super) mod version_queue;
 
 use version_queue::{VersionQueue, VersionedKey};
 

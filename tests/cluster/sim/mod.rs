@@ -5,7 +5,8 @@
 //! disks; `bytes` carries messages over the real wire. `plan` draws from the seed what goes wrong,
 //! `life` makes requests and faults happen, `peace` ends them. `history` checks everything that the
 //! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
-//! fails. `overload` floods narrow links, and `replace` overwrites what was read.
+//! fails. `overload` floods narrow links, `replace` overwrites what was read, and `markers` has
+//! the markers of tags.
 //! `mutants` aims at each rule and `cost` measures what the rules cost.
 //! `tests/cluster/sim.rs` runs thousands of seeds; `tests/cluster/coordinator.rs` tells short
 //! stories by hand.
@@ -21,6 +22,7 @@ pub(crate) mod cost;
 pub(crate) mod dice;
 pub(crate) mod history;
 pub(crate) mod life;
+pub(crate) mod markers;
 pub(crate) mod memory;
 pub(crate) mod mutants;
 pub(crate) mod near;

@@ -125,7 +125,7 @@ impl World {
     }
 
     /// Makes a request, waits for its outcome and returns its number.
-    fn finish(&mut self, client: u32, action: Action) -> usize {
+    pub(super) fn finish(&mut self, client: u32, action: Action) -> usize {
         let id = self.request(client, action);
         while self.history.ops[id].outcome.is_none() {
             self.run_for(1);

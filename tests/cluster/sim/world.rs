@@ -201,7 +201,7 @@ impl World {
     }
 
     /// Does what a coordinator says, until it has nothing more to say.
-    fn drain(&mut self, client: u32) {
+    pub(super) fn drain(&mut self, client: u32) {
         while let Some(output) = self.clients[client as usize].coordinator.poll() {
             let nodes = &self.clients[client as usize].nodes;
             match output {

@@ -211,3 +211,17 @@ test('invalidateTags keeps a running load from being stored', async (t) => {
   assert.equal(await cache.getOrSet('k', loader, { tags: ['t'] }), 'outdated');
   assert.equal(await cache.get('k'), undefined);
 });
+
+test('set and getOrSet bring their markers to a node that has restarted empty', async (t) => {
+  const nodes = ['a', 'b', 'c'].map((id) => startNode(t, id));
+  const earlier = await connect(t, nodes);
+  await earlier.set('old', 1, { tags: ['set', 'loaded'], ttl: '8h' });
+  nodes[0] = startNode(t, 'a');
+  const cache = await connect(t, nodes);
+  await elapse(10_000);
+  await cache.set('set', 1, { tags: ['set'] });
+  await cache.getOrSet('loaded', () => 2, { tags: ['loaded'] });
+  await elapse(100);
+  nodes[1].isDown = true;
+  assert.deepEqual([await cache.get('set'), await cache.get('loaded')], [1, 2]);
+});

@@ -184,8 +184,9 @@ impl Connects {
         }
         let (nodes, required) = (coordinator.nodes(), quorum.read.max(quorum.write));
         let missing = (0..).zip(&nodes).filter(|(_, health)| health.state != NodeState::Up);
-        let missing: Vec<_> =
-            missing.map(|(node, _)| (node, coordinator.why_silent(node))).collect();
+        let missing = missing.map(|(node, _)| (node, coordinator.why_silent(node)));
+        // A node with a wrong clock counts, since calls may still succeed with it.
+        let missing: Vec<_> = missing.filter(|(_, cause)| *cause != Cause::Clock).collect();
         let received = (nodes.len() - missing.len()) as u32;
         let refusals = missing.iter().filter(|(_, cause)| *cause == Cause::Auth).count();
         let is_hopeless = nodes.len() - refusals < required as usize;

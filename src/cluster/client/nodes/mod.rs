@@ -21,6 +21,7 @@ use super::options::Options;
 use super::platform::Connector;
 use super::value::Encoded;
 use super::{ClientStats, NodeStatus, lock, platform};
+use crate::cluster::wire::Version;
 use crate::cluster::wire::limits::VALUE_BYTES_MAX;
 use crate::cluster::{Action, Config, Consistency, Hit, LoadLease, NODES_MAX, Outcome, Quorum};
 
@@ -83,6 +84,11 @@ impl Backend for Arc<Nodes> {
             state.coordinator.replacing_version(state.now, held.version, held.read_at, held.kind)
         });
         self.fill(LoadLease { key: key.into(), version }, value, ttl, timeout)
+    }
+
+    fn note_marker(&self, key: &str, version: Version, timeout: Duration) {
+        let key = key.as_bytes();
+        self.change(|state| state.coordinator.note_marker(state.now, key, version, timeout));
     }
 
     fn delete<'a>(&'a self, key: &'a str, timeout: Duration) -> Answer<'a, bool> {
@@ -190,8 +196,12 @@ impl Nodes {
         state.now = platform::now();
         let result = change(&mut state);
         let woken = state.end_turn();
+        let warning = state.coordinator.take_warning();
         drop(state);
         woken.into_iter().for_each(Waker::wake);
+        if let Some(warning) = warning {
+            platform::warn(&format!("tidecache: {}", String::from_utf8_lossy(&warning)));
+        }
         result
     }
 

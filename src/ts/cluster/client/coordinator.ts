@@ -14,6 +14,7 @@ import { ClientCore } from '../../../../target/wasm/client/client.js';
 import { unref } from '../../base/clock.js';
 import type { Key } from '../../base/types.js';
 import { DELAY_MAX_MS } from '../../base/waiting.js';
+import { warnOnce } from '../../base/warning.js';
 import {
   CAUSES,
   DOWN,
@@ -21,6 +22,7 @@ import {
   END,
   FRAME_DONE,
   FULL,
+  HAS_WARNING,
   HIT,
   IS_APART,
   IS_OVER,
@@ -28,6 +30,7 @@ import {
   LEASE,
   MISS,
   NODE_STATES,
+  NOTE_MARKER,
   PUSHED,
   QUORUM,
   RECEIVED,
@@ -169,6 +172,11 @@ export class Coordinator implements SessionListener, FrameSource {
     if (!this.#isClosed && lease !== undefined) {
       this.#send({ kind: RELEASE, key: lease, timeoutMs: this.#config.timeout });
     }
+  }
+
+  /** Passes on the version and key of a marker: see `src/cluster/coordinator/renewal.rs`. */
+  noteMarker(marker: Uint8Array): void {
+    this.#send({ kind: NOTE_MARKER, key: marker, timeoutMs: this.#config.timeout });
   }
 
   /**
@@ -400,6 +408,9 @@ export class Coordinator implements SessionListener, FrameSource {
   #apply(bytes: Uint8Array): TurnOutput {
     const output = readTurn(bytes, this.#ids, this.#requests);
     this.#allowedMs = output.longestMs;
+    if (output.hasWarning) {
+      warnOnce(utf8.decode(this.#core.takeWarning()));
+    }
     let wakeAt = output.wakeAt;
     if (this.#connects.size > 0) {
       const { read, write } = this.#membership;
@@ -503,7 +514,8 @@ function settleIfDecided(
   { warmAt, nodes }: Health,
   needed: number,
 ): void {
-  const missing = nodes.filter(({ state }) => state !== 'up');
+  // A node with a wrong clock counts, since calls may still succeed with it.
+  const missing = nodes.filter(({ state, cause }) => state !== 'up' && cause !== 'clock');
   const received = nodes.length - missing.length;
   const refusals = nodes.filter(({ cause }) => cause === 'auth').length;
   if (received >= needed) {
@@ -559,6 +571,7 @@ interface TurnOutput {
   readonly isProven: boolean;
   /** Whether clients disagree about the nodes, so that all connections are to be closed. */
   readonly nodesDiffer: boolean;
+  readonly hasWarning: boolean;
   /** When the module is to be called again, by `performance.now()`. */
   readonly wakeAt: number;
   /** The longest timeout that the nodes allow. */
@@ -619,6 +632,7 @@ function readTurn(
     isOver,
     isProven,
     nodesDiffer,
+    hasWarning: (flags & HAS_WARNING) > 0,
     wakeAt,
     longestMs,
     dials,

@@ -26,6 +26,8 @@ export const RENEW = 10;
 export const CHECK = 11;
 /** Gets the lease of a missing key, or a miss if that is taken. With `flags`, in one round trip. */
 export const CLAIM = 12;
+/** Names the marker of an entry that is written; `key` starts with its version. No outcome. */
+export const NOTE_MARKER = 13;
 /** Only time has passed. */
 export const WAKE = 0;
 /** The connection is open. `number` is its kind, `status` has a bit for each of its nodes. */
@@ -48,6 +50,8 @@ export const IS_OVER = 1;
 export const IS_PROVEN = 2;
 /** Flag: close all connections, because other clients have other nodes configured. */
 export const IS_APART = 4;
+/** Flag: there is a warning to take. */
+export const HAS_WARNING = 8;
 export const REPAIR_BLOCKING = 0;
 export const REPAIR_ASYNC = 1;
 export const REPAIR_OFF = 2;

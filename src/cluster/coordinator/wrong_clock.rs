@@ -1,0 +1,97 @@
+//! Finds the nodes that refuse writes because of their clocks.
+//!
+//! This only changes what is reported. Such a node is asked as before: it may answer reads, and one
+//! that is slightly behind accepts a write a moment later.
+//!
+//! A node is blamed only if more than half of all nodes contradict it. Corrected time would be no
+//! proof, since it comes from the wrong node if that answers first, and an operator who restarts a
+//! healthy node on our advice causes an outage.
+
+use alloc::vec::Vec;
+
+use super::Coordinator;
+use super::exchange::Exchange;
+use super::node::Node;
+use crate::cluster::clock::Sample;
+
+/// What is known about the clock of one node.
+#[derive(Debug, Default)]
+pub(super) struct NodeClock {
+    /// The time in its last greeting or refusal.
+    last: Option<Sample>,
+    pub(super) fault: Option<ClockFault>,
+    /// The fault that the last warning was about.
+    reported: Option<ClockFault>,
+}
+
+/// Why a node refuses writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClockFault {
+    /// New versions are too far ahead of its clock.
+    Behind,
+    /// New versions are below its startup floor, even if its clock was corrected since.
+    StartedAhead,
+}
+
+impl NodeClock {
+    fn needs_warning(&self) -> bool {
+        self.fault.is_some() && self.fault != self.reported
+    }
+}
+
+impl Exchange {
+    /// Records the time of `node`, and judges all nodes again. O(n²) for a few nodes.
+    pub(super) fn compare_clocks(&mut self, node: u32, sample: Sample) {
+        self.nodes[node as usize].clock.last = Some(sample);
+        for at in 0..self.nodes.len() {
+            let fault = self.clock_fault(&self.nodes[at]);
+            self.nodes[at].clock.fault = fault;
+            if fault.is_some() && self.nodes[at].is_connected() {
+                // Requests keep asking for the time, so that a correction is noticed.
+                self.clock.doubt();
+            }
+        }
+    }
+
+    fn clock_fault(&self, node: &Node) -> Option<ClockFault> {
+        let (own, allowed) = node.clock.last.zip(node.allowed)?;
+        let drift_ms = allowed.drift_ms.max(self.limits.drift_ms);
+        let (mut later, mut below_floor) = (0, 0);
+        for other in self.nodes.iter().filter_map(|other| other.clock.last) {
+            later += usize::from(own.is_behind(&other, allowed.drift_ms));
+            below_floor += usize::from(other.is_far_before(self.now, allowed.floor_ms, drift_ms));
+        }
+        if 2 * below_floor > self.nodes.len() {
+            return Some(ClockFault::StartedAhead);
+        }
+        (2 * later > self.nodes.len()).then_some(ClockFault::Behind)
+    }
+}
+
+#[cfg_attr(
+    not(any(feature = "client", feature = "js-client")),
+    expect(dead_code, reason = "only clients warn")
+)]
+impl Coordinator {
+    /// Whether [`take_warning`](Self::take_warning) would return one.
+    #[cfg(feature = "js-client")]
+    pub(crate) fn has_warning(&self) -> bool {
+        self.exchange.nodes.iter().any(|node| node.clock.needs_warning())
+    }
+
+    /// Returns the next warning about a node's clock, in UTF-8. Each is returned once.
+    pub(crate) fn take_warning(&mut self) -> Option<Vec<u8>> {
+        let at = self.exchange.nodes.iter().position(|node| node.clock.needs_warning())?;
+        let clock = &mut self.exchange.nodes[at].clock;
+        clock.reported = clock.fault;
+        let why: &[u8] = match clock.fault? {
+            ClockFault::Behind => b"its clock is behind the other nodes; correct the clock",
+            ClockFault::StartedAhead => {
+                b"it started with its clock ahead of the other nodes; correct the clock, then \
+                restart it without its state file"
+            }
+        };
+        let id = &self.exchange.config.nodes[at].id[..];
+        Some([b"node ", id, b" refuses writes and counts as down: ", why].concat())
+    }
+}
