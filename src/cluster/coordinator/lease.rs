@@ -5,6 +5,9 @@
 //! newer and wins. Without it, the client repeats the read with backoff until there is a value or
 //! the lease has expired; then it loads too. Duplicate loads are harmless.
 //!
+//! A suspect replica is not asked while another one is up, or each miss would wait for it. So
+//! clients that disagree about a node may each load a key.
+//!
 //! The version is backdated by the maximum clock skew between two clients, because the next
 //! writer's clock may be behind. It stays just above the replicas' versions of the key and their
 //! startup floors. A later write must exceed those too, and so supersedes the loaded value.
@@ -28,6 +31,7 @@ use crate::time::Instant;
 
 use super::event::{Action, Cause, Consistency, LoadLease, Outcome, Purpose};
 use super::exchange::{Correlation, Event, Exchange};
+use super::health::NodeState;
 use super::read::Read;
 
 /// When a [`Load`] reads, and whether it waits while another client has the lease.
@@ -227,12 +231,29 @@ impl Load {
     /// Sends the request for the lease to the first replica from `from` on that can be sent to.
     fn send(&mut self, exchange: &mut Exchange, from: usize) -> Option<usize> {
         (from..self.replicas.len()).find(|&replica| {
+            if self.skips(exchange, replica) {
+                return false;
+            }
             self.asked = self.asked.wrapping_add(1);
             let (key, holder) = (self.key.clone(), exchange.config.writer);
             let message = Request::Lease { key, holder, ttl_ms: LEASE_MS };
             let to = Correlation { index: replica as u32, tag: TAG_LEASE + self.asked % TAGS };
             exchange.send(self.replicas[replica], to, Purpose::Lease, message).is_ok()
         })
+    }
+
+    /// Whether to ask the next replica instead of this one, which is unlikely to answer.
+    fn skips(&self, exchange: &Exchange, replica: usize) -> bool {
+        let node = &exchange.nodes[self.replicas[replica] as usize];
+        if node.state() == NodeState::Up {
+            return false;
+        }
+        // The handshakes of a new client end in any order. Until one is late, it is waited for, so
+        // that clients which start together agree.
+        let is_late = |since| exchange.now.instant >= since + exchange.replica_timeout();
+        let others = self.replicas.iter().map(|&other| &exchange.nodes[other as usize]);
+        let mut up = others.filter(|other| other.state() == NodeState::Up);
+        up.any(|other| node.is_failing() || other.known_since.is_some_and(is_late))
     }
 
     /// Generates the version of the value, and returns the lease to the caller.

@@ -1,7 +1,8 @@
 //! A load, and a change of its key by a client whose clock is behind that of the loader.
 
-use tidecache::cluster::{Action, Outcome, Quorum, Rules};
+use tidecache::cluster::{Action, NodeState, Outcome, Quorum, Rules};
 
+use super::sim::network::MS;
 use super::sim::plan::Plan;
 use super::sim::world::World;
 use super::{A, B, C, KEY, get, holds, is_stored, put, three};
@@ -127,5 +128,69 @@ fn a_node_takes_loaded_values_as_soon_as_it_takes_writes() {
         until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
         world.run_for(110);
         assert!([A, B, C].into_iter().all(|node| holds(&mut world, node)), "{started}");
+    }
+}
+
+/// Returns how many of thirty missing keys wait a quarter of the timeout for their leases.
+fn slow_misses(world: &mut World) -> usize {
+    let is_slow = |&at: &u64| {
+        let began = world.now;
+        let outcome = until_done(world, 0, Action::Load { key: Plan::key(at) });
+        assert!(matches!(outcome, Outcome::Load(_)), "{outcome:?}");
+        world.now - began >= 250 * MS
+    };
+    (0..30).filter(is_slow).count()
+}
+
+/// Makes a node silent, and lets all clients notice.
+fn silence(world: &mut World, node: u32) {
+    world.cut(node, true);
+    for client in 0..3 {
+        until_done(world, client, delete());
+    }
+    world.run_for(4_000);
+    assert_eq!(world.clients[0].coordinator.nodes()[node as usize].state, NodeState::Suspect);
+}
+
+#[test]
+fn no_miss_waits_for_a_suspect_node() {
+    let mut world = three();
+    silence(&mut world, B);
+    assert_eq!(slow_misses(&mut world), 0);
+}
+
+#[test]
+fn no_miss_waits_for_a_node_whose_handshake_is_late() {
+    let mut world = World::new(three().plan);
+    world.cut(B, true);
+    world.run_for(300);
+    assert_eq!(slow_misses(&mut world), 0);
+}
+
+#[test]
+fn clients_that_suspect_the_same_node_load_a_key_once() {
+    for node in [A, B, C] {
+        let mut world = three();
+        silence(&mut world, node);
+        for client in 0..3 {
+            world.request(client, Action::Load { key: KEY.to_vec() });
+        }
+        world.run_for(1_000);
+        assert_eq!([world.history.counts["loads"], world.history.counts["hits"]], [1, 2]);
+    }
+}
+
+#[test]
+fn new_clients_load_a_key_once_although_their_handshakes_end_in_any_order() {
+    for slow in [A, B, C] {
+        let mut world = World::new(three().plan);
+        let wire = world.wire(0, slow);
+        (wire.narrow_until, wire.free_at) = (200 * MS, 200 * MS);
+        world.run_for(180);
+        for client in 0..3 {
+            world.request(client, Action::Load { key: KEY.to_vec() });
+        }
+        world.run_for(15);
+        assert_eq!(world.history.counts["loads"], 1);
     }
 }
