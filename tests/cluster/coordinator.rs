@@ -105,7 +105,7 @@ fn quorum_write_reaches_all_replicas_in_one_round() {
 }
 
 #[test]
-fn a_write_needs_its_quorum_and_says_who_was_missing() {
+fn a_write_without_a_quorum_fails_with_a_cause_for_each_missing_node() {
     let mut world = three();
     world.cut(A, true);
     world.cut(B, true);
@@ -224,7 +224,7 @@ fn an_evicted_value_is_still_read_from_the_other_replicas() {
 }
 
 #[test]
-fn a_node_that_lost_its_memory_makes_a_miss_of_what_it_may_have_known() {
+fn a_key_is_a_miss_after_the_nodes_that_held_it_restart_empty() {
     let mut world = three();
     world.cut(C, true);
     assert!(is_stored(&put(&mut world, 0)));
@@ -303,7 +303,7 @@ fn one_client_loads_and_the_others_get_what_it_stored() {
 
 /// The lease would go on for as long as the longest operation.
 #[test]
-fn whoever_gives_the_lease_back_keeps_nobody_waiting() {
+fn a_released_lease_is_available_to_another_client_immediately() {
     let mut world = three();
     let load = Action::Load { key: KEY.to_vec() };
     assert!(matches!(ask(&mut world, 0, load.clone()), Outcome::Load(_)));
@@ -348,7 +348,7 @@ fn a_node_in_another_epoch_is_not_asked() {
 }
 
 #[test]
-fn a_life_and_a_timeout_that_the_nodes_do_not_allow_are_refused() {
+fn a_ttl_or_timeout_above_the_limits_of_the_nodes_is_an_error() {
     let mut world = three();
     let longest = Duration::from_millis(world.plan.max_ttl_ms);
     let ttl = longest + Duration::from_millis(1);

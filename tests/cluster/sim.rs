@@ -30,7 +30,7 @@ use tidecache::PolicyKind;
 use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};
 
 #[test]
-fn no_seed_breaks_a_promise() {
+fn no_seed_of_the_simulation_violates_a_guarantee() {
     let first = number("SEED").unwrap_or(1);
     let usual = if number("SEED").is_some() { 1 } else { amount(3, longer(50, 300)) };
     let seeds = number("SEEDS").unwrap_or(usual);
@@ -73,7 +73,7 @@ fn no_seed_breaks_a_promise() {
 
 /// A read that waited through a stall, times measured in a stall, and a link that stayed silent.
 #[test]
-fn seeds_that_found_faults_break_no_promise() {
+fn guarantees_hold_for_seeds_that_once_found_faults() {
     for seed in [416, 2738, 3009, 6047, 8532, 9153] {
         assert_eq!(run(Plan::of_seed(seed, Rules::ALL)).violations, [""; 0], "seed {seed}");
     }
@@ -81,7 +81,7 @@ fn seeds_that_found_faults_break_no_promise() {
 
 /// Swarm testing finds what a mixture of all faults hides.
 #[test]
-fn no_swarm_breaks_a_promise() {
+fn guarantees_hold_in_swarm_simulations() {
     for seed in 1..=amount(3, longer(25, 200)) {
         let mut plan = Plan::of_swarm(seed, Rules::ALL);
         plan.faults.warm_restart_ppm = 0;
@@ -92,7 +92,7 @@ fn no_swarm_breaks_a_promise() {
 
 /// Whatever is evicted, and whatever is asked for.
 #[test]
-fn as_many_nodes_as_may_be_fall_silent_and_nothing_fails() {
+fn no_call_fails_while_the_tolerated_number_of_nodes_is_unresponsive() {
     for seed in 1..=amount(3, longer(25, 200)) {
         let violations = run(Plan::of_silence(seed, Rules::ALL)).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
@@ -101,7 +101,7 @@ fn as_many_nodes_as_may_be_fall_silent_and_nothing_fails() {
 
 /// Each found something that was wrong with the core once.
 #[test]
-fn seeds_that_broke_a_promise_once_do_not_any_more() {
+fn guarantees_hold_for_swarm_seeds_that_once_failed() {
     for seed in BROKEN_ONCE {
         let violations = run(Plan::of_swarm(seed, Rules::ALL)).violations;
         assert!(violations.is_empty(), "cargo xtask sim --swarm --seed {seed}: {violations:#?}");
@@ -123,7 +123,7 @@ fn a_dead_link_is_replaced_although_an_older_reply_comes_after_its_last_call_has
 
 /// A rule that no scenario misses when it is left out would be superstition.
 #[test]
-fn every_rule_is_missed_within_200_seeds_when_it_is_left_out() {
+fn disabling_any_protocol_rule_causes_a_violation_within_200_seeds() {
     for (name, rule) in Rule::NAMES {
         let fails = |seed| scenario(rule, seed, Rules::without(rule)).into_iter().next();
         let caught = (1..=200).find_map(|seed| Some((seed, fails(seed)?)));
@@ -133,7 +133,7 @@ fn every_rule_is_missed_within_200_seeds_when_it_is_left_out() {
 }
 
 #[test]
-fn every_aimed_scenario_is_right_with_all_rules() {
+fn the_scenario_for_each_rule_passes_with_all_rules_enabled() {
     for (name, rule) in Rule::NAMES {
         for seed in 1..=amount(1, longer(5, 20)) {
             let violations = scenario(rule, seed, Rules::ALL);

@@ -51,7 +51,7 @@ fn a_read_whose_repair_one_node_refuses_is_a_miss_while_another_is_silent() {
 
 /// An open breaker orders its node last, and never makes a quorum fail.
 #[test]
-fn a_node_whose_breaker_is_open_is_asked_last_and_asked_all_the_same() {
+fn a_node_with_an_open_breaker_is_still_asked_if_the_quorum_needs_it() {
     let mut alone = Alone::greeted(3, 0);
     alone.get(0, Consistency::Quorum);
     let [broken, other] = readers(&alone)[..] else { unreachable!("R is 2") };
