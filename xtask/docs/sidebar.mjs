@@ -8,7 +8,7 @@ const GROUPS = {
   Start: 'start why playground overview',
   Guides:
     'guides/server guides/redis guides/sql guides/routes guides/memoize guides/paid-calls ' +
-    'guides/browser guides/service-worker guides/*',
+    'guides/browser guides/service-worker guides/* troubleshooting',
   'In memory': 'semantics loading policies persistence bytes monitoring',
   'Shared caches': 'shared redis nats drivers cluster node',
   HTTP: 'http adapters',
