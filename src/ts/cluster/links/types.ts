@@ -328,7 +328,10 @@ export interface LoadingOptions<V> extends Omit<LoadOptions<V>, 'ttl'> {
 export interface NodeHealth {
   /** The id of the node. */
   readonly id: string;
-  /** `up`: it answers; `suspect`: it has recently failed; `down`: there is no connection to it. */
+  /**
+   * `up`: it answers; `suspect`: it has recently failed; `down`: there is no connection to it, or
+   * it refuses writes because of its clock.
+   */
   readonly state: 'up' | 'suspect' | 'down';
   /** Its mean response time, smoothed, in milliseconds; 0 before the first response. */
   readonly rttMs: number;
