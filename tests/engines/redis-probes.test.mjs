@@ -8,6 +8,7 @@ import { redisEngine } from '../../pkg/redis.js';
 import { TcpProxy } from '../lib/proxy.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { loadSource } from '../lib/source.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 
@@ -106,4 +107,30 @@ test('an unresponsive connection is replaced although the first sentinel is dead
   await Promise.all(SENTINEL_CLIENTS.map(recover)).finally(() => {
     t.after(() => Promise.all([master.stop(), sentinel.stop()]));
   });
+});
+
+test('reconnect keeps the connection that node-redis is asking its sentinels for', async (t) => {
+  const { sentinelLink } = await loadSource('cluster/engines/redis/node-redis.ts');
+  const server = await RedisServers.start(PROGRAMS.redis);
+  const monitor = `sentinel monitor main ${host} ${server.port} 1`;
+  const sentinel = await RedisServers.start(PROGRAMS.redis, [monitor]);
+  const line = await TcpProxy.start(server.port);
+  const client = createSentinel({
+    name: 'main',
+    sentinelRootNodes: [{ host, port: sentinel.port }],
+    nodeAddressMap: { [`${host}:${server.port}`]: { host, port: line.port } },
+  });
+  t.after(() => client.destroy());
+  t.after(() => Promise.all([line.close(), server.stop(), sentinel.stop()]));
+  const [master] = await sentinelLink(client).masters();
+
+  // A check for silence makes both its calls before the sentinel has answered.
+  const connecting = client.connect();
+  master.onData(() => undefined);
+  await Promise.all([master.reconnect(), connecting]);
+  const id = await client.clientId();
+  assert.equal(line.connections.length, 1);
+
+  await master.reconnect();
+  assert.notEqual(await client.clientId(), id, 'a later call replaces the connection');
 });
