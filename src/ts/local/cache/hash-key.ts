@@ -7,6 +7,7 @@
  */
 
 import { describe, kindOf, wrongType } from '../../base/errors.js';
+import { isItemOf } from '../../base/mapped-calls.js';
 import { isA } from '../../base/platform.js';
 import { sha256 } from '../../base/sha256.js';
 import { defaultKey } from './with-cache.js';
@@ -38,9 +39,15 @@ const PASS_DIGEST = "pass await crypto.subtle.digest('SHA-256', await file.array
  * It blocks while it hashes, so pass a large file as its digest from `crypto.subtle`.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: the value has a part that it cannot tell apart
  * from others, such as a `File`, a function, a class instance, a non-enumerable property or a
- * cycle, or is nested more than 500 levels deep. The message has the path.
+ * cycle, or is nested more than 500 levels deep. The message has the path. It also throws for a
+ * second argument; pass several values in an array.
  */
-export function hashKey(value: unknown): string {
+export function hashKey(value: unknown): string;
+export function hashKey(value: unknown, ...surplus: unknown[]): string {
+  // An ignored argument, such as a user's id, would give different calls the same key.
+  if (surplus.length > 0 && !isItemOf(value, surplus[0], surplus[1])) {
+    throw wrongType('hashKey takes one value; pass several in an array, as in hashKey([a, b])');
+  }
   const encoder = new KeyEncoder();
   encoder.write(value, 'value');
   // JSON escapes lone surrogates, which UTF-8 would all replace by the same character.

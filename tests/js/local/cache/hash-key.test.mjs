@@ -124,3 +124,15 @@ test('hashKey: what it cannot tell apart throws, with the path and the remedy', 
     }
   }
 });
+
+test('hashKey: a second argument throws, unless it is the index from map', async () => {
+  const error = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT', message: /in an array/ };
+  assert.throws(() => hashKey('inbox', 'ada'), error);
+  assert.throws(() => hashKey('inbox', undefined, 'ada'), error);
+  assert.deepEqual(['a', 'b'].map(hashKey), [hashKey('a'), hashKey('b')]);
+
+  const read = (folder, user = 'all') => `${folder} of ${user}`;
+  const cachedRead = withCache(new TTLCache(), read, { key: hashKey });
+  await assert.rejects(cachedRead('inbox', 'ada'), error);
+  assert.equal(await cachedRead('inbox'), 'inbox of all');
+});
