@@ -28,9 +28,6 @@ for (const [name, make] of Object.entries({ TTLCache: () => new TTLCache(), driv
     assert.equal((await keysOf(cache, { prefix: undefined })).length, 251);
     assert.deepEqual(await keysOf(cache.namespace('k'), { prefix: 'k ' }), ['k nested']);
     assert.deepEqual([cache.getStats().hits, cache.getStats().misses, warn.callCount()], [0, 0, 0]);
-    for (const prefix of [/k/, 7, null]) {
-      await assert.rejects(keysOf(cache, { prefix }), { name: 'TypeError', message: /prefix/ });
-    }
     await cache.close();
     await assert.rejects(keysOf(cache), { code: 'ERR_CACHE_CLOSED' });
   });
@@ -44,6 +41,12 @@ virtualTest('keys with another argument: a TTLCache warns, a DistributedCache th
     assert.match(warn.calls.at(-1).arguments[0], /keys\(\{ prefix \}\)/);
     assert.throws(() => open().keys(argument), TypeError);
   }
+  for (const prefix of [/k/, 7, null]) {
+    assert.deepEqual(await keysOf(local, { prefix }), ['a']);
+    assert.match(warn.calls.at(-1).arguments[0], /prefix that is not a string/);
+    assert.throws(() => open().keys({ prefix }), { name: 'TypeError', message: /prefix/ });
+  }
+  assert.deepEqual(await keysOf(local, { prefix: 'k', limit: 1 }), []);
   await local.close();
 });
 

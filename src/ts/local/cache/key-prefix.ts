@@ -1,21 +1,29 @@
 /**
  * The option `prefix` of `TTLCache.keys`. Released versions ignore any argument of that method with
- * a warning, so other arguments and unknown options must not throw.
+ * a warning, so no argument may make it throw.
  */
 
-import { readString } from '../../base/options.js';
+import { warnOfSurplus } from '../../base/surplus.js';
 import type { Key } from '../../base/types.js';
+import { warnOnce } from '../../base/warning.js';
 
-/** Whether an argument is an object with no other option than `prefix`. */
-export function areKeysOptions(given: unknown): boolean {
-  const isRecord = Object.prototype.toString.call(given) === '[object Object]';
-  return isRecord && Object.keys(given as object).every((name) => name === 'prefix');
-}
-
-/** Returns the prefix in an argument; empty if it has none. Throws unless it is a string. */
-export function prefixIn(given: unknown): string {
-  const { prefix = '' } = Object(given) as { prefix?: string };
-  return readString(prefix, 'prefix');
+/** Returns the prefix in the arguments of `keys`; empty if there is none. Warns of all the rest. */
+export function prefixIn(args: ArrayLike<unknown>): string {
+  const options = args[0];
+  const isRecord = Object.prototype.toString.call(options) === '[object Object]';
+  warnOfSurplus('keys', isRecord ? 1 : 0, args);
+  if (!isRecord) {
+    return '';
+  }
+  if (Object.keys(options as object).some((name) => name !== 'prefix')) {
+    warnOnce('keys({ prefix }) ignores all other options; filter the result');
+  }
+  const { prefix = '' } = options as { prefix?: unknown };
+  if (typeof prefix !== 'string') {
+    warnOnce('keys ignores a prefix that is not a string, and lists all keys; pass a string');
+    return '';
+  }
+  return prefix;
 }
 
 /** Yields the keys that begin with `prefix`. */
