@@ -89,6 +89,27 @@ test('clear of a Keyv without a prefix warns and removes nothing', async (t) => 
   }
 });
 
+const FIRST_CALLS = {
+  delete: (keyv) => keyv.delete('k'),
+  deleteMany: (keyv) => keyv.deleteMany(['k']),
+  hasMany: (keyv) => keyv.hasMany(['k']),
+  "a key that starts like another Keyv's": (keyv) => keyv.get('sessions:ada'),
+};
+
+for (const [name, call] of Object.entries(FIRST_CALLS)) {
+  test(`clear knows whether a Keyv has a prefix after ${name}`, async (t) => {
+    const cache = open(t);
+    await new Keyv({ store: keyvStore(cache), namespace: 'sessions' }).set('ada', 1);
+    await cache.set('keyv:other', 1);
+    for (const useKeyPrefix of [false, true]) {
+      const keyv = new Keyv({ store: keyvStore(cache), useKeyPrefix });
+      await call(keyv);
+      await keyv.clear();
+      assert.equal(await cache.has('keyv:other'), !useKeyPrefix);
+    }
+  });
+}
+
 test('clear removes nothing if the store cannot tell which Keyv asks', async (t) => {
   const cache = open(t);
   const store = keyvStore(cache);

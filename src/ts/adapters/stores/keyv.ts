@@ -81,10 +81,10 @@ export function keyvStore(cache: CacheLike<unknown>): KeyvStore {
     setMany: (pairs) =>
       Promise.all(pairs.map(({ key, value, ttl }) => set(key, value, ttl))) as Promise<never>,
     has: (key) => cache.has(namespaces.note(key)),
-    hasMany: (keys) => Promise.all(keys.map((key) => cache.has(textOf(key)))),
-    delete: (key) => deletions.delete(textOf(key)),
+    hasMany: (keys) => Promise.all(keys.map((key) => cache.has(namespaces.noteIfRemote(key)))),
+    delete: (key) => deletions.delete(namespaces.noteIfRemote(key)),
     async deleteMany(given) {
-      const keys = given.map(textOf);
+      const keys = given.map((key) => namespaces.noteIfRemote(key));
       if (cache.deleteMany !== undefined) {
         return (await cache.deleteMany(keys)) === keys.length;
       }
@@ -333,10 +333,22 @@ class Namespaces {
   note(given: string): string {
     const key = textOf(given);
     this.hasSeenKeys = true;
-    if (this.last !== undefined && !key.startsWith(`${this.last}:`) && this.of(key) === undefined) {
+    if (this.last === undefined || key.startsWith(`${this.last}:`)) {
+      return key;
+    }
+    const isBare = this.#isLocal ? this.of(key) === undefined : !this.has(key);
+    if (isBare) {
       this.#own.add(undefined);
     }
     return key;
+  }
+
+  /**
+   * Like {@link note}, but not in a local cache. There, a key without a namespace makes `clear`
+   * remove more. In other caches it makes `clear` remove nothing, so every such key counts.
+   */
+  noteIfRemote(given: string): string {
+    return this.#isLocal ? textOf(given) : this.note(given);
   }
 
   /** Returns the namespace of a key: the longest one that matches. */
