@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 
 import { load } from './lib/apps.mjs';
 import { FRAMEWORKS } from './lib/frameworks.mjs';
+import { serveHono } from './lib/hono-server.mjs';
 import { CHAINS, counting, keysOf } from './lib/route-chains.mjs';
 import { ask } from './lib/route-client.mjs';
 
@@ -81,6 +82,11 @@ for (const [name, start] of Object.entries(CHAINS)) {
 }
 
 for (const name of Object.keys(FRAMEWORKS)) {
+  test(`responseCache in ${name}: the URL's own X-Forwarded-Host is no variant`, async (t) => {
+    const all = [forwarded('localhost'), {}, forwarded('localhost')];
+    assert.equal(await runsFor(t, APPS[`responseCache in ${name}`], {}, all), '111');
+  });
+
   for (const control of ['public, max-age=0', 'public, max-age=0, stale-while-revalidate=600']) {
     test(`responseCache in ${name}: variants outlast a 304 with ${control}`, async (t) => {
       const vary = 'Accept-Language';
@@ -101,3 +107,24 @@ for (const name of Object.keys(FRAMEWORKS)) {
     });
   }
 }
+
+test("responseCache in Hono: a refresh keeps the Vary of Node's response", async (t) => {
+  const { Hono } = await load('hono');
+  const { responseCache } = await load('tidecache/hono');
+  const cache = createCache({ shared: true, storage: 'memory' });
+  const fields = { 'cache-control': 'public, max-age=0, stale-while-revalidate=600' };
+  const app = new Hono();
+  app.use(responseCache(app, cache));
+  app.get('/', (context) => context.text(context.req.header('accept-language'), 200, fields));
+  const server = await serveHono({
+    fetch(request, env) {
+      env.outgoing.setHeader('vary', 'Accept-Language');
+      return app.fetch(request, env);
+    },
+  });
+  t.after(() => server.close().closeAllConnections());
+  for (const headers of [DE, DE, EN]) {
+    assert.equal((await ask(server.address(), '/', headers)).body, headers['accept-language']);
+    await cache.settled();
+  }
+});

@@ -383,8 +383,9 @@ async function store(
 /** Returns the head that the client gets, with the fields that were set on Node's response. */
 function sentHead(context: Context, run: HandlerRun): Head {
   const direct = outgoingOf(context)?.getHeaders?.() ?? {};
-  // A background request shares `outgoing` with a client, so only its cookies are used.
-  const headers = FieldMap.ofNode(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
+  // A background request shares `outgoing` with a client, so only these fields are used.
+  const shared = { 'set-cookie': direct['set-cookie'], vary: direct['vary'] };
+  const headers = FieldMap.ofNode(run.answer ? direct : shared);
   return { status: context.res.status, headers: headers.appendAll(context.res.headers) };
 }
 

@@ -15,6 +15,7 @@
  */
 
 import { nodeGlobals } from '../../base/platform.js';
+import { isForOtherHost } from '../../http/rules/app-rules.js';
 import {
   SHORTCUT,
   type AppRequest,
@@ -36,6 +37,8 @@ export interface ResponseCacheLike {
 
 /** A request whose handler has to run. */
 export interface HandlerRun {
+  /** The client's request, as it was looked up. */
+  readonly client: Pick<AppRequest, 'url' | 'headers'>;
   /** The conditional fields of the cache. Only the handler sees them. */
   readonly conditions: readonly (readonly [name: string, value: string])[];
   /** Passes a response to the cache. Further calls have no effect. */
@@ -127,7 +130,7 @@ function runOfMiss(miss: Miss, client: ClientRequest): HandlerRun {
   const repeat = (): void => {
     sendAgain(run, client.toRequest(), client);
   };
-  const run = { conditions: [], respond, answer, repeat, miss, isOver: false };
+  const run = { client, conditions: [], respond, answer, repeat, miss, isOver: false };
   return run;
 }
 
@@ -150,7 +153,7 @@ function lookUpByFetch(cache: ResponseCacheLike, client: ClientRequest): Promise
         const repeat = (): void => {
           sendAgain(run, asked, client);
         };
-        const run = { conditions, respond, answer, repeat };
+        const run = { client, conditions, respond, answer, repeat };
         resolve(run);
       });
     };
@@ -175,7 +178,7 @@ function sendOwn(asked: Request, client: ClientRequest): Promise<Response> {
   return new Promise((respond, fail) => {
     const mark = crypto.randomUUID();
     const conditions = conditionsOf(asked);
-    ownRequests.set(mark, { conditions, respond, url: asked.url });
+    ownRequests.set(mark, { client, conditions, respond, url: asked.url });
     for (const [name] of conditions) {
       asked.headers.delete(name);
     }
@@ -246,8 +249,11 @@ export function storeResponse(
   sent: Head,
   copy: BodyCopy,
 ): Promise<string | null | undefined> {
+  const { url, headers } = run.client;
+  // An app may read this header although its framework does not.
+  const implied = isForOtherHost(new URL(url).href, headers) ? ['x-forwarded-host'] : [];
   // A strategy may wait for the body, which only flows when the client gets it.
-  return Promise.race([pass(run, forCache(made, sent, copy.stream)), nextTask()]);
+  return Promise.race([pass(run, forCache(made, sent, copy.stream, implied)), nextTask()]);
 }
 
 /** Passes the cache a response that no client reads. Resolves with `Cache-Status`. */

@@ -26,14 +26,18 @@ const OF_CACHING = /(cache|surrogate)-control$|^(cache-tag|expires|vary)$/;
 /** Fields that describe the body. They are stored also if they were set before the handler. */
 const OF_THE_BODY = /^content-(?!security)|^(age|date|etag|last-modified|location)$/;
 
-/** Returns the response that the cache gets. `last` is the response as it is sent. */
+/**
+ * Returns the response that the cache gets. `last` is the response as it is sent, and `implied`
+ * has further names for the stored `Vary`.
+ */
 export function forCache(
   made: HandlerResponse,
   last: Head,
   body: ReadableStream<Uint8Array>,
+  implied: readonly string[],
 ): Response {
   const { status } = made;
-  const headers = fieldsToStore(made, last).toPairs();
+  const headers = fieldsToStore(made, withWholeVary(made, last, implied)).toPairs();
   return new Response([204, 205, 304].includes(status) ? null : body, { status, headers });
 }
 
@@ -74,29 +78,27 @@ function fieldsToStore(made: HandlerResponse, last: Head): FieldMap {
 /** Returns the fields that say how a response is cached: those that are sent, or `no-store`. */
 function cachingFieldsOf(made: HandlerResponse, last: Head): FieldMap {
   const isRefused = last.status !== made.status || isFailure(made.status) || hasNonce(made, last);
-  if (isRefused) {
-    return FieldMap.ofNode({ 'cache-control': 'no-store' });
-  }
-  const fields = FieldMap.of(last.headers);
-  // A 304 without `Vary` leaves the stored one as it is.
-  if (made.status !== 304 || fields.get('vary') !== null) {
-    completeVary(fields, made);
-  }
-  return fields;
+  return isRefused ? FieldMap.ofNode({ 'cache-control': 'no-store' }) : last.headers;
 }
 
 /**
- * Adds the names to `Vary` that were replaced on the way to the client, and `X-Forwarded-Host`,
- * which an app may read although its URL has another host. The {@link Note} hides them from hits.
+ * Returns `last` with more names in `Vary`: those that were replaced on the way to the client, and
+ * the `implied` ones. The {@link Note} hides them from hits.
  */
-function completeVary(fields: FieldMap, { before, headers }: HandlerResponse): void {
+function withWholeVary(made: HandlerResponse, last: Head, implied: readonly string[]): Head {
   const namesOf = (one: FieldMap): string[] => members(one.get('vary')?.toLowerCase());
-  const sent = namesOf(fields);
-  for (const name of new Set([...namesOf(before), ...namesOf(headers), 'x-forwarded-host'])) {
+  const sent = namesOf(last.headers);
+  if (made.status === 304 && sent.length === 0) {
+    // The stored `Vary` stays as it is.
+    return last;
+  }
+  const headers = FieldMap.of(last.headers);
+  for (const name of new Set([...namesOf(made.before), ...namesOf(made.headers), ...implied])) {
     if (!sent.includes(name)) {
-      fields.append('vary', name);
+      headers.append('vary', name);
     }
   }
+  return { status: last.status, headers };
 }
 
 /**

@@ -325,8 +325,8 @@ export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | u
     warnOnce(
       identity === 'cookie'
         ? 'routeCache has not stored a response, because its request has a Cookie with analytics ' +
-            "cookies. Make keepCookies, with your app's own cookies, the first middleware; see the " +
-            'guide, docs/guides/routes.md#keep-only-your-own-cookies'
+            "cookies. Keep only your app's own with keepCookies, as the first middleware; see " +
+            'docs/guides/routes.md#keep-only-your-own-cookies'
         : 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
             'that sets a cookie on every response, such as a session or a CSRF token',
     );

@@ -4,6 +4,7 @@
  */
 
 import { within } from '../../base/waiting.js';
+import { isForOtherHost, isForOwnHost } from '../rules/app-rules.js';
 import { COOKIES, credentialsOf, fieldOf, headText } from '../rules/fields.js';
 import type { RequestHead, Rules } from '../rules/rules.js';
 import type { HandlerContext, HttpCacheEvent, Plugin, PluginCall } from '../rules/types.js';
@@ -402,8 +403,13 @@ export function variantsOf(
 ): readonly StoredRecord[] {
   const { bucket, config, head, key, rules } = exchange;
   const variantOf: VariantOf = (vary) => rules.variantKey(vary, head.headers);
-  const matches = ({ headers, variant }: StoredRecord): boolean =>
-    variantOf(fieldOf(headers, 'vary')) === variant;
+  const isForwarded = isForOtherHost(head.url, head.headers);
+  const matches = (record: StoredRecord): boolean => {
+    if (isForwarded && isForOwnHost(record)) {
+      return false;
+    }
+    return variantOf(fieldOf(record.headers, 'vary')) === record.variant;
+  };
   return config.ignoreVary ? bucket.find(key) : bucket.find(key, variantOf).filter(matches);
 }
 

@@ -19,6 +19,7 @@ export const NO_LIFETIME = 'no explicit lifetime, and the cache of the app is sh
 export const FOR_COOKIE =
   'the request has a Cookie, and the response has none of s-maxage, public and Vary: Cookie';
 
+const BY_HOST = /^vary:(.*[ \t,])?x-forwarded-host[ \t]*(,|$)/im;
 const QUOTED = /"([^"\\]|\\.)*"?/g;
 const LIFETIME = /(^|,)\s*(max-age|s-maxage)=/i;
 const FOR_ALL = /(^|,)\s*(public\s*(,|$)|s-maxage=)/i;
@@ -38,6 +39,16 @@ export interface AppRuleOptions {
 /** Whether a response comes from the handler of an app. */
 export const isOfApp = ({ headers }: { readonly headers: string }): boolean =>
   fieldOf(headers, HANDLER_FIELD) !== undefined;
+
+/** Whether the `X-Forwarded-Host` of a request differs from the host of its normalised URL. */
+export function isForOtherHost(url: string, request: string): boolean {
+  const forwarded = fieldOf(request, 'x-forwarded-host');
+  return forwarded !== undefined && forwarded !== url.split('/', 3)[2];
+}
+
+/** Whether an app has made a response for its URL's host. The adapters mark others in `Vary`. */
+export const isForOwnHost = (response: { readonly headers: string }): boolean =>
+  isOfApp(response) && !BY_HOST.test(response.headers);
 
 /**
  * Returns the header block of a request without its directives that accept stale responses. With
