@@ -231,7 +231,7 @@ virtualTest('under lasting overload most writes of the driver are in time', asyn
   assertBelow(200, stored);
 });
 
-test('without a queue, as on NATS, calls get more time only while the loop is blocked', async () => {
+test('as on NATS, calls without a queue get more time only if the loop is blocked', async () => {
   const { calls, backlog, patience } = await loadSources({
     calls: 'cluster/engines/calls.ts',
     backlog: 'cluster/engines/backlog.ts',
