@@ -1,13 +1,14 @@
-/** The conditional writes of `natsEngine`, on a bucket that refuses each as a conflict. */
+/** How long `natsEngine` keeps trying: writes that meet conflicts, and requests after `close`. */
 import assert from 'node:assert/strict';
 
 import { loadSource } from '../../lib/source.mjs';
 import { virtualTest } from '../../lib/time/virtual-time.mjs';
 
+const BUILD = { platform: 'node', banner: { js: 'const require = process.getBuiltinModule;' } };
 const { remove, replace, putIfAbsent } = await loadSource(
   'cluster/engines/nats/store.ts',
   ['remove', 'replace', 'putIfAbsent'],
-  { platform: 'node', banner: { js: 'const require = process.getBuiltinModule;' } },
+  BUILD,
 );
 
 const WRITES = {
@@ -30,3 +31,12 @@ for (const [name, write] of Object.entries(WRITES)) {
     await assert.rejects(write(session, AbortSignal.timeout(1000)), { name: 'TimeoutError' });
   });
 }
+
+const { NatsLink } = await loadSource('cluster/engines/nats/link.ts', [], BUILD);
+
+virtualTest('close: a later request keeps the process alive no longer than a lease', async () => {
+  const request = async (_subject, _payload, options) => ({ json: () => options });
+  const link = new NatsLink({ isClosed: () => false, request });
+  link.end();
+  assert.deepEqual(await link.ask('subject', {}, new AbortController().signal), { timeout: 2000 });
+});

@@ -10,6 +10,7 @@
 import { createInbox, headers, NoRespondersError } from '@nats-io/nats-core';
 
 import { onAbort, pause, reasonOf } from '../../../base/waiting.js';
+import { LEASE_MS } from '../../../wasm/numbers/engines.js';
 import { CacheConnectionError, connectionError, finalError } from '../../links/errors.js';
 import { meanOf } from '../opening.js';
 import type { NatsConnection, NatsMessage, NatsRequestOptions } from './client.js';
@@ -65,6 +66,7 @@ export class NatsLink {
   inbox: NatsInbox | undefined;
   /** The smoothed round-trip time in milliseconds; 0 before the first reply. */
   rttMs = 0;
+  #replyMs = REPLY_MS;
 
   constructor(connection: NatsConnection, subjects: NatsSubjects) {
     this.connection = connection;
@@ -77,6 +79,16 @@ export class NatsLink {
     for (const fail of this.#underWay) {
       fail(new LostError('the connection was lost'));
     }
+  }
+
+  /**
+   * Closes the inbox. Running loads still release their leases. If the connection is closing, the
+   * client never clears the timer of such a request, which keeps the process alive.
+   */
+  end(): void {
+    this.inbox?.close();
+    this.inbox = undefined;
+    this.#replyMs = LEASE_MS;
   }
 
   /** Calls the API; an error is a reply too. */
@@ -191,7 +203,7 @@ export class NatsLink {
   }
 
   #request(subject: string, request: ApiRequest): Promise<NatsMessage> {
-    const options: NatsRequestOptions = { timeout: REPLY_MS };
+    const options: NatsRequestOptions = { timeout: this.#replyMs };
     for (const [name, value] of request.headers ?? []) {
       (options.headers ??= headers()).set(name, value);
     }

@@ -461,8 +461,7 @@ export class NatsSession {
 
   /** Ends the subscriptions. */
   end(): void {
-    this.link.inbox?.close();
-    this.link.inbox = undefined;
+    this.link.end();
     this.watch.end();
   }
 
