@@ -321,3 +321,23 @@ test('a restart keeps the entries, a crash loses them, and the process lives on'
     assert.equal(await cache.get('k'), left);
   }
 });
+
+test("pool: pg's own query gets a callback, and an application's wrapper gets none", async (t) => {
+  const { engine } = newPlace(t);
+  const [plain, wrapped] = [poolOf(t), poolOf(t)];
+  const forms = new Set();
+  plain.Client = class extends plain.Client {
+    query(text, values, callback) {
+      forms.add(typeof callback);
+      return super.query(text, values, callback);
+    }
+  };
+  await cacheOn(t, engine({ pool: plain })).set('k', 'stored');
+  assert.deepEqual([...forms], ['function']);
+
+  wrapped.on('connect', (client) => {
+    const query = client.query.bind(client);
+    client.query = (text, values) => query(text, values);
+  });
+  assert.equal(await cacheOn(t, engine({ pool: wrapped })).get('k'), 'stored');
+});

@@ -33,9 +33,16 @@ export type Query = (text: string, values?: readonly unknown[]) => Promise<Resul
 /** What a connection is borrowed for. */
 export type Access = 'read' | 'write';
 
+/** The form of a {@link Query} that `pool.query` uses. */
+type CallbackQuery = (
+  text: string,
+  values: readonly unknown[] | undefined,
+  callback: (error: Error | null | undefined, result: Result) => void,
+) => void;
+
 /** A connection of the pool. */
 interface Client {
-  readonly query: Query;
+  readonly query: Query & CallbackQuery;
   /** With `true`, the pool closes the connection. */
   release(isBroken: boolean): void;
   on(event: 'error', listener: () => void): unknown;
@@ -101,7 +108,7 @@ export class Connections {
     const query: Query = async (text, values) => {
       signal.throwIfAborted();
       try {
-        return await grace.waitFor(client.query(text, values));
+        return await grace.waitFor(this.#send(client, text, values));
       } catch (error) {
         if (!isRolledBack(error)) {
           isBroken = true;
@@ -119,6 +126,27 @@ export class Connections {
       client.release(isBroken);
       client.off('error', ignore);
     }
+  }
+
+  /**
+   * Sends a statement with a callback. With the Promise of `pg`, V8 keeps each result until a full
+   * garbage collection, and those collections take a third of the time of a large near hit.
+   */
+  #send(client: Client, text: string, values?: readonly unknown[]): Promise<Result> {
+    const pool = this.#pool as { Client?: { prototype?: Client } };
+    if (client.query !== pool.Client?.prototype?.query) {
+      // The application has wrapped the method, and its wrapper may not take a callback.
+      return client.query(text, values);
+    }
+    return new Promise((resolve, reject) => {
+      client.query(text, values, (error, result) => {
+        if (error) {
+          reject(error);
+        } else {
+          resolve(result);
+        }
+      });
+    });
   }
 }
 
