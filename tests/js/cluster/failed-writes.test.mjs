@@ -76,3 +76,24 @@ onNodes('getOrSet reports no value that lost to a newer write', async ({ a, b, l
   const { failed, unstored } = a.getStats();
   assert.deepEqual([failed, unstored, logged], [0, 2, []]);
 });
+
+const OTHER_CALLS = {
+  'set reports a tag marker': (cache) => cache.set('k', 1, { tags: ['new'] }),
+  'touch reports a tag marker': (cache) => cache.touch('tagged', '300d'),
+  'getOrSet whose loader fails reports a lease': (cache) =>
+    assert.rejects(cache.getOrSet('k', assert.fail)),
+};
+
+for (const [name, call] of Object.entries(OTHER_CALLS)) {
+  virtualTest(`${name} that it cannot write`, async () => {
+    let left = Infinity;
+    const travel = (method) => method === 'set' && --left === 0 && FATES.fails();
+    const cache = new DistributedCache({ engine: new MapStorage().engine(travel) });
+    const codes = [];
+    cache.on('error', ({ error }) => codes.push(error.code));
+    await cache.set('tagged', 1, { tags: ['t'], ttl: '1m' });
+    left = 1;
+    await call(cache);
+    assert.deepEqual([codes, cache.getStats().failed], [['ERR_CACHE_CONNECTION'], 1]);
+  });
+}

@@ -204,10 +204,12 @@ for (const fate of ['fails', 'hangs']) {
     await b.set('k', 'old');
     await assert.rejects(reload(cache, loader), { code: 'ERR_CACHE_CONNECTION' });
     // The first of these begins in the outage.
-    for (const timeout of [Infinity, Infinity, 500]) {
+    for (const timeout of [Infinity, Infinity, 5000]) {
+      cache.resetStats();
       await b.set('k', 'old');
       assert.equal(await reload(cache, loader, { whenUnavailable: 'load', timeout }), 'new');
-      assert.equal(cache.getStats().debts, 1);
+      const { debts, owed, failed } = cache.getStats();
+      assert.deepEqual([debts, owed, failed], [1, 1, 1]);
       isDown = false;
       await elapse(5000);
       assert.equal(await b.get('k'), undefined);

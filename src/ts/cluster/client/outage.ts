@@ -35,6 +35,8 @@ export interface Subject<V> {
   readonly scope: Scope<V>;
   readonly key?: Key;
   readonly stored?: EncodedKey;
+  /** A load reports only the first of its failures. */
+  report?(what: string, error: unknown): void;
 }
 
 /** Whether `'load'` hides an error of the backend or the codec. */
@@ -165,6 +167,8 @@ export class Outage<V> {
       const what = removals ? 'a delete is queued for retry' : 'a failed call counts as a miss';
       if (isOfListener) {
         subject.scope.count('failed');
+      } else if (subject.report !== undefined) {
+        subject.report(what, error);
       } else {
         subject.scope.reportFailure(what, error, subject.key);
       }
