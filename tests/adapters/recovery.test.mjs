@@ -46,6 +46,7 @@ const ALL_ROWS = [
 const FEW_ROWS = [
   { way: 'getOrSet in memory', settings: SERVER_GUIDE, ...MANY_KEYS },
   { way: 'getOrSetMany in memory', settings: { ...SERVER_GUIDE, ...WINDOWS }, ...MANY_KEYS },
+  { way: 'getOrSet in memory', settings: SHARED_GUIDE, ...SLOW_QUERIES },
   { way: 'withCache from four clients', settings: SHARED_GUIDE, ...SLOW_QUERIES },
   { way: 'routeCache of express in memory', settings: ORIGIN_GUIDE, ...SLOW_QUERIES },
   { way: 'cache.fetch', settings: ORIGIN_GUIDE, ...SLOW_QUERIES },
@@ -81,7 +82,11 @@ function titleOf({ way, settings, workload, stallMs }) {
 /** A batch has two keys that expire separately, so it is compared with itself without a timeout. */
 function yardstickOf(row) {
   const isBatch = row.way.startsWith('getOrSetMany');
-  return { ...row, way: isBatch ? 'getOrSetMany in memory' : 'a map of Promises', settings: {} };
+  return {
+    ...row,
+    way: isBatch ? 'batches that nobody leaves' : 'a map of Promises',
+    settings: {},
+  };
 }
 
 for (const row of longer(FEW_ROWS, ALL_ROWS)) {

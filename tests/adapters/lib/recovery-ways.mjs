@@ -31,12 +31,14 @@ const PLACES = {
   },
 };
 
-/** Each returns `get(key)` on one cache. */
+/** Each returns `get(key, signal)` on one cache. A cached function takes no signal. */
 const CALLS = {
-  getOrSet: (cache, query, options) => (key) => cache.getOrSet(key, query, options),
+  getOrSet: (cache, query, options) => (key, signal) =>
+    cache.getOrSet(key, query, { ...options, signal }),
   getOrSetMany(cache, query, options) {
     const queryAll = (keys) => query().then((value) => keys.map((key) => [key, value]));
-    return async (key) => (await cache.getOrSetMany([key, `${key}b`], queryAll, options)).get(key);
+    return async (key, signal) =>
+      (await cache.getOrSetMany([key, `${key}b`], queryAll, { ...options, signal })).get(key);
   },
   async withCache(cache, query, options, load) {
     const { withCache } = await load('index');
@@ -175,4 +177,14 @@ for (const [where, place] of Object.entries(PLACES)) {
   }
 }
 
-export const WAYS = { ...LOADING_WAYS, ...HTTP_WAYS, 'a map of Promises': () => mapOfPromises };
+function patientBatches(cache, query) {
+  const get = CALLS.getOrSetMany(cache, query, {});
+  return (key) => get(key);
+}
+
+export const WAYS = {
+  ...LOADING_WAYS,
+  ...HTTP_WAYS,
+  'a map of Promises': () => mapOfPromises,
+  'batches that nobody leaves': loading(patientBatches, PLACES['in memory']),
+};

@@ -39,6 +39,17 @@ for (const [name, call] of Object.entries(CALLS)) {
   });
 }
 
+test('a load is stored although all its callers abort before their timeout', async ({ a, b }) => {
+  const [one, many] = [slow(500, 'late'), slow(500, { i: 1, j: 2 })];
+  for (const cache of [a, b, a]) {
+    const how = () => ({ ...HOW, signal: AbortSignal.timeout(50) });
+    await assert.rejects(cache.getOrSet('k', one, how()), { name: 'TimeoutError' });
+    await assert.rejects(cache.getOrSetMany(['i', 'j'], many, how()), { name: 'TimeoutError' });
+  }
+  await elapse(300);
+  assert.deepEqual([await b.get('k'), await b.get('j'), one.runs, many.runs], ['late', 2, 1, 1]);
+});
+
 test('a continued load is not stored after a change of its key', async ({ a, b }) => {
   for (const [change, left] of [
     [() => b.delete('k'), undefined],
@@ -117,7 +128,7 @@ test('a continued load is passed to waitUntil once, and its error reported once'
   assert.equal(await cache.getOrSet('k', () => 'next', HOW), 'next');
 });
 
-test('close aborts a continued load; a signal does so only before the timeout', async (given) => {
+test('close aborts a continued load, and the signal of a caller does not', async (given) => {
   const reasons = [];
   const loader = ({ signal }) =>
     new Promise((_, reject) => {
@@ -130,10 +141,10 @@ test('close aborts a continued load; a signal does so only before the timeout', 
   await assert.rejects(call(50), { name: 'TimeoutError' });
   await assert.rejects(call(120), TIMEOUT);
   await assert.rejects(call(50), { name: 'TimeoutError' });
-  assert.deepEqual(reasons, ['TimeoutError']);
+  assert.deepEqual(reasons, []);
   await given.a.close();
   await elapse(1);
-  assert.deepEqual([reasons, given.logged], [['TimeoutError', 'CacheError'], []]);
+  assert.deepEqual([reasons, given.logged], [['CacheError'], []]);
 });
 
 test('callers that have left a continued load do not stay in memory', async ({ a }) => {

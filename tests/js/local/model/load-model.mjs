@@ -262,6 +262,9 @@ export class LoadModel {
   }
 
   #leave(run, waiter, timeout) {
+    if (waiter.options?.continueAfterTimeout) {
+      run.waiters.push({ background: true, deadline: Infinity, soft: Infinity });
+    }
     run.waiters = run.waiters.filter((one) => one !== waiter);
     if (run.waiters.length === 0) {
       if (timeout !== undefined) this.#keepError(run, timeout);
@@ -277,9 +280,6 @@ export class LoadModel {
       if (run.state !== 'open') continue;
       for (const waiter of [...run.waiters]) {
         if (waiter.deadline <= this.now) {
-          if (waiter.options?.continueAfterTimeout) {
-            run.waiters.push({ background: true, deadline: Infinity, soft: Infinity });
-          }
           this.#leave(run, waiter, 'ERR_CACHE_LOAD_TIMEOUT');
           this.#fail(run, waiter, 'ERR_CACHE_LOAD_TIMEOUT');
         } else if (waiter.soft <= this.now && !waiter.isServed) {
