@@ -62,7 +62,7 @@ export interface LoadOptions<V> extends SetOptions {
   /**
    * Lets the load continue in the background after `timeout`, and stores its value. Pass it if the
    * loader cannot be cancelled. Other callers join such a load for a minute, so a loader that never
-   * ends fails its key for that long. @defaultValue false
+   * ends fails its key for that long. A caller's `signal` does not abort it. @defaultValue false
    */
   continueAfterTimeout?: boolean;
   /**

@@ -286,7 +286,8 @@ export interface LoadOptions<V> extends EntryOptions {
    * Makes `timeout` limit this call's wait, also for another client, and not the load. The load
    * continues in the background, and its value is stored. Pass it if the loader cannot be
    * cancelled. Other callers join such a load for a minute, or `maxLoadTime` on an engine, so a
-   * loader that never ends fails its key for that long. @defaultValue false
+   * loader that never ends fails its key for that long. A caller's `signal` does not abort it.
+   * @defaultValue false
    */
   continueAfterTimeout?: boolean;
   /**
