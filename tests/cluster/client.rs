@@ -2,6 +2,8 @@
 //!
 //! `cargo xtask test --only rust-client` builds what these tests start.
 
+#[path = "client/bad_nodes.rs"]
+mod bad_nodes;
 #[path = "client/calls.rs"]
 mod calls;
 #[path = "client/engines/mod.rs"]
