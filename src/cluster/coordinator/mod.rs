@@ -618,7 +618,9 @@ impl Coordinator {
         for node in 0..self.node_count() {
             self.deliver_hints(node);
         }
-        self.renew_markers();
+        while let Some((renewal, timeout)) = self.take_renewal() {
+            self.spawn(None, timeout, Task::Renewal(renewal));
+        }
         self.exchange.watch_links(!self.parked.is_empty());
         self.exchange.output_drops();
         let operations = &self.operations;

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::cluster::clock::Sample;
 use crate::cluster::wire::Request;
 use crate::time::Instant;
 
@@ -12,7 +13,6 @@ use super::hint::Hints;
 use super::identity::Identity;
 use super::silence::Silence;
 use super::window::Window;
-use super::wrong_clock::NodeClock;
 
 #[derive(Debug, Default)]
 pub(super) struct Node {
@@ -86,6 +86,25 @@ pub(super) enum LinkState {
     Up,
     /// The node refuses the client, for this reason.
     Refused(Cause),
+}
+
+/// What is known about the clock of one node; `wrong_clock.rs` judges it.
+#[derive(Debug, Default)]
+pub(super) struct NodeClock {
+    /// The time in its last greeting or refusal.
+    pub(super) last: Option<Sample>,
+    pub(super) fault: Option<ClockFault>,
+    /// The fault that the last warning was about.
+    pub(super) reported: Option<ClockFault>,
+}
+
+/// Why a node refuses writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClockFault {
+    /// New versions are too far ahead of its clock.
+    Behind,
+    /// New versions are below its startup floor, even if its clock was corrected since.
+    StartedAhead,
 }
 
 impl Node {

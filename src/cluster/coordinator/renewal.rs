@@ -20,7 +20,6 @@ use core::time::Duration;
 use super::Coordinator;
 use super::event::{Consistency, Hit, Outcome};
 use super::exchange::{Event, Exchange};
-use super::operation::Task;
 use super::read::Read;
 use super::write::{REMOVAL_SPARE_MS, Subject, Write};
 use crate::cluster::clock::Now;
@@ -92,8 +91,8 @@ impl Coordinator {
         self.run_maintenance(false);
     }
 
-    /// Starts the renewals that are due. After a new connection it is O(recent markers).
-    pub(super) fn renew_markers(&mut self) {
+    /// Takes a renewal that is due, with its timeout. O(recent markers) after a new connection.
+    pub(super) fn take_renewal(&mut self) -> Option<(Renewal, Duration)> {
         let now = self.exchange.now.instant;
         if mem::take(&mut self.exchange.joined) != 0 {
             self.renewals.forget_old(now);
@@ -103,17 +102,16 @@ impl Coordinator {
                 self.check_marker(key, version);
             }
         }
-        while self.renewals.next_start(&self.exchange).is_some_and(|at| at <= now)
-            && let Some((_, marker)) = self.renewals.waiting.keys.pop_oldest()
-        {
-            let VersionedKey { key, version: floor, .. } = marker;
-            self.renewals.running.push(Arc::clone(&key));
-            let replicas = self.placement.replicas(&key);
-            let read = Read::new(&self.exchange, replicas, key.to_vec(), Consistency::Quorum);
-            let phase = Phase::Reading(read, now);
-            let renewal = Renewal { key, floor, next_floor: None, phase };
-            self.spawn(None, self.renewals.timeout, Task::Renewal(renewal));
+        if self.renewals.next_start(&self.exchange)? > now {
+            return None;
         }
+        let (_, VersionedKey { key, version: floor, .. }) =
+            self.renewals.waiting.keys.pop_oldest()?;
+        self.renewals.running.push(Arc::clone(&key));
+        let replicas = self.placement.replicas(&key);
+        let read = Read::new(&self.exchange, replicas, key.to_vec(), Consistency::Quorum);
+        let phase = Phase::Reading(read, now);
+        Some((Renewal { key, floor, next_floor: None, phase }, self.renewals.timeout))
     }
 
     fn check_marker(&mut self, key: Arc<[u8]>, version: Version) {

@@ -11,27 +11,8 @@ use alloc::vec::Vec;
 
 use super::Coordinator;
 use super::exchange::Exchange;
-use super::node::Node;
+use super::node::{ClockFault, Node, NodeClock};
 use crate::cluster::clock::Sample;
-
-/// What is known about the clock of one node.
-#[derive(Debug, Default)]
-pub(super) struct NodeClock {
-    /// The time in its last greeting or refusal.
-    last: Option<Sample>,
-    pub(super) fault: Option<ClockFault>,
-    /// The fault that the last warning was about.
-    reported: Option<ClockFault>,
-}
-
-/// Why a node refuses writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ClockFault {
-    /// New versions are too far ahead of its clock.
-    Behind,
-    /// New versions are below its startup floor, even if its clock was corrected since.
-    StartedAhead,
-}
 
 impl NodeClock {
     fn needs_warning(&self) -> bool {
