@@ -72,12 +72,14 @@ for (const [name, start] of Object.entries(CHAINS)) {
   test(`routeCache in ${name}: only another X-Forwarded-Host changes the key`, async (t) => {
     const cache = new TTLCache();
     const send = await counting(start, t, [{ cache }], SHARED);
-    await send({}, forwarded('shop.test'), forwarded('tea.test'));
-    const hash = '8e0d1543321d97f4b250f007cbdc96a25894c0fc1ef454f3fe58bda0f3368131';
+    const withPort = { host: 'shop.test:81' };
+    await send({}, forwarded('shop.test'), forwarded('tea.test:81, proxy'));
     assert.deepEqual(await keysOf(cache), [
       'page1:http shop.test shop.test /',
-      `page1:http shop.test#${hash} shop.test /`,
+      'page1:http shop.test#tea.test%3A81%2C%20proxy shop.test /',
     ]);
+    await send(withPort, { ...withPort, ...forwarded(withPort.host) });
+    assert.equal((await keysOf(cache)).length, 3);
   });
 }
 
@@ -85,6 +87,21 @@ for (const name of Object.keys(FRAMEWORKS)) {
   test(`responseCache in ${name}: the URL's own X-Forwarded-Host is no variant`, async (t) => {
     const all = [forwarded('localhost'), {}, forwarded('localhost')];
     assert.equal(await runsFor(t, APPS[`responseCache in ${name}`], {}, all), '111');
+  });
+
+  test(`responseCache in ${name}: a 304 removes no name from the stored Vary`, async (t) => {
+    const fields = { 'cache-control': 'max-age=0, stale-while-revalidate=600', etag: '"a"' };
+    const whole = { ...fields, vary: 'Origin, Accept-Language' };
+    const handler = (headers) =>
+      headers['if-none-match']
+        ? { status: 304, body: null, fields }
+        : { body: headers['accept-language'] ?? 'any', fields: whole };
+    const send = await APPS[`responseCache in ${name}`](t, handler, { vary: 'Origin' });
+    for (const headers of [{}, {}, {}, DE, DE, DE, EN]) {
+      const response = await send(headers);
+      assert.equal(response.body, headers['accept-language'] ?? 'any');
+      assert.equal(response.fields.vary, whole.vary);
+    }
   });
 
   for (const control of ['public, max-age=0', 'public, max-age=0, stale-while-revalidate=600']) {
@@ -108,23 +125,42 @@ for (const name of Object.keys(FRAMEWORKS)) {
   }
 }
 
-test("responseCache in Hono: a refresh keeps the Vary of Node's response", async (t) => {
-  const { Hono } = await load('hono');
-  const { responseCache } = await load('tidecache/hono');
-  const cache = createCache({ shared: true, storage: 'memory' });
-  const fields = { 'cache-control': 'public, max-age=0, stale-while-revalidate=600' };
-  const app = new Hono();
-  app.use(responseCache(app, cache));
-  app.get('/', (context) => context.text(context.req.header('accept-language'), 200, fields));
-  const server = await serveHono({
-    fetch(request, env) {
-      env.outgoing.setHeader('vary', 'Accept-Language');
-      return app.fetch(request, env);
-    },
+for (const [status, own] of [
+  [200, {}],
+  [200, { vary: 'X-Inertia' }],
+  [304, { vary: 'X-Inertia' }],
+]) {
+  const refresh = `a ${status} ${own.vary ? 'with' : 'without'} Vary`;
+  test(`responseCache in Hono: a refresh by ${refresh} keeps the outer app's Vary`, async (t) => {
+    const { Hono } = await load('hono');
+    const { responseCache } = await load('tidecache/hono');
+    const cache = createCache({ shared: true, storage: 'memory' });
+    const fields = {
+      'cache-control': 'public, max-age=0, stale-while-revalidate=600',
+      etag: '"a"',
+      ...own,
+    };
+    const app = new Hono();
+    app.use(responseCache(app, cache));
+    app.get('/', (context) =>
+      status === 304 && context.req.header('if-none-match')
+        ? context.body(null, 304, fields)
+        : context.text(context.req.header('accept-language'), 200, fields),
+    );
+    const server = await serveHono({
+      fetch(request, env) {
+        env.outgoing.setHeader('vary', 'Accept-Language');
+        return app.fetch(request, env);
+      },
+    });
+    t.after(() => server.close().closeAllConnections());
+    const hits = [];
+    for (const headers of [DE, DE, EN, DE, EN]) {
+      const response = await ask(server.address(), '/', headers);
+      assert.equal(response.body, headers['accept-language']);
+      hits.push(response.fields['cache-status'].includes(';hit'));
+      await cache.settled();
+    }
+    assert.deepEqual(hits, [false, true, false, true, true]);
   });
-  t.after(() => server.close().closeAllConnections());
-  for (const headers of [DE, DE, EN]) {
-    assert.equal((await ask(server.address(), '/', headers)).body, headers['accept-language']);
-    await cache.settled();
-  }
-});
+}

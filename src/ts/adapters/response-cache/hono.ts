@@ -168,6 +168,8 @@ function clientOf(app: HonoApp, context: Context, call: Call | undefined): Clien
     url: raw.url,
     headers,
     mark: fieldOf(headers, BACKGROUND_HEADER),
+    // Read now: the stale response replaces it before a background request starts.
+    outerVary: outgoingOf(context)?.getHeader?.('vary')?.toString(),
     isPlain: raw.method === 'GET' && (mode ?? 'default') === 'default',
     // Without the client's signal: a disconnect must not abort shared requests or revalidation.
     aborted: false,
@@ -383,9 +385,8 @@ async function store(
 /** Returns the head that the client gets, with the fields that were set on Node's response. */
 function sentHead(context: Context, run: HandlerRun): Head {
   const direct = outgoingOf(context)?.getHeaders?.() ?? {};
-  // A background request shares `outgoing` with a client, so only these fields are used.
-  const shared = { 'set-cookie': direct['set-cookie'], vary: direct['vary'] };
-  const headers = FieldMap.ofNode(run.answer ? direct : shared);
+  // A background request shares `outgoing` with a client, so only its cookies are used.
+  const headers = FieldMap.ofNode(run.answer ? direct : { 'set-cookie': direct['set-cookie'] });
   return { status: context.res.status, headers: headers.appendAll(context.res.headers) };
 }
 

@@ -16,6 +16,7 @@
 
 import { nodeGlobals } from '../../base/platform.js';
 import { isForOtherHost } from '../../http/rules/app-rules.js';
+import { members } from '../../http/rules/fields.js';
 import {
   SHORTCUT,
   type AppRequest,
@@ -38,7 +39,7 @@ export interface ResponseCacheLike {
 /** A request whose handler has to run. */
 export interface HandlerRun {
   /** The client's request, as it was looked up. */
-  readonly client: Pick<AppRequest, 'url' | 'headers'>;
+  readonly client: Pick<ClientRequest, 'url' | 'headers' | 'outerVary'>;
   /** The conditional fields of the cache. Only the handler sees them. */
   readonly conditions: readonly (readonly [name: string, value: string])[];
   /** Passes a response to the cache. Further calls have no effect. */
@@ -62,6 +63,8 @@ export interface ClientRequest extends AppRequest {
   readonly isPlain: boolean;
   /** The value of its {@link BACKGROUND_HEADER}. */
   readonly mark: unknown;
+  /** The `Vary` that an outer app, such as Express, has set. Background requests skip that app. */
+  readonly outerVary?: string | undefined;
   /** Sends a request of the cache itself to the app. Settles when the app has answered. */
   send(request: Request): PromiseLike<unknown>;
   /** Whether the client's request is over, so that the handler cannot run within it. */
@@ -249,9 +252,12 @@ export function storeResponse(
   sent: Head,
   copy: BodyCopy,
 ): Promise<string | null | undefined> {
-  const { url, headers } = run.client;
+  const { url, headers, outerVary } = run.client;
+  const implied = members(outerVary?.toLowerCase());
   // An app may read this header although its framework does not.
-  const implied = isForOtherHost(new URL(url).href, headers) ? ['x-forwarded-host'] : [];
+  if (isForOtherHost(new URL(url).href, headers)) {
+    implied.push('x-forwarded-host');
+  }
   // A strategy may wait for the body, which only flows when the client gets it.
   return Promise.race([pass(run, forCache(made, sent, copy.stream, implied)), nextTask()]);
 }

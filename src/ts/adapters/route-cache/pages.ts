@@ -188,8 +188,11 @@ export function keyOf(
   const suffix = isVaried ? ` ${hashOf([query ?? null, ...more])}` : '';
   // An app may read this header although its framework does not.
   const forwarded = headers['x-forwarded-host'] ?? host;
-  const site = forwarded === host ? host! : `${host!}#${hashOf(forwarded)}`;
-  const key = `${prefix}${scheme} ${site} ${rawHostOf(headers) as string} ${url}${suffix}`;
+  const rawHost = rawHostOf(headers) as string;
+  // In Express 4, only the raw host has the port.
+  const isOwnHost = forwarded === host || forwarded === rawHost;
+  const site = isOwnHost ? host! : `${host!}#${encodeURIComponent(String(forwarded))}`;
+  const key = `${prefix}${scheme} ${site} ${rawHost} ${url}${suffix}`;
   return key.length > KEY_LENGTH_MAX ? `${prefix}#sha256:${hashOf(key)}` : key;
 }
 

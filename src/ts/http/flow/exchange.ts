@@ -402,7 +402,16 @@ export function variantsOf(
   exchange: Pick<Exchange, 'bucket' | 'config' | 'head' | 'key' | 'rules'>,
 ): readonly StoredRecord[] {
   const { bucket, config, head, key, rules } = exchange;
-  const variantOf: VariantOf = (vary) => rules.variantKey(vary, head.headers);
+  // A hit asks twice for the same `Vary`, and each answer costs a call of the module.
+  let lastVary: string | undefined;
+  let variant: string | undefined = '';
+  const variantOf: VariantOf = (vary) => {
+    if (vary !== lastVary) {
+      lastVary = vary;
+      variant = rules.variantKey(vary, head.headers);
+    }
+    return variant;
+  };
   const isForwarded = isForOtherHost(head.url, head.headers);
   const matches = (record: StoredRecord): boolean => {
     if (isForwarded && isForOwnHost(record)) {

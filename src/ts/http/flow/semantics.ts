@@ -1,7 +1,7 @@
 /** The strategy `HttpSemantics`, which follows RFC 9111. The rules make all decisions. */
 
 import { within } from '../../base/waiting.js';
-import { isOfApp, withoutStaleDirectives } from '../rules/app-rules.js';
+import { isOfApp, withoutStaleDirectives, withStoredVary } from '../rules/app-rules.js';
 import { COOKIES, fieldOf, variesUnseen, type ForwardReason } from '../rules/fields.js';
 import { SERVER_ERRORS, type Plan } from '../rules/rules.js';
 import type { StoredRecord } from '../storage/record.js';
@@ -256,7 +256,9 @@ async function update(
   answer: Answer,
 ): Promise<StoredRecord> {
   const { requestedAt, receivedAt } = answer;
-  const headers = exchange.withoutCookies(exchange.rules.freshen(record, answer));
+  const fields = isOfApp(record) ? withStoredVary(answer.headers, record.headers) : answer.headers;
+  const freshened = exchange.rules.freshen(record, { ...answer, headers: fields });
+  const headers = exchange.withoutCookies(freshened);
   const updated = { ...record, headers, requestedAt, receivedAt };
   // In a shared cache, fields for one user are not stored.
   if (userRefusal(exchange, updated) === '') {
