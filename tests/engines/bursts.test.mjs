@@ -13,6 +13,7 @@ import { MemoryDriver } from './lib/memory-driver.mjs';
 import { PooledDriver } from './lib/pooled-driver.mjs';
 
 const LOAD = { whenUnavailable: 'load' };
+const CONTINUE = { continueAfterTimeout: true };
 /** Calls that share a timer may overrun a timeout of a second by this much. */
 const SLACK_MS = 20;
 
@@ -65,6 +66,8 @@ const BURSTS = {
   'getOrSet with slow loaders': loadAll(() => elapse(3000)),
   'getOrSet with loaders that compute': loadAll(() => block(20) ?? 1),
   'getOrSet with a timeout for the loader': loadAll(() => 1, { timeout: '2s' }),
+  'getOrSet with softTimeout': loadAll(() => 1, { softTimeout: 200, staleIfError: '1m' }),
+  'getOrSet with continueAfterTimeout': loadAll(() => 1, { timeout: '10s', ...CONTINUE }),
   getOrSetMany: (cache, keys) => cache.getOrSetMany(keys, (all) => all.map((key) => [key, 1])),
   set: (cache, keys) => each(keys, (key) => cache.set(key, 1)),
   setMany: (cache, keys) => cache.setMany(keys.map((key) => [key, 1])),
@@ -98,6 +101,22 @@ modelTest('a hit overtakes a burst of writes', async ({ cache, other, keysFor, m
   await elapse(1500);
   assertBelow(await timeOf(() => cache.getOrSet('hot', assert.fail)), 5 * ms + 200);
   await burst;
+});
+
+virtualTest('a hit overtakes the queued refresh of its entry or its tag marker', async () => {
+  const { cache, other } = setUp(4, () => 80);
+  const stale = { ttl: 100, staleWhileRevalidate: '1m' };
+  await other.set('stale', 1, stale);
+  await other.set('tagged', 1, { tags: ['t'], ttl: '1m' });
+  await elapse(200);
+  await cache.getOrSet('stale', () => elapse(1000).then(() => 2), stale);
+  const extending = cache.set('longer', 1, { tags: ['t'], ttl: '1d' });
+  const burst = elapse(10).then(() => BURSTS.set(cache, keysOf(300)));
+  await elapse(3000);
+  const hits = Promise.all([cache.getOrSet('stale', assert.fail, stale), cache.get('tagged')]);
+  assertBelow(await timeOf(() => hits), 1000);
+  assert.deepEqual(await hits, [1, 1]);
+  await Promise.all([extending, burst]);
 });
 
 modelTest("a key's calls keep their order in a burst", async ({ cache, keysFor }) => {
@@ -174,6 +193,82 @@ virtualTest(
   },
 );
 
+virtualTest('continueAfterTimeout stores a burst whose callers have timed out', async () => {
+  for (const tags of [[], ['t']]) {
+    const { cache, countMissing } = setUp(4, () => 80);
+    const keys = keysOf(150);
+    const load = (key) => cache.getOrSet(key, () => 1, { timeout: '2s', tags, ...CONTINUE });
+    const loading = each(keys, (key) => outcomeOf(load(key)));
+    assertBelow(await timeOf(() => loading), 2000 + SLACK_MS);
+    assert.equal((await loading).at(-1).name, 'CacheLoadError');
+    await elapse(10_000);
+    assert.deepEqual([await countMissing(keys), cache.getStats().failed], [0, 0]);
+  }
+});
+
+virtualTest(
+  'the wait for a turn does not use up a timeout that limits the whole call',
+  async () => {
+    const { cache, other } = setUp(4, () => 80);
+    // An entry with a tag makes `timeout` limit the whole call, even one that passes no tags.
+    await other.set('tagged', 0, { tags: ['t'] });
+    await other.invalidateTags('t');
+    const burst = BURSTS.getOrSet(cache, keysOf(200));
+    await elapse(1500);
+    const loader = () => elapse(1500).then(() => 1);
+    const calls = [
+      cache.getOrSet('new', loader, { timeout: '6s', staleIfError: '1m' }),
+      cache.getOrSet('tagged', loader, { timeout: '6s' }),
+    ];
+    assert.deepEqual(await Promise.all(calls), [1, 1]);
+    await burst;
+  },
+);
+
+const BEHIND_MARKER = {
+  get: (cache, options) => cache.get('a', undefined, options),
+  has: (cache, options) => cache.has('a', options),
+  set: (cache, options) => cache.set('a', 2, options),
+  delete: (cache, options) => cache.delete('a', options),
+  touch: (cache, options) => cache.touch('a', '1m', options),
+  expire: (cache, options) => cache.expire('a', options),
+  clear: (cache, options) => cache.clear(options),
+  getOrSet: (cache, options) => cache.getOrSet('a', () => 2, { tags: ['t'], ...options }),
+};
+
+for (const options of [LOAD, { timeout: '1s' }]) {
+  virtualTest(`${Object.keys(options)} limits the wait for another call's tag marker`, async () => {
+    const { cache, other } = setUp(4, () => 80);
+    const burst = BURSTS.set(cache, keysOf(250));
+    const writing = cache.set('a', 1, { tags: ['t'] });
+    await each(Object.entries(BEHIND_MARKER), async ([name, call]) => {
+      const outcome = outcomeOf(call(cache, options));
+      assertBelow(await timeOf(() => outcome), 1200);
+      const code = options === LOAD ? undefined : 'ERR_CACHE_CONNECTION';
+      assert.equal((await outcome)?.code, code, name);
+    });
+    await Promise.all([burst, writing]);
+    await cache.close();
+    // A removal that has resolved still follows the write. One that has rejected is never sent.
+    assert.equal(await other.get('a'), options === LOAD ? undefined : 1);
+  });
+}
+
+virtualTest("getOrSet with 'load' leaves a load whose tag marker waits for its turn", async () => {
+  const { cache } = setUp(4, () => 80);
+  const first = cache.getOrSet('a', () => 1, { tags: ['t'] });
+  const second = timeOf(() => cache.getOrSet('a', () => 1, { tags: ['t'], ...LOAD }));
+  await elapse(200);
+  await Promise.all([first, BURSTS.set(cache, keysOf(250))]);
+  assertBelow(await second, 1500);
+});
+
+virtualTest('a call with a timeout follows a slow tag marker if there is no burst', async () => {
+  const { cache } = setUp(4, () => 400);
+  const calls = [cache.set('a', 1, { tags: ['t'] }), cache.get('a', undefined, { timeout: '1s' })];
+  assert.deepEqual(await Promise.all(calls), [true, 1]);
+});
+
 for (const options of [LOAD, { timeout: '1s' }]) {
   const giveUp = async ({ cache, keysFor, countMissing }) => {
     const keys = keysFor(3);
@@ -232,10 +327,9 @@ virtualTest('under lasting overload most writes of the driver are in time', asyn
 });
 
 test('as on NATS, calls without a queue get more time only if the loop is blocked', async () => {
-  const { calls, backlog, patience } = await loadSources({
+  const { calls, backlog } = await loadSources({
     calls: 'cluster/engines/calls.ts',
     backlog: 'cluster/engines/backlog.ts',
-    patience: 'cluster/client/patience.ts',
   });
   /** The answers come one after the other, and each is followed by `work`. */
   const countFailures = async (timeout, work) => {
@@ -247,9 +341,9 @@ test('as on NATS, calls without a queue get more time only if the loop is blocke
     return outcomes.filter((it) => it instanceof Error).length;
   };
   await inVirtualTime(async () => {
-    assert.equal(await countFailures(patience.PATIENT_TIMEOUT_MS, () => block(400)), 0);
+    assert.equal(await countFailures('patient', () => block(400)), 0);
     assert.notEqual(await countFailures(1000, () => block(400)), 0);
-    assert.equal(await countFailures(patience.PATIENT_TIMEOUT_MS, () => elapse(400)), 18);
+    assert.equal(await countFailures('patient', () => elapse(400)), 18);
   });
 });
 

@@ -18,7 +18,7 @@ import type {
   WriteOptions,
 } from '../links/types.js';
 import { finite, readTtl, type CacheConfig, type Call, type ReadParams } from './options.js';
-import { PATIENCE_MS, PATIENT_TIMEOUT_MS } from './patience.js';
+import type { StepTimeout } from './patience.js';
 import { markersOf, type Settings } from './settings.js';
 
 /** The checked options `whenUnavailable` and `consistency`. */
@@ -90,9 +90,6 @@ const OF_LOADS = /* @__PURE__ */ OF_ENTRIES.concat(OF_READS, [
   'shouldCache',
   'fresh',
 ]);
-
-/** A load's timeout cannot interrupt its read or its claim. This one has room for both to wait. */
-const PATIENT_LOAD_MS_MIN = 3 * PATIENCE_MS;
 
 const READS = { one: READ_ONE, quorum: READ_QUORUM, all: READ_ALL };
 
@@ -204,8 +201,7 @@ export function readLoading<V>(
   // The envelope has the TTL, of which `refreshAhead` is a part.
   const hasEnvelope = isNeeded || rules.refreshAhead !== undefined;
   const isPlain = !hasEnvelope && !limitsWait;
-  const callMs = isPlain ? Infinity : Math.min(rules.timeout, rules.softTimeout);
-  const timeout = defaultTimeout(settings, loadsWhenUnavailable || callMs < PATIENT_LOAD_MS_MIN);
+  const timeout = defaultTimeout(settings, loadsWhenUnavailable);
   return {
     rules,
     storing: { lifetime, markers, hasEnvelope, ttlOf: lateTtl(options.ttl) },
@@ -277,8 +273,11 @@ function callOf(settings: Inherited<unknown>, options: ReadOptions): CheckedRead
 }
 
 /** Returns the timeout of a call that passes none for the backend. */
-function defaultTimeout({ isPatient, timeout }: CacheConfig<unknown>, isUrgent: boolean): number {
-  return isPatient === true && !isUrgent ? PATIENT_TIMEOUT_MS : timeout;
+function defaultTimeout(
+  { isPatient, timeout }: CacheConfig<unknown>,
+  isUrgent: boolean,
+): StepTimeout {
+  return isPatient === true && !isUrgent ? 'patient' : timeout;
 }
 
 /** The nearest setting wins. */

@@ -11,6 +11,7 @@ import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import { hasMethods, readEpoch, readNodes, type ClusterMember } from '../links/addresses.js';
 import { tokenOption, type Token } from '../links/tokens.js';
 import type { DistributedOptions, NearStore, SharedOptions } from '../links/types.js';
+import type { StepTimeout } from './patience.js';
 
 /** How many replicas there are, and how many have to answer. */
 interface Quorums {
@@ -235,7 +236,7 @@ function readToken(token: Token): Token {
 
 /** A checked call; durations in milliseconds. */
 export interface Call {
-  readonly timeout: number;
+  readonly timeout: StepTimeout;
   readonly signal: AbortSignal | undefined;
 }
 

@@ -21,6 +21,7 @@ import type { Backend, EncodedKey } from './backend.js';
 import { Breaker, isUnavailable, refusalOf } from './breaker.js';
 import { readCall, readReading, type CheckedCall } from './call-options.js';
 import { Debts, DEBTS_MAX, EVERYTHING, keyOfDebt, type Removals } from './debts.js';
+import { msOf } from './patience.js';
 import { RetryTimeout } from './retry-timeout.js';
 import type { Scope } from './scope.js';
 import { encodedKey, type Settings } from './settings.js';
@@ -150,7 +151,7 @@ export class Outage<V> {
     const watched = async (): Promise<T> => {
       this.checkBreaker(subject.stored);
       const answer = request();
-      this.breaker.watch(answer, call.timeout);
+      this.breaker.watch(answer, msOf(call.timeout));
       return abortable(answer, call.signal);
     };
     return watched().catch((error: unknown) => {

@@ -1,36 +1,50 @@
 /**
  * A *patient* call may wait for its turn in a burst, while its engine keeps answering. A call is
  * patient if its engine allows that, and the application has set neither `timeout` nor `'load'`.
+ * The `timeout` of a load has its own rule (`LoadCall.limitPatience`).
  */
 
 import { within } from '../../base/waiting.js';
 import { connectionError } from '../links/errors.js';
+import type { Backend } from './backend.js';
 
-/**
- * The timeout of a patient call: the default of a second, plus a nanosecond that tells it from a
- * `timeout` of `'1s'`. So each step of the call, such as the read of a tag marker, is patient too,
- * and shares no read and no timer with a call that is not.
- */
-export const PATIENT_TIMEOUT_MS = 1000.000001;
+/** The timeout of each step of a call, such as the read of a tag marker. A number is in ms. */
+export type StepTimeout = number | 'patient';
 
-/** How long a patient call may wait for its turn, in addition to its timeout. */
+/** For how long the engine may be silent during a patient step: the default timeout. */
+export const SILENCE_MS = 1000;
+
+/** How long a patient step may wait for its turn, in addition to its timeout. */
 export const PATIENCE_MS = 10_000;
 
+/** How often a call that waits for a patient one checks for a backlog. */
+const CHECK_MS = 100;
+
+/** Returns the milliseconds of a timeout, without any wait for a turn. */
+export function msOf(timeout: StepTimeout): number {
+  return timeout === 'patient' ? SILENCE_MS : timeout;
+}
+
 /**
- * Settles as `shared` does, which another call has begun with `itsTimeout`. If only that call is
- * patient, this one waits as long as the default timeout or its own, and then calls `late`.
+ * Settles as `work` does, which belongs to a patient call. Once `timeout` has passed, calls
+ * `giveUp` as soon as that work waits for a backend that is backlogged.
  */
-export function joinShared<T>(
-  shared: Promise<T>,
-  itsTimeout: number,
-  timeout: number,
-  late: (error: Error) => T,
+export async function unlessBacklogged<T>(
+  work: Promise<T>,
+  timeout: StepTimeout,
+  backend: Pick<Backend, 'isBacklogged'>,
+  giveUp: (error: Error) => T,
+  isWaiting = (): boolean => true,
 ): Promise<T> {
-  if (itsTimeout !== PATIENT_TIMEOUT_MS || timeout === PATIENT_TIMEOUT_MS) {
-    return shared;
+  const ended = work.then(() => true);
+  let ms = msOf(timeout);
+  while ((await within(ms, ended)) !== true) {
+    if (backend.isBacklogged === true && isWaiting()) {
+      return giveUp(
+        connectionError('the engine was too busy for the call; make fewer calls at a time'),
+      );
+    }
+    ms = CHECK_MS;
   }
-  const ms = Math.round(Math.max(timeout, itsTimeout));
-  return within(ms, shared, () =>
-    late(connectionError(`the engine did not answer within ${ms} ms`)),
-  );
+  return work;
 }

@@ -5,7 +5,7 @@
  * do not count: if later calls overtake a call, it waits for a lock and not for its turn.
  */
 
-import { PATIENT_TIMEOUT_MS } from '../client/patience.js';
+import { SILENCE_MS } from '../client/patience.js';
 
 const LONG_WAIT_MS = 500;
 
@@ -23,7 +23,7 @@ export class Backlog {
 
   /** Returns when a call times out if the engine answers nothing more. */
   endOf(endsAt: number, patienceMs: number): number {
-    const silentAt = this.movedAt + PATIENT_TIMEOUT_MS;
+    const silentAt = this.movedAt + SILENCE_MS;
     return Math.max(endsAt, Math.min(silentAt, endsAt + patienceMs));
   }
 }

@@ -18,7 +18,9 @@
 import { onAbort, reasonOf } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
 import type { Backlog } from '../backlog.js';
+import { engineClosed } from '../opening.js';
 import type { CallSignal } from '../store.js';
+import { failureOf } from './answers.js';
 
 /** A claim takes a lease. A renewal keeps one, and never waits here. */
 export type Purpose = 'claim' | 'renewal';
@@ -28,7 +30,8 @@ interface DriverRequest {
   readonly send: () => Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
-  readonly stopListening: () => void;
+  /** The requests with its signal that have not ended. */
+  readonly pending: Set<DriverRequest>;
   readonly madeAt: number;
   phase: 'waiting' | 'sent' | 'ended';
   sentAt: number;
@@ -46,6 +49,8 @@ const WINDOW_START = 64;
 const WINDOW_MIN = 4;
 /** The window of a driver that has stopped answering. */
 const WINDOW_SILENT = 8;
+/** Patient claims get one of this many turns. */
+const TURNS_PER_CLAIM = 3;
 /** The growth of a window that is far too small. */
 const LEAP = 32;
 /** The wait inside the driver that the window aims at, unless a round trip takes longer. */
@@ -64,8 +69,11 @@ const DEADLINE_MARGIN_MS = 20;
 export class DriverQueue {
   readonly #name: string;
   readonly #backlog: Backlog | undefined;
+  readonly #onAnswer: (tookMs: number) => void;
+  readonly #pending = new WeakMap<CallSignal, Set<DriverRequest>>();
   readonly #claims = new Line();
   readonly #others = new Line();
+  #isClosed = false;
   #waiting = 0;
   #underWay = 0;
   #turns = 0;
@@ -80,9 +88,10 @@ export class DriverQueue {
   #answeredSentAt = -1;
 
   /** Without a `backlog` nothing waits: in edge workers no request may wait for another. */
-  constructor(name: string, backlog: Backlog | undefined) {
+  constructor(name: string, backlog: Backlog | undefined, onAnswer: (tookMs: number) => void) {
     this.#name = name;
     this.#backlog = backlog;
+    this.#onAnswer = onAnswer;
   }
 
   /** How many renewals may be under way: a quarter of the window while other requests wait. */
@@ -107,9 +116,7 @@ export class DriverQueue {
         send,
         resolve,
         reject,
-        stopListening: onAbort(signal, () => {
-          this.#giveUp(request);
-        }),
+        pending: this.#pending.get(signal) ?? this.#listenTo(signal),
         madeAt: now,
         phase: 'waiting',
         sentAt: 0,
@@ -117,9 +124,10 @@ export class DriverQueue {
         window: 0,
         answersBefore: 0,
       };
+      request.pending.add(request);
       this.#waiting++;
       if (waits) {
-        const isPatientClaim = purpose === 'claim' && (signal.patienceMs ?? 0) > 0;
+        const isPatientClaim = purpose === 'claim' && isPatient(signal);
         (isPatientClaim ? this.#claims : this.#others).push(request);
       } else {
         this.#send(request, now);
@@ -127,12 +135,30 @@ export class DriverQueue {
     });
   }
 
-  #hasToWait({ timeoutMs = Infinity, patienceMs = 0 }: CallSignal, now: number): boolean {
+  /** Refuses all requests that are not yet sent, when their turn comes. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Successive calls reuse a signal, so one lasting listener costs less than one for each. */
+  #listenTo(signal: CallSignal): Set<DriverRequest> {
+    const pending = new Set<DriverRequest>();
+    this.#pending.set(signal, pending);
+    onAbort(signal, () => {
+      for (const request of pending) {
+        this.#giveUp(request);
+      }
+    });
+    return pending;
+  }
+
+  #hasToWait(signal: CallSignal, now: number): boolean {
     if (this.#underWay < this.#window || this.#backlog === undefined) {
       return false;
     }
+    const { timeoutMs = Infinity } = signal;
     // Otherwise the call might time out here, although the driver could take the whole burst.
-    const hasTime = patienceMs > 0 || timeoutMs >= ROUND_TRIPS_TO_GROW * this.#roundTripMs;
+    const hasTime = isPatient(signal) || timeoutMs >= ROUND_TRIPS_TO_GROW * this.#roundTripMs;
     return hasTime || now < this.#strictUntil;
   }
 
@@ -147,16 +173,20 @@ export class DriverQueue {
     if (request.position === 1) {
       this.#answersWhenIdle = this.#answers;
     }
-    request.send().then(
+    const isRefused = this.#isClosed;
+    const answering = isRefused ? Promise.reject(engineClosed()) : callDriver(request);
+    answering.then(
       (answer) => {
+        const answeredAt = performance.now();
+        this.#onAnswer(answeredAt - now);
         if (request.phase === 'sent') {
-          this.#measure(request);
+          this.#measure(request, answeredAt);
         }
         request.resolve(answer);
         this.#end(request);
       },
       (error: unknown) => {
-        request.reject(error);
+        request.reject(isRefused ? error : failureOf(this.#name, error));
         this.#end(request);
       },
     );
@@ -179,14 +209,14 @@ export class DriverQueue {
       this.#waiting--;
     }
     request.phase = 'ended';
-    request.stopListening();
+    request.pending.delete(request);
     this.#admit();
   }
 
   /** Sends the waiting requests that fit into the window. */
   #admit(): void {
     while (this.#underWay < this.#window) {
-      const isTurnOfClaims = this.#others.isEmpty || this.#turns % 3 === 0;
+      const isTurnOfClaims = this.#others.isEmpty || this.#turns % TURNS_PER_CLAIM === 0;
       const line = isTurnOfClaims && !this.#claims.isEmpty ? this.#claims : this.#others;
       if (line.isEmpty) {
         return;
@@ -212,10 +242,9 @@ export class DriverQueue {
   }
 
   /** Learns from an answer. */
-  #measure(request: DriverRequest): void {
+  #measure(request: DriverRequest, now: number): void {
     const { signal, madeAt, sentAt, position } = request;
     const { endsAt = Infinity, timeoutMs = Infinity } = signal;
-    const now = performance.now();
     const tookMs = now - sentAt;
     this.#lastMs = tookMs;
     this.#answeredSentAt = Math.max(this.#answeredSentAt, sentAt);
@@ -246,6 +275,20 @@ export class DriverQueue {
       // A single slow answer may be chance, so it takes only its own place out of the window.
       this.#window = Math.max(WINDOW_MIN, fitting, this.#window - 1);
     }
+  }
+}
+
+function isPatient({ patienceMs = 0 }: CallSignal): boolean {
+  return patienceMs > 0;
+}
+
+/** A driver may also throw, or answer without a Promise. */
+function callDriver({ send }: DriverRequest): Promise<unknown> {
+  try {
+    return Promise.resolve(send());
+  } catch (error) {
+    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- it is a cause
+    return Promise.reject(error);
   }
 }
 
