@@ -97,3 +97,13 @@ for (const [name, call] of Object.entries(OTHER_CALLS)) {
     assert.deepEqual([codes, cache.getStats().failed], [['ERR_CACHE_CONNECTION'], 1]);
   });
 }
+
+virtualTest('a load of an error listener does not call that listener again', async () => {
+  const engine = new MapStorage().engine((method) => method === 'set' && FATES.fails());
+  const cache = new DistributedCache({ engine });
+  let events = 0;
+  cache.on('error', () => ++events < 10 && cache.getOrSet(`alert:${events}`, () => 'sent'));
+  await cache.getOrSet('k', () => 1);
+  await elapse(1000);
+  assert.deepEqual([events, cache.getStats().failed], [1, 2]);
+});

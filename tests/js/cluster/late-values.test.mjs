@@ -161,7 +161,7 @@ test('continueAfterTimeout must be a boolean, also on a hit', async ({ a }) => {
   await a.set('k', 1);
   await assert.rejects(
     a.getOrSet('k', () => 2, { continueAfterTimeout: '1m' }),
-    TypeError,
+    { name: 'TypeError', message: /pass true or false/ },
   );
 });
 
