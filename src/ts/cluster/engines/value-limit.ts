@@ -18,9 +18,21 @@ export interface ValueLimit {
   readonly tooLargeRemedy?: string | undefined;
 }
 
+/** A number of bytes, or text such as `'20MB'` or `'128MiB'`. */
+export type ValueSize = ByteSize | `${number}${'KiB' | 'MiB'}`;
+
+/** Converts the units in which the limits are stated to bytes. Other sizes stay as they are. */
+function withoutBinaryUnit(size: ValueSize): ByteSize {
+  const match = /^(\d+(?:\.\d+)?)(KiB|MiB)$/.exec(String(size));
+  if (match === null) {
+    return size as ByteSize;
+  }
+  return Number(match[1]) * (match[2] === 'KiB' ? 2 ** 10 : 2 ** 20);
+}
+
 /** Checks the option. */
-export function readValueLimit(size: ByteSize = VALUE_BYTES_DEFAULT): ValueLimit {
-  const maxValueBytes = readBytes(size, 'maxValueBytes');
+export function readValueLimit(size: ValueSize = VALUE_BYTES_DEFAULT): ValueLimit {
+  const maxValueBytes = readBytes(withoutBinaryUnit(size), 'maxValueBytes');
   if (maxValueBytes < VALUE_BYTES_MIN || maxValueBytes > VALUE_BYTES_MAX) {
     throw outOfRange(
       `maxValueBytes is ${describe(size)}; pass from 1 KiB to 128 MiB, such as '20MB'`,

@@ -1,10 +1,10 @@
 /** What the tables of SQLite and PostgreSQL have in common: options, format and errors. */
 
-import type { ByteSize } from '../../../base/byte-size.js';
 import { describe, kindOf, wrongType } from '../../../base/errors.js';
 import { FORMAT, newer } from '../../../base/format.js';
 import { checkCount } from '../../../base/options.js';
 import type { DriverError } from '../custom/driver.js';
+import type { ValueSize } from '../value-limit.js';
 
 /** The options of both SQL engines. */
 export interface TableOptions {
@@ -27,7 +27,7 @@ export interface TableOptions {
    * and use the same limit in all processes.
    * @defaultValue 1 MiB
    */
-  readonly maxValueBytes?: ByteSize | undefined;
+  readonly maxValueBytes?: ValueSize | undefined;
 }
 
 /** The comment by which a table says that it is ours, and which version it has. */
