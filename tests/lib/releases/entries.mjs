@@ -73,7 +73,7 @@ function exportsOf(folder, file) {
     return [];
   }
   const text = readFileSync(path.join(folder, file), 'utf8');
-  const list = [...text.matchAll(/(?:export|module\.exports=)\{([^{}]*)\}/g)].at(-1);
+  const list = [...text.matchAll(/(?:export|module\.exports ?=) ?\{([^{}]*)\}/g)].at(-1);
   if (list === undefined) {
     throw new Error(`${file} has no list of its exports at its end`);
   }
