@@ -30,7 +30,7 @@ pub(super) struct MessageStream<S> {
     protocol: Option<WebSocketContext>,
     position: ReadPosition,
     /// The rest of the header and the payload of the frame that is being sent.
-    unsent: Option<Chain<Bytes, Bytes>>,
+    unsent: Option<Chain<Bytes, Cursor<Vec<u8>>>>,
     /// After an error nothing more is read, such as the payload of a frame that is too long.
     has_read_failed: bool,
 }
@@ -55,19 +55,27 @@ impl<S: AsyncRead + AsyncWrite + Unpin> MessageStream<S> {
         message
     }
 
-    /// Sends a message as one frame. If it fails or is cancelled, only `close` may follow.
-    pub(super) async fn send(&mut self, opcode: OpCode, payload: Vec<u8>) -> Result<()> {
+    /// Sends a message as one frame, and returns its buffer, emptied. If it fails or is cancelled,
+    /// only `close` may follow.
+    pub(super) async fn send(&mut self, opcode: OpCode, payload: Vec<u8>) -> Result<Vec<u8>> {
         poll_fn(|context| self.poll_flush_protocol(context)).await?;
         let header = FrameHeader { opcode, is_final: true, ..FrameHeader::default() };
         let mut head = Vec::with_capacity(header.len(payload.len() as u64));
         header.format(payload.len() as u64, &mut head)?;
-        self.unsent = Some(Bytes::from(head).chain(Bytes::from(payload)));
-        self.finish_frame().await
+        let unsent = self.unsent.insert(Bytes::from(head).chain(Cursor::new(payload)));
+        self.stream.write_all_buf(unsent).await?;
+        let mut buffer = std::mem::take(unsent.last_mut().get_mut());
+        buffer.clear();
+        self.unsent = None;
+        self.stream.flush().await?;
+        Ok(buffer)
     }
 
     /// Sends a close frame and waits for the peer's, or answers the one that the peer has sent.
     pub(super) async fn close(mut self, code: CloseCode) -> Result<()> {
-        self.finish_frame().await?;
+        if let Some(unsent) = &mut self.unsent {
+            self.stream.write_all_buf(unsent).await?;
+        }
         poll_fn(|context| {
             let frame = CloseFrame { code, reason: "".into() };
             self.poll_protocol(context, |protocol, io| protocol.close(io, Some(frame)))
@@ -77,14 +85,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> MessageStream<S> {
             poll_fn(|context| self.poll_message(context)).await?;
         }
         Ok(())
-    }
-
-    async fn finish_frame(&mut self) -> Result<()> {
-        if let Some(unsent) = &mut self.unsent {
-            self.stream.write_all_buf(unsent).await?;
-        }
-        self.unsent = None;
-        Ok(self.stream.flush().await?)
     }
 
     fn poll_flush_protocol(&mut self, context: &mut Context<'_>) -> Poll<Result<()>> {
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn a_pong_that_did_not_fit_the_socket_is_finished_before_the_next_reply() {
         let (mut client, mut server) = connection(10);
-        block_on(server.send(BINARY, b"first".into())).unwrap();
+        assert!(block_on(server.send(BINARY, b"first".into())).unwrap().is_empty());
         deliver(&mut client, &mut server, &masked(Frame::ping("ping")));
         let mut received = Vec::new();
         let sending = async move { server.send(BINARY, b"next".into()).await.unwrap() };

@@ -3,6 +3,7 @@
 //! While replies wait to be sent, nothing more is read: commands that a client sends ahead stay in
 //! the system's buffers.
 
+use std::cell::Cell;
 use std::future::{Future, poll_fn};
 use std::net::IpAddr;
 use std::pin::pin;
@@ -21,6 +22,7 @@ use super::session::ClientSession;
 use super::tcp::{HANDSHAKE, STUCK};
 use crate::cluster::session::{SessionStatus, Trust};
 use crate::cluster::wire::Protocol;
+use crate::cluster::wire::limits::FRAME_BYTES_MAX;
 use crate::node::shards::worker::Worker;
 
 type WebSocket = MessageStream<TokioIo<Upgraded>>;
@@ -49,12 +51,13 @@ enum SocketEvent {
 async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
     let opened = Instant::now();
     let mut heartbeat = Heartbeat::since(opened);
-    let mut out = Vec::new();
     loop {
         let until = if session.is_admitted() { heartbeat.until() } else { opened + HANDSHAKE };
+        let mut out;
         match next_event(&session, socket, until.max(Instant::now())).await {
             SocketEvent::Message(Message::Binary(bytes)) => {
                 heartbeat = Heartbeat::since(Instant::now());
+                out = SPARE_OUTPUT.take();
                 session.receive(&bytes, &mut out);
             }
             SocketEvent::Message(Message::Text(_)) => return CloseCode::Unsupported,
@@ -63,12 +66,15 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
                 heartbeat = Heartbeat::since(Instant::now());
                 continue;
             }
-            SocketEvent::Pushes => session.pushes(&mut out),
+            SocketEvent::Pushes => {
+                out = SPARE_OUTPUT.take();
+                session.pushes(&mut out);
+            }
             SocketEvent::Timeout if !session.is_admitted() => return CloseCode::Policy,
             SocketEvent::Timeout if heartbeat.is_expired(Instant::now()) => return CloseCode::Away,
             SocketEvent::Timeout => {
                 heartbeat.pinged_at = Instant::now();
-                if !send(socket, OpCode::Control(Control::Ping), Vec::new()).await {
+                if send(socket, OpCode::Control(Control::Ping), Vec::new()).await.is_none() {
                     return CloseCode::Away;
                 }
                 continue;
@@ -76,10 +82,11 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
             SocketEvent::Closed(code) => return code,
         }
         loop {
-            if !out.is_empty()
-                && !send(socket, OpCode::Data(Data::Binary), std::mem::take(&mut out)).await
-            {
-                return CloseCode::Policy;
+            if !out.is_empty() {
+                match send(socket, OpCode::Data(Data::Binary), out).await {
+                    Some(emptied) => out = emptied,
+                    None => return CloseCode::Policy,
+                }
             }
             match session.status() {
                 SessionStatus::Open => break,
@@ -87,7 +94,25 @@ async fn run(mut session: ClientSession, socket: &mut WebSocket) -> CloseCode {
                 SessionStatus::Ended => return CloseCode::Normal,
             }
         }
+        if out.capacity() <= SPARE_BYTES_MAX {
+            SPARE_OUTPUT.set(out);
+        }
     }
+}
+
+thread_local! {
+    /// An empty buffer for replies, which the connections of a thread use in turn.
+    static SPARE_OUTPUT: Cell<Vec<u8>> = {
+        prime_allocator();
+        Cell::default()
+    };
+}
+
+/// Makes glibc serve blocks of a frame's size from its heap, which it does once it has freed one
+/// (`M_MMAP_THRESHOLD` in mallopt(3)). Otherwise a large value and the buffer for replies both
+/// begin a page, and on AMD processors that copy makes a read take half as long again.
+fn prime_allocator() {
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(SPARE_BYTES_MAX)));
 }
 
 /// When a peer was last heard, and when it was last pinged.
@@ -139,11 +164,13 @@ async fn next_event(
     .await
 }
 
-/// Sends a message; returns whether the client has read it in time.
-async fn send(socket: &mut WebSocket, opcode: OpCode, payload: Vec<u8>) -> bool {
-    matches!(timeout(STUCK, socket.send(opcode, payload)).await, Ok(Ok(())))
+/// Sends a message and returns its emptied buffer; `None` unless the client has read it in time.
+async fn send(socket: &mut WebSocket, opcode: OpCode, payload: Vec<u8>) -> Option<Vec<u8>> {
+    timeout(STUCK, socket.send(opcode, payload)).await.ok()?.ok()
 }
 
+/// A larger buffer for replies is freed after use. One that holds a frame may have doubled.
+const SPARE_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 /// A silent peer is pinged at this interval.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// A peer that is silent for this long is disconnected.
