@@ -36,7 +36,8 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize', '
  * ```js no-run needs a PostgreSQL server
  * const pool = new pg.Pool({ connectionString, max: 4, connectionTimeoutMillis: 5000 });
  * pool.on('error', (error) => console.error(error.message));
- * const cache = new DistributedCache({ engine: postgresEngine({ pool }) });
+ * await pool.query('CREATE SCHEMA IF NOT EXISTS cache'); // other roles may have access to `public`
+ * const cache = new DistributedCache({ engine: postgresEngine({ pool, table: 'cache.entries' }) });
  * ```
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: an option is invalid.
  * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: `maxSize` or `maxValueBytes` is out of range.
