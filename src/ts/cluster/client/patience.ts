@@ -6,7 +6,6 @@
 
 import { within } from '../../base/waiting.js';
 import { connectionError } from '../links/errors.js';
-import type { Backend } from './backend.js';
 
 /** The timeout of each step of a call, such as the read of a tag marker. A number is in ms. */
 export type StepTimeout = number | 'patient';
@@ -32,7 +31,7 @@ export function msOf(timeout: StepTimeout): number {
 export async function unlessBacklogged<T>(
   work: Promise<T>,
   timeout: StepTimeout,
-  backend: Pick<Backend, 'isBacklogged'>,
+  backend: { readonly isBacklogged?: boolean | undefined },
   giveUp: (error: Error) => T,
   isWaiting = (): boolean => true,
 ): Promise<T> {
