@@ -372,7 +372,7 @@ const HEAD: usize = 3 * LINE;
 #[inline(always)]
 pub(super) fn prefetch<T>(set: &T) {
     let size = if size_of::<T>() <= SIZE_MAX { size_of::<T>() } else { HEAD };
-    for line in 1..size / LINE {
+    for line in 0..size / LINE {
         prefetch_line(core::ptr::from_ref(set).cast::<i8>().wrapping_add(line * LINE));
     }
 }
