@@ -21,7 +21,7 @@ use super::Coordinator;
 use super::event::{Consistency, Hit, Outcome};
 use super::exchange::{Event, Exchange};
 use super::read::Read;
-use super::write::{REMOVAL_SPARE_MS, Subject, Write};
+use super::write::{REMOVAL_SPARE_MS, Subject, Write, is_marker};
 use crate::cluster::clock::Now;
 use crate::cluster::near::version_queue::{VersionQueue, VersionedKey};
 use crate::cluster::wire::{Reply, Version};
@@ -116,7 +116,8 @@ impl Coordinator {
 
     fn check_marker(&mut self, key: Arc<[u8]>, version: Version) {
         let floor = self.exchange.startup_floor(&self.placement.replicas(&key));
-        if version <= floor {
+        // Only the delete of a marker guards against a renewal.
+        if version <= floor && is_marker(&key) {
             self.renewals.enqueue(self.exchange.now.instant, key, floor);
         }
     }

@@ -20,8 +20,9 @@
 //! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
 //! of a namespace's floor to all nodes.
 //!
-//! A delete or clear never succeeds with a version that is much older than the longest timeout, as
-//! it could after a stall of the client. It takes another round instead; `renewal.rs` needs that.
+//! A clear, or the delete of a tag marker, never succeeds with a version that is much older than
+//! the longest timeout, as it could after a stall of the client. It takes another round instead;
+//! `renewal.rs` needs that. Other deletes do not, since that round would remove later writes.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -62,6 +63,13 @@ pub(super) enum Subject {
 }
 
 impl Subject {
+    fn may_remove_marker(&self) -> bool {
+        match self {
+            Self::Record { key, value, .. } => value.is_none() && is_marker(key),
+            Self::Floor { .. } => true,
+        }
+    }
+
     /// Drops the client's own near copies below `version`, since no node pushes its writes to it.
     pub(super) fn invalidate_copies(&self, exchange: &mut Exchange, version: Version) {
         let now = exchange.now.instant;
@@ -286,9 +294,9 @@ impl Write {
         self.start_round(exchange)
     }
 
-    /// Whether this is a delete or clear whose version is too old for a replica that has taken it.
+    /// Whether this removes a marker with a version that is too old for a replica that took it.
     fn is_overdue_removal(&self, exchange: &Exchange) -> bool {
-        if matches!(self.subject, Subject::Record { value: Some(_), .. }) {
+        if !self.subject.may_remove_marker() {
             return false;
         }
         let latest_ms = exchange.clock.latest_ms(exchange.now);
@@ -419,6 +427,14 @@ impl Write {
         let required = self.needed as u32;
         Outcome::Failed(Error::Quorum(QuorumError { is_write: true, required, received, causes }))
     }
+}
+
+/// Whether `key` is the marker of a tag, of a namespace or of all tags, after any reserved prefix.
+/// docs/compatibility.md lists these names.
+pub(super) fn is_marker(key: &[u8]) -> bool {
+    const STEM: &[u8] = "\u{ffff}tidecache:".as_bytes();
+    let mut parts = key.windows(STEM.len() + 1);
+    parts.any(|part| matches!(part, [stem @ .., b't' | b'n' | b'*'] if stem == STEM))
 }
 
 /// After this many rounds that floors have refused, the write fails.

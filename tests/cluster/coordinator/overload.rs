@@ -193,6 +193,29 @@ fn answers_that_arrive_during_a_stall_count_and_no_node_is_late() {
 }
 
 #[test]
+fn after_a_long_stall_only_the_delete_of_a_marker_is_sent_again() {
+    for (key, is_repeated) in [
+        ("plain", false),
+        ("\u{ffff}tidecache:k[\"users\"]ada", false),
+        ("\u{ffff}tidecache:n[\"users\"]", true),
+        ("\u{ffff}tidecache:*", true),
+        ("app:\u{ffff}tidecache:trows", true),
+    ] {
+        let mut alone = Alone::greeted(3, 0);
+        alone.coordinator.excuse_stalls();
+        alone.ask(1, Action::Delete { key: key.into() });
+        let first_round = alone.sent.split_off(3);
+        alone.ms += 8_000;
+        for (node, id, ..) in first_round {
+            alone.handle(Input::Reply { node, id, reply: Reply::Removed });
+        }
+        let has_succeeded = matches!(alone.done[..], [(_, Outcome::Stored { .. })]);
+        assert_eq!(has_succeeded, !is_repeated, "{key}");
+        assert_eq!(alone.count(Purpose::Write), if is_repeated { 3 } else { 0 }, "{key}");
+    }
+}
+
+#[test]
 fn a_request_ends_although_the_client_stalls_all_the_time() {
     let mut alone = stalled();
     for ended in [1, 1, 3] {

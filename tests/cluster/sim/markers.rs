@@ -69,11 +69,12 @@ pub(crate) fn entries_without_markers(seed: u64, renews: bool) -> Vec<String> {
 pub(crate) fn late_invalidation(seed: u64) -> Vec<String> {
     let mut plan = calm(seed);
     (plan.excuses_stalls, plan.faults.client_pause_ppm) = (true, 1);
+    plan.max_timeout_step_ms = seed % 2 * 1_500;
     let mut world = World::settled(plan);
     world.finish(0, world.put_of(marker(0)));
     world.run_for(5_000);
     let read = world.finish(0, get(marker(0)));
-    let longest_ms = [900, 4_000, 600_000][world.dice.below(3) as usize];
+    let longest_ms = [900, 4_000, 10_000, 600_000][world.dice.below(4) as usize];
     let late = world.dice.between(300, longest_ms) * MS;
     let arrival = world.now + late;
     for node in 0..world.plan.nodes {
@@ -96,7 +97,7 @@ pub(crate) fn late_invalidation(seed: u64) -> Vec<String> {
         world.clients[0].wall.offset_ms += 60_000;
     }
     world.note_marker(read);
-    world.run_for(6_000);
+    world.run_for(12_000);
     world.has(marker(0));
     world.history.violations
 }
@@ -149,7 +150,7 @@ fn calm(seed: u64) -> Plan {
 }
 
 fn marker(tag: u64) -> Vec<u8> {
-    format!("tag{tag}:marker").into_bytes()
+    format!("tag{tag}:\u{ffff}tidecache:trows").into_bytes()
 }
 
 const fn get(key: Vec<u8>) -> Action {

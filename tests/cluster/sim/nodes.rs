@@ -11,7 +11,7 @@ impl World {
     pub(crate) fn start(&mut self, node: u32) {
         self.stop(node, true);
         self.restart_wall(node);
-        let config = self.replica_config();
+        let config = self.replica_config(node);
         let (wall_ms, rules) = (self.wall_of(node), self.plan.rules);
         let saved = self.take_saved(node, &config);
         let mut replica = saved.unwrap_or_else(|| Replica::new(config, wall_ms));
@@ -134,13 +134,13 @@ impl World {
         Some(self.nodes[node as usize].replica.as_mut()?.know(wall_ms, key))
     }
 
-    fn replica_config(&self) -> ReplicaConfig {
+    fn replica_config(&self, node: u32) -> ReplicaConfig {
         ReplicaConfig {
             epoch: self.plan.epoch,
             entries: self.plan.entries,
             policy: self.plan.policy,
             max_ttl_ms: self.plan.max_ttl_ms,
-            max_op_ms: self.plan.timeout_ms,
+            max_op_ms: self.plan.timeout_ms + u64::from(node) * self.plan.max_timeout_step_ms,
             max_drift_ms: self.plan.max_drift_ms,
             rules: self.plan.rules,
             ..ReplicaConfig::default()

@@ -25,6 +25,8 @@ pub(crate) struct Plan {
     pub(crate) max_ttl_ms: u64,
     pub(crate) max_drift_ms: u64,
     pub(crate) timeout_ms: u64,
+    /// Each node allows a timeout that is this much longer than that of the node before it.
+    pub(crate) max_timeout_step_ms: u64,
     /// How long requests and faults come.
     pub(crate) life_ms: u64,
     /// The mean pause between two requests of a client.
@@ -231,6 +233,7 @@ impl Plan {
             max_ttl_ms: 60_000,
             max_drift_ms: 100,
             timeout_ms: 1_000,
+            max_timeout_step_ms: 0,
             life_ms: 15_000,
             pause_ms: 20,
             near: 0,
