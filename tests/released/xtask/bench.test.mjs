@@ -14,7 +14,7 @@ test('xtask bench still accepts the arguments of released versions', () => {
   const lists = readdirSync(released)
     .map((version) => path.join(released, version, 'xtask.txt'))
     .filter(existsSync);
-  const lines = lists.flatMap((list) => readFileSync(list, 'utf8').match(/^bench .*$/gm));
+  const lines = lists.flatMap((list) => readFileSync(list, 'utf8').match(/^bench .*$/gm) ?? []);
   assert.ok(lines.length > 0, 'no list of a released version was found');
   for (const line of lines) {
     const words = line.split(' ').slice(1);
