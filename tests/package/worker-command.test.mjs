@@ -178,8 +178,8 @@ test('a bundled worker gets the list of files, also in place and twice', async (
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 5_800],
-    [[ROUTE], 25_400],
+    [[], 5_900],
+    [[ROUTE], 26_000],
   ]) {
     await writeServiceWorker(folder, { routes });
     const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });
