@@ -4,9 +4,11 @@
 //! A failure prints its seed; `SEED=7 cargo test --test store store_model` runs that one alone.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, any, proptest};
+use proptest::test_runner::RngSeed;
 use tidecache::PolicyKind;
 
 use crate::model::{INSERT, Limits, Op, Pair, Rng, Setup};
@@ -69,10 +71,29 @@ fn a_cache_larger_than_one_step_of_the_sweep_matches_the_model() {
     }
 }
 
+/// Which calls read the clock shows only when it steps back, which few random scripts hit.
+#[test]
+fn calls_on_an_entry_without_a_ttl_match_the_model_when_the_clock_steps_back() {
+    let (key, span, ttl) = (0, Duration::from_millis(2), Duration::MAX);
+    let insert = Op::Insert { key, weight: 1, ttl: Some(ttl), give_back: false };
+    let look = Op::Look { key };
+    let uses = [Op::Get { key }, Op::Change { key }, Op::Touch { key, ttl }, look];
+    for call in uses.into_iter().chain([Op::Take { key }, Op::Remove { key }]) {
+        for sliding in [false, true] {
+            let drawn = Setup::draw(Limits { entries: None, weight: None }, &mut Rng(1));
+            let mut pair = Pair::new(PolicyKind::Lru, &Setup { sliding, ..drawn });
+            for op in [insert, Op::Wait { span }, call, Op::StepBack { span }, insert, look] {
+                pair.apply(op);
+            }
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: amount(16, 256),
+        cases: amount(16, longer(256, 20_000)),
         failure_persistence: None,
+        rng_seed: RngSeed::Fixed(chosen_seed().unwrap_or(1)),
         ..Default::default()
     })]
 

@@ -77,12 +77,11 @@ impl Pair {
         // Like the cache, the twin learns the time only from operations that read the clock.
         let reads = match op {
             Op::Wait { .. } | Op::StepBack { .. } | Op::Clear | Op::ResetStats => false,
-            Op::Get { key }
-            | Op::Change { key }
-            | Op::Take { key }
-            | Op::Remove { key }
-            | Op::Touch { key, .. }
-            | Op::Look { key } => self.twin.holds(key),
+            Op::Get { key } | Op::Change { key } | Op::Take { key } => {
+                self.twin.has_ttl(key) || self.twin.slides(key)
+            }
+            Op::Remove { key } => self.twin.has_ttl(key),
+            Op::Touch { key, .. } | Op::Look { key } => self.twin.holds(key),
             Op::Insert { .. } | Op::LookAtAll | Op::Advance => true,
         };
         if reads {

@@ -167,6 +167,16 @@ impl Twin {
         self.held.iter().any(|held| held.key == key)
     }
 
+    /// Whether there is an entry of `key` with a deadline, passed or not.
+    pub(crate) fn has_ttl(&self, key: u16) -> bool {
+        self.held.iter().any(|held| held.key == key && held.deadline != Instant::NEVER)
+    }
+
+    /// Whether a hit of `key` restarts its TTL, even an endless one.
+    pub(crate) fn slides(&self, key: u16) -> bool {
+        self.setup.sliding && self.holds(key)
+    }
+
     pub(crate) fn living(&self, key: u16) -> Option<&Held> {
         self.held.iter().find(|held| held.key == key && held.deadline > self.now)
     }
