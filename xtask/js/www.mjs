@@ -17,12 +17,17 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const inRoot = (name) => path.join(root, name);
 const dist = inRoot('www/dist');
 
-/** Puts the package where the bundler and tsc look for it, as a package manager would. */
+/** Puts the package where the bundler looks for it, and its declarations where tsc does. */
 async function install() {
-  const folder = inRoot('target/www/node_modules/tidecache');
+  await copyPackage(inRoot('target/www/node_modules/tidecache'), () => true);
+  // A development bundle has no declarations, and tsc would take its scripts for them.
+  await copyPackage(inRoot('target/www/types'), (file) => !file.endsWith('.js'));
+}
+
+async function copyPackage(folder, filter) {
   // On Windows, `rmSync` and `cpSync` of some versions of Node fail on paths beyond ASCII.
   await rm(folder, { recursive: true, force: true });
-  await cp(inRoot('pkg'), folder, { recursive: true });
+  await cp(inRoot('pkg'), folder, { recursive: true, filter });
 }
 
 /** Finds the package where it was installed, by its exports map, as for any program. */
