@@ -162,6 +162,58 @@ test("the adapters use a subclass's own keys, as before the class had one", asyn
   await cache.close();
 });
 
+test("an unprefixed Keyv clears only what a subclass's own keys lists, as in 0.6.0", async (t) => {
+  const released = await Promise.all(
+    ['cluster', 'redis', 'keyv'].map((entry) => loadReleased('0.6.0', entry)),
+  );
+  for (const api of [
+    Object.assign({}, ...released),
+    { DistributedCache, redisEngine, keyvStore },
+  ]) {
+    class Indexed extends api.DistributedCache {
+      async *keys() {
+        yield* ['own', 'users:ada'];
+      }
+    }
+    const cache = new Indexed({ engine: api.redisEngine({ client, prefix: 'indexed/' }), timeout });
+    t.after(() => cache.close());
+    await cache.set('unlisted', 1);
+    await new Keyv({ store: api.keyvStore(cache), namespace: 'users' }).set('ada', 1);
+    const unprefixed = new Keyv({ store: api.keyvStore(cache), useKeyPrefix: false });
+    for (const store of [unprefixed, api.keyvStore(cache)]) {
+      await store.set('own', 1);
+      await store.clear();
+      const held = await Promise.all(['own', 'users:ada', 'unlisted'].map((key) => cache.has(key)));
+      assert.deepEqual(held, [false, true, true]);
+    }
+  }
+});
+
+const FORWARDERS = {
+  'a wrapper': (cache) => {
+    const names = ['get', 'set', 'has', 'delete', 'clear', 'keys'];
+    return Object.fromEntries(names.map((name) => [name, cache[name]?.bind(cache)]));
+  },
+  'a spy': (cache, t) => {
+    t.mock.method(cache, 'keys');
+    return cache;
+  },
+};
+
+for (const [name, forward] of Object.entries(FORWARDERS)) {
+  test(`clear leaves other services' keys if ${name} forwards keys`, async (t) => {
+    const cache = open(t);
+    await cache.set('other', 1);
+    const forwarder = forward(cache, t);
+    for (const options of [{ useKeyPrefix: false }, { namespace: 'users' }]) {
+      const keyv = new Keyv({ store: keyvStore(forwarder), ...options });
+      await keyv.set('own', 1);
+      await keyv.clear();
+      assert.deepEqual(await keysOf(cache), ['other', 'own']);
+    }
+  });
+}
+
 const HOSTS = {
   'Keyv 5': (cache) => new Keyv({ store: keyvStore(cache) }),
   'Keyv 6': (cache) => new Keyv6({ store: keyvStore(cache) }),

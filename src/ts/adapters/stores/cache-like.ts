@@ -103,6 +103,23 @@ export function isLocal(cache: CacheLike<unknown>): boolean {
   return cache.keys !== undefined && Reflect.get(cache, LISTER) === undefined;
 }
 
+/** Whether `keys` is not that of `DistributedCache`: the cache is local, or a subclass has one. */
+export function hasOwnKeys(cache: CacheLike<unknown>): boolean {
+  return isLocal(cache) || Reflect.get(cache, Symbol.for('tidecache.overridesKeys')) === true;
+}
+
+/**
+ * Returns all keys by the cache's {@link hasOwnKeys | own method}. Returns `undefined` if it has
+ * none, or only forwards the listing of a `DistributedCache`, which has other services' keys too.
+ */
+export async function ownKeys(cache: CacheLike<unknown>): Promise<string[] | undefined> {
+  const listing = hasOwnKeys(cache) ? cache.keys!() : undefined;
+  if (listing === undefined || Symbol.for('tidecache.sharedListing') in listing) {
+    return undefined;
+  }
+  return collect(listing, '');
+}
+
 /** Whether {@link keysBelow} works. */
 export function canList(cache: CacheLike<unknown>): boolean {
   return listerOf(cache) !== undefined;
@@ -116,8 +133,12 @@ export async function keysBelow(cache: CacheLike<unknown>, start: string): Promi
       'this cache does not list its keys; pass a TTLCache, or a cache on a Redis client or on SQL',
     );
   }
+  return collect(list(start), start);
+}
+
+async function collect(listing: AsyncIterable<string>, start: string): Promise<string[]> {
   const keys: string[] = [];
-  for await (const key of list(start)) {
+  for await (const key of listing) {
     if (key.startsWith(start)) {
       keys.push(key);
     }

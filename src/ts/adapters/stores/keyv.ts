@@ -9,7 +9,7 @@
  */
 
 import { LogLimiter, say, warnOnce } from '../../base/warning.js';
-import { canList, isLocal, keysBelow, type CacheLike } from './cache-like.js';
+import { canList, hasOwnKeys, isLocal, keysBelow, ownKeys, type CacheLike } from './cache-like.js';
 import { putForKeyv } from './host-ttl.js';
 
 /** An item of Keyv's `setMany`. */
@@ -160,8 +160,9 @@ const REMEDY =
 
 /** Returns the keys that `clear` deletes. Those of other processes differ only by their prefix. */
 async function keysToClear(cache: CacheLike<unknown>, namespaces: Namespaces): Promise<string[]> {
-  if (isLocal(cache)) {
-    return (await keysOf(cache, '')).filter((key) => namespaces.has(key));
+  const own = await ownKeys(cache);
+  if (own !== undefined) {
+    return own.filter((key) => namespaces.has(key));
   }
   const prefix = namespaces.isShared ? undefined : namespaces.prefixOf(namespaces.last);
   const keys = await keysOf(cache, prefix);
@@ -178,7 +179,7 @@ async function keysToList(
   namespaces: Namespaces,
   name: string | undefined,
 ): Promise<string[]> {
-  const ownsAll = isLocal(cache) || namespaces.isAll;
+  const ownsAll = hasOwnKeys(cache) || namespaces.isAll;
   const keys = await keysOf(cache, namespaces.prefixOf(name) ?? (ownsAll ? '' : undefined));
   return keys.filter((key) => namespaces.lists(key, name));
 }
@@ -306,15 +307,16 @@ class Namespaces {
   readonly #all: Set<string>;
   /** `undefined` stands for keys without a namespace. */
   readonly #own = new Set<string | undefined>([undefined]);
-  readonly #isLocal: boolean;
+  readonly #hasOwnKeys: boolean;
   /** Whether the cache is a namespace of a `DistributedCache`. */
   readonly #isPart: boolean;
 
   constructor(cache: CacheLike<unknown>) {
     this.#all = known.get(cache) ?? new Set();
     known.set(cache, this.#all);
-    this.#isLocal = isLocal(cache);
-    this.#isPart = !this.#isLocal && Reflect.get(cache, Symbol.for('tidecache.namespace')) === true;
+    this.#hasOwnKeys = hasOwnKeys(cache);
+    this.#isPart =
+      !this.#hasOwnKeys && Reflect.get(cache, Symbol.for('tidecache.namespace')) === true;
   }
 
   /** Adds the namespace of a Keyv. If there is only one Keyv, it replaces the previous one. */
@@ -336,7 +338,7 @@ class Namespaces {
     if (this.last === undefined || key.startsWith(`${this.last}:`)) {
       return key;
     }
-    const isBare = this.#isLocal ? this.of(key) === undefined : !this.has(key);
+    const isBare = this.#hasOwnKeys ? this.of(key) === undefined : !this.has(key);
     if (isBare) {
       this.#own.add(undefined);
     }
@@ -344,11 +346,11 @@ class Namespaces {
   }
 
   /**
-   * Like {@link note}, but not in a local cache. There, a key without a namespace makes `clear`
-   * remove more. In other caches it makes `clear` remove nothing, so every such key counts.
+   * Like {@link note}, but not if the cache has its own `keys`. Then a key without a namespace
+   * makes `clear` remove more. Otherwise it makes `clear` remove nothing, so every such key counts.
    */
   noteIfRemote(given: string): string {
-    return this.#isLocal ? textOf(given) : this.note(given);
+    return this.#hasOwnKeys ? textOf(given) : this.note(given);
   }
 
   /** Returns the namespace of a key: the longest one that matches. */
@@ -390,10 +392,10 @@ class Namespaces {
 
   /**
    * Whether `clear` may clear the whole cache: no other namespaces are known, or there is no
-   * namespace and the cache is not local.
+   * namespace and the cache has no `keys` of its own.
    */
   get isAll(): boolean {
-    const isUnnamed = this.last === undefined && !this.#isLocal;
+    const isUnnamed = this.last === undefined && !this.#hasOwnKeys;
     const isOwnPart = this.#isPart && [...this.#all].every((name) => this.#own.has(name));
     return isOwnPart || (this.#own.has(undefined) && (this.#all.size === 0 || isUnnamed));
   }
