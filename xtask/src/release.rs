@@ -3,7 +3,8 @@
 //! Users install those packages, so that of the current version must not be outdated. Its bytes
 //! depend on the toolchain, and cannot be compared with a new build. So a hash of the files that it
 //! was made from is recorded beside it. Between releases the sources move on, which a dry run
-//! accepts if the changelog says so.
+//! accepts if the changelog says so. A second hash leaves out the documents, since a corrected word
+//! in one of them needs no entry in the changelog.
 
 use std::fs;
 
@@ -35,13 +36,13 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     Tool::new(project, "node").arg("xtask/js/release.mjs").args(arguments).inherited()
 }
 
-/// Unpacks the package of the current version to `pkg/` if it was made from today's files, and
+/// Unpacks the package of the current version to `pkg/` if it was made from today's code, and
 /// returns whether it did. While tests run it does not, since they test what `pkg/` holds.
 pub(crate) fn unpack_if_current(project: &Project) -> Result<bool, Failure> {
     let kept = Kept::of(project)?;
     let package = kept.file("tgz");
     // A download without git has no hash, and is built.
-    if !(project.path(&package).exists() && kept.has_todays_inputs().unwrap_or(false)) {
+    if !(project.path(&package).exists() && kept.has_todays(Inputs::Code).unwrap_or(false)) {
         return Ok(false);
     }
     let Some(_no_tests) = project.try_lock(TESTS_LOCK)? else { return Ok(false) };
@@ -60,6 +61,22 @@ pub(crate) fn unpack_if_current(project: &Project) -> Result<bool, Failure> {
 
 /// The lock that all runs of `cargo xtask test` share.
 pub(crate) const TESTS_LOCK: &str = "tests";
+
+/// The files that a hash covers.
+#[derive(Clone, Copy)]
+enum Inputs {
+    All,
+    /// All but the documents in the package.
+    Code,
+}
+
+impl Inputs {
+    fn contain(self, file: &str) -> bool {
+        let is_document =
+            ["CHANGELOG.md", "packaging/README.md", "packaging/llms.txt"].contains(&file);
+        build::is_input(file) && (matches!(self, Self::All) || !is_document)
+    }
+}
 
 /// The package of the current version in `packaging/releases`, whether it is there or not.
 struct Kept<'a> {
@@ -84,9 +101,11 @@ impl<'a> Kept<'a> {
         Err(Failure::new(format!("{package} is released and never changes: raise the version")))
     }
 
-    /// Fails if the package is outdated and the changelog has no entry under `Unreleased`.
+    /// Fails if the package's code is outdated and the changelog has no entry under `Unreleased`.
     fn check_changes_are_listed(&self) -> Result<(), Failure> {
-        if !self.is_outdated()? || has_unreleased_entries(&self.project.read("CHANGELOG.md")?) {
+        if !self.is_outdated(Inputs::Code)?
+            || has_unreleased_entries(&self.project.read("CHANGELOG.md")?)
+        {
             return Ok(());
         }
         Err(Failure::new(format!(
@@ -98,7 +117,7 @@ impl<'a> Kept<'a> {
 
     /// Fails if the package is outdated.
     fn check_inputs(&self) -> Result<(), Failure> {
-        if !self.is_outdated()? {
+        if !self.is_outdated(Inputs::All)? {
             return Ok(());
         }
         let remedy = match self.check_unreleased() {
@@ -109,32 +128,33 @@ impl<'a> Kept<'a> {
     }
 
     /// Returns whether the package is there and was made from other files than today's.
-    fn is_outdated(&self) -> Result<bool, Failure> {
-        Ok(self.project.path(&self.file("tgz")).exists() && !self.has_todays_inputs()?)
+    fn is_outdated(&self, inputs: Inputs) -> Result<bool, Failure> {
+        Ok(self.project.path(&self.file("tgz")).exists() && !self.has_todays(inputs)?)
     }
 
-    fn has_todays_inputs(&self) -> Result<bool, Failure> {
+    fn has_todays(&self, inputs: Inputs) -> Result<bool, Failure> {
         let recorded = self.project.read(&self.file("inputs")).unwrap_or_default();
-        Ok(recorded.trim_end() == self.hash_of_inputs()?)
+        let hash = self.hash_of(inputs)?;
+        Ok(recorded.lines().any(|line| line == hash))
     }
 
     /// Copies the package of the last build, and records its inputs.
     fn write(&self) -> Result<(), Failure> {
-        let hash = self.hash_of_inputs()?;
+        let (all, code) = (self.hash_of(Inputs::All)?, self.hash_of(Inputs::Code)?);
         let [package, record] = ["tgz", "inputs"].map(|it| self.project.path(&self.file(it)));
         fs::copy(self.project.path("target/package/tidecache.tgz"), &package)
-            .and_then(|_| fs::write(record, format!("{hash}\n")))
+            .and_then(|_| fs::write(record, format!("{all}\n{code}\n")))
             .map_err(|error| Failure::writing(&package, &error))?;
         println!("{} is written", self.file("tgz"));
         Ok(())
     }
 
     /// Hashes by git: the fingerprints of stamps may change with the compiler.
-    fn hash_of_inputs(&self) -> Result<String, Failure> {
+    fn hash_of(&self, inputs: Inputs) -> Result<String, Failure> {
         let git = || Tool::new(self.project, "git");
         let listed =
             git().args(["ls-files", "--cached", "--others", "--exclude-standard"]).output()?;
-        let is_input = |file: &&str| build::is_input(file) && self.project.path(file).exists();
+        let is_input = |file: &&str| inputs.contain(file) && self.project.path(file).exists();
         let mut files: Vec<&str> = listed.lines().filter(is_input).collect();
         files.sort_unstable();
         let hashes = git().arg("hash-object").args(&files).output()?;
@@ -227,7 +247,7 @@ fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
 }
 
 #[test]
-fn dry_run_accepts_changed_inputs_if_the_changelog_has_unreleased_entries() {
+fn dry_run_accepts_changed_documents_and_changed_code_with_unreleased_entries() {
     let project = scratch("unreleased-changes");
     let put = |file, text| put(&project, file, text);
     put("CHANGELOG.md", "## 9.0.0\n\n- Old.\n");
@@ -237,6 +257,11 @@ fn dry_run_accepts_changed_inputs_if_the_changelog_has_unreleased_entries() {
     let complaint = || kept.check_changes_are_listed().err().map(|failure| failure.to_string());
     assert_eq!(complaint(), None);
 
+    put("CHANGELOG.md", "## 9.0.0\n\n- Reworded.\n");
+    assert_eq!(complaint(), None);
+    assert!(kept.check_inputs().is_err(), "a real release needs the current changelog");
+
+    put("src/ts/a.ts", "new");
     put("CHANGELOG.md", "## Unreleased\n\n### Added\n\n## 9.0.0\n\n- Old.\n");
     assert!(complaint().is_some_and(|text| text.contains("under `## Unreleased`")));
 
