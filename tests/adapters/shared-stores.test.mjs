@@ -203,16 +203,39 @@ const FORWARDERS = {
 for (const [name, forward] of Object.entries(FORWARDERS)) {
   test(`clear leaves other services' keys if ${name} forwards keys`, async (t) => {
     const cache = open(t);
-    await cache.set('other', 1);
+    await cache.setMany({ 'keyv:other': 1, other: 2 });
     const forwarder = forward(cache, t);
-    for (const options of [{ useKeyPrefix: false }, { namespace: 'users' }]) {
-      const keyv = new Keyv({ store: keyvStore(forwarder), ...options });
-      await keyv.set('own', 1);
+    for (const call of Object.values(FIRST_CALLS)) {
+      const keyv = new Keyv({ store: keyvStore(forwarder), useKeyPrefix: false });
+      await call(keyv);
       await keyv.clear();
-      assert.deepEqual(await keysOf(cache), ['other', 'own']);
+      assert.deepEqual(await keysOf(cache), ['keyv:other', 'other']);
     }
   });
+
+  test(`a store without a namespace still clears the cache if ${name} forwards keys`, async (t) => {
+    const cache = open(t);
+    const forwarder = forward(cache, t);
+    await new Keyv({ store: keyvStore(forwarder), namespace: 'users' }).set('ada', 1);
+    await keyvStore(forwarder).clear();
+    assert.deepEqual(await keysOf(cache), []);
+  });
 }
+
+test('an unprefixed Keyv clears a namespace of the cache whose methods are bound', async (t) => {
+  const part = open(t).namespace('keyv');
+  part.keys = part.keys.bind(part);
+  const keyv = new Keyv({ store: keyvStore(part), useKeyPrefix: false });
+  await keyv.set('own', 1);
+  await keyv.clear();
+  assert.deepEqual(await keysOf(part), []);
+});
+
+test('an object whose keys throws or rejects works as long as nothing is listed', async () => {
+  for (const keys of [assert.fail, async () => assert.fail()]) {
+    assert.equal(await keyvStore({ get: async () => 1, keys }).get('k'), 1);
+  }
+});
 
 const HOSTS = {
   'Keyv 5': (cache) => new Keyv({ store: keyvStore(cache) }),

@@ -100,24 +100,38 @@ const LISTER = /* @__PURE__ */ Symbol.for('tidecache.lister');
 
 /** Whether only this process uses a cache. An application's own object says so by having `keys`. */
 export function isLocal(cache: CacheLike<unknown>): boolean {
-  return cache.keys !== undefined && Reflect.get(cache, LISTER) === undefined;
-}
-
-/** Whether `keys` is not that of `DistributedCache`: the cache is local, or a subclass has one. */
-export function hasOwnKeys(cache: CacheLike<unknown>): boolean {
-  return isLocal(cache) || Reflect.get(cache, Symbol.for('tidecache.overridesKeys')) === true;
+  return Reflect.get(cache, LISTER) === undefined && hasOwnKeys(cache);
 }
 
 /**
- * Returns all keys by the cache's {@link hasOwnKeys | own method}. Returns `undefined` if it has
- * none, or only forwards the listing of a `DistributedCache`, which has other services' keys too.
+ * Whether a cache has a `keys` other than that of `DistributedCache`, which also lists the keys of
+ * other services. A `TTLCache` has one, and an application's own object or subclass may.
  */
-export async function ownKeys(cache: CacheLike<unknown>): Promise<string[] | undefined> {
-  const listing = hasOwnKeys(cache) ? cache.keys!() : undefined;
-  if (listing === undefined || Symbol.for('tidecache.sharedListing') in listing) {
-    return undefined;
+export function hasOwnKeys(cache: CacheLike<unknown>): boolean {
+  const hooks = cache as object as Record<symbol, (() => unknown) | undefined>;
+  const overrides = hooks[Symbol.for('tidecache.overridesKeys')]?.() ?? true;
+  return cache.keys !== undefined && overrides === true && !forwardsSharedKeys(cache);
+}
+
+/** The results of {@link forwardsSharedKeys}. */
+const forwarders = /* @__PURE__ */ new WeakMap<object, boolean>();
+
+/**
+ * Whether `keys` returns the iterator of a `DistributedCache`, as in a wrapper that forwards all
+ * methods. It calls `keys` once for each cache, and does not iterate.
+ */
+function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
+  if (!forwarders.has(cache)) {
+    forwarders.set(cache, false);
+    try {
+      const listing = cache.keys!();
+      Promise.resolve(listing).catch(() => undefined);
+      forwarders.set(cache, Symbol.for('tidecache.sharedListing') in listing);
+    } catch {
+      // A `keys` that throws or rejects does so again for the call that needs the keys.
+    }
   }
-  return collect(listing, '');
+  return forwarders.get(cache)!;
 }
 
 /** Whether {@link keysBelow} works. */
@@ -133,12 +147,8 @@ export async function keysBelow(cache: CacheLike<unknown>, start: string): Promi
       'this cache does not list its keys; pass a TTLCache, or a cache on a Redis client or on SQL',
     );
   }
-  return collect(list(start), start);
-}
-
-async function collect(listing: AsyncIterable<string>, start: string): Promise<string[]> {
   const keys: string[] = [];
-  for await (const key of listing) {
+  for await (const key of list(start)) {
     if (key.startsWith(start)) {
       keys.push(key);
     }

@@ -9,7 +9,7 @@
  */
 
 import { LogLimiter, say, warnOnce } from '../../base/warning.js';
-import { canList, hasOwnKeys, isLocal, keysBelow, ownKeys, type CacheLike } from './cache-like.js';
+import { canList, hasOwnKeys, isLocal, keysBelow, type CacheLike } from './cache-like.js';
 import { putForKeyv } from './host-ttl.js';
 
 /** An item of Keyv's `setMany`. */
@@ -160,9 +160,8 @@ const REMEDY =
 
 /** Returns the keys that `clear` deletes. Those of other processes differ only by their prefix. */
 async function keysToClear(cache: CacheLike<unknown>, namespaces: Namespaces): Promise<string[]> {
-  const own = await ownKeys(cache);
-  if (own !== undefined) {
-    return own.filter((key) => namespaces.has(key));
+  if (hasOwnKeys(cache)) {
+    return (await keysOf(cache, '')).filter((key) => namespaces.has(key));
   }
   const prefix = namespaces.isShared ? undefined : namespaces.prefixOf(namespaces.last);
   const keys = await keysOf(cache, prefix);
