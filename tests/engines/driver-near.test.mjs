@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { DistributedCache } from '../../pkg/cluster.js';
 import { customEngine } from '../../pkg/engine.js';
 import { TTLCache } from '../../pkg/index.js';
-import { forSeeds, longer, Random } from '../lib/random.mjs';
+import { forSeeds, longer } from '../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../lib/time/virtual-time.mjs';
 import { MemoryDriver } from './lib/memory-driver.mjs';
 
@@ -63,9 +63,8 @@ function lateStore(random) {
 }
 
 test('near never changes the result of a read, whoever writes', () =>
-  forSeeds(longer(2, 200), (seed) =>
+  forSeeds(longer(2, 200), (random, seed) =>
     inVirtualTime(async () => {
-      const random = new Random(seed);
       const { cache, other } = pair(seed % 2 === 0 ? { near: lateStore(random) } : {});
       for (let id = 0; id < 200; id++) {
         const writer = random.pick([cache, other]);

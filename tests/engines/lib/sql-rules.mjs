@@ -255,9 +255,10 @@ function testSweeps(newPlace) {
 
 function testBursts(newPlace) {
   test('a hit overtakes a burst of writes, all of which are stored', async (t) => {
-    const { engine } = await newPlace(t);
+    const { engine, inOrder } = await newPlace(t);
     await cacheOn(t, engine()).set('hot', 1);
-    const cache = cacheOn(t, engine());
+    // With several connections, the others could store everything while that of the hit opens.
+    const cache = cacheOn(t, engine(inOrder));
     let stored = 0;
     const writes = range(300).map((at) => cache.set(`k${at}`, at).then(() => stored++));
     assert.equal(await cache.get('hot'), 1);
