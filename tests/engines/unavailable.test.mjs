@@ -17,6 +17,7 @@ import { Native } from '../lib/servers/native.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { deferred } from '../lib/tools.mjs';
 import { letTimePass, until } from '../lib/wait.mjs';
 import { BACKENDS, KINDS, startServers, stopServers } from './lib/backends.mjs';
 import { newCache } from './lib/caches.mjs';
@@ -198,9 +199,11 @@ test('a pending clear that takes longer than the timeout gets more time', async 
   const servers = await RedisServers.start(PROGRAMS.redis);
   const { client, end } = LIBRARIES['node-redis'].single(servers.port);
   const { sendCommand } = client;
+  // On a busy machine a call gets extra time, in which the first attempt must not end either.
+  const owed = deferred();
   // As on a server with millions of other keys. A clear searches twice.
   client.sendCommand = async function (words, options) {
-    await (words[0] === 'SCAN' && letTimePass(HASTY.timeout * 0.6));
+    await (words[0] === 'SCAN' && Promise.all([owed.promise, letTimePass(HASTY.timeout * 0.6)]));
     return sendCommand.call(this, words, options);
   };
   const cache = newCache({ engine: redisEngine({ client }), ...HASTY });
@@ -212,6 +215,7 @@ test('a pending clear that takes longer than the timeout gets more time', async 
   );
   await until('it is stored', () => cache.set('k', 1));
   await cache.clear();
+  owed.resolve();
   assert.equal(cache.getStats().debts, 1);
   await until('it is paid', () => cache.getStats().debts === 0);
   assert.equal(await servers.servers[0].ask('EXISTS', 'tidecache:k'), '0');
