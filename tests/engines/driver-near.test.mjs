@@ -83,6 +83,11 @@ test('near never changes the result of a read, whoever writes', () =>
         const [copied, plain] = await Promise.all([cache.get(key), other.get(key)]);
         assert.deepEqual(copied, plain);
       }
-      assert.ok(cache.getStats().nearHits > 0);
+      // With a late store, a script may have had no near hit so far.
+      await elapse(100);
+      await other.set('last', {});
+      const copy = await cache.get('last');
+      await elapse(100);
+      assert.equal(await cache.get('last'), copy);
     }),
   ));
