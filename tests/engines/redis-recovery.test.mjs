@@ -14,7 +14,7 @@ import { TcpProxy } from '../lib/proxy.mjs';
 import { ManagedRedis } from '../lib/servers/managed-redis.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
-import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 
 const host = '127.0.0.1';
@@ -179,13 +179,15 @@ describe('a client that gives up', { concurrency: true }, () => {
     await master.ask('CLUSTER', 'ADDSLOTSRANGE', '0', '16383');
     await master.says('CLUSTER INFO', (text) => text.includes('cluster_state:ok'));
     const rootNodes = [{ socket: { host, port: servers.port } }];
+    // By default, ioredis gives up its first connection if the slots take more than a second.
+    const options = { clusterRetryStrategy: () => null, slotsRefreshTimeout: LONG_TIMEOUT_MS };
     const clients = [
       createCluster({ rootNodes, defaults: NO_RECONNECT }),
-      LIBRARIES.ioredis.cluster(servers.ports, { clusterRetryStrategy: () => null }).client,
+      LIBRARIES.ioredis.cluster(servers.ports, options).client,
     ];
     const all = clients.map((client) => open(t, client).cache);
     t.after(() => servers.stop());
-    for (const cache of all) await cache.set('k', 1);
+    for (const cache of all) assert.equal(await cache.set('k', 1), true);
     await master.ask('CLIENT', 'KILL', 'TYPE', 'normal');
     await until('it has given up', () => !clients[0].masters[0].client.isOpen);
     for (const cache of all) await until('a read succeeds', () => cache.get('k'));
