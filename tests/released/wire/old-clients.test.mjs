@@ -32,7 +32,8 @@ async function withNode(start, setup, work) {
   }
 }
 
-describe("today's nodes answer clients of 0.1.0 as its nodes did", { concurrency: 16 }, () => {
+// One at a time: a recorded TTL is wrong if other nodes start between its `SET` and its `TTL`.
+describe("today's nodes answer clients of 0.1.0 as its nodes did", () => {
   for (const [kind, [start, ways]] of Object.entries(NODES)) {
     for (const [name, except] of Object.entries(TAPES)) {
       for (const way of ways.filter((one) => !except.includes(one))) {
