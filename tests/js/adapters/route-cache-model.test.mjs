@@ -171,7 +171,9 @@ async function stall(site) {
     return site.send(route, random.happens(0.3) ? { response: 'error' } : { handlerMs });
   });
   await allEnded([first, ...others]);
-  others.forEach(checkFullWait);
+  // Over slow links, storing the response can take so long that the load becomes overdue.
+  const overdueAt = site.processes.length > 1 ? endsAt + GRACE_MS : Infinity;
+  others.filter(({ foundAt }) => foundAt < overdueAt).forEach(checkFullWait);
   await hitsFollow(site, route);
 }
 
