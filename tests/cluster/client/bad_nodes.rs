@@ -68,6 +68,8 @@ async fn a_node_that_started_ahead_is_down_with_one_warning() {
     if std::env::var("TIDECACHE_TEST_CHILD").is_ok() {
         let (_nodes, options) = Nodes::after("shift(60); nodes[1] = await start('b');");
         let cache = connected(options.clone()).await;
+        // Before its handshake `b` is down too, but without a warning.
+        until("b has answered", async || !cache.nodes()[1].round_trip.is_zero()).await;
         let states = [NodeState::Up, NodeState::Down, NodeState::Up];
         until("b is down", async || cache.nodes().iter().map(|node| node.state).eq(states)).await;
         for value in 0..5 {
