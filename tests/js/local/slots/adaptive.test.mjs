@@ -138,7 +138,7 @@ test('a cache that was never near its limit keeps its popular keys when it shrin
 test('a cache that shrinks from 200,000 entries to 100 stays quick and learns', () => {
   const ids = Array.from({ length: 100_000 }, (_, at) => at % 150);
   const [small, shrunk] = [100, 200_000].map((maxSize) => {
-    const cache = new TTLCache({ maxSize, evictionPolicy });
+    const cache = new TTLCache({ maxSize, evictionPolicy, random: () => 0.5 });
     for (let at = 0; at < 1.5 * maxSize; at++) cache.sync.set(`old ${at}`, at);
     cache.maxSize = 100;
     const start = process.cpuUsage();
