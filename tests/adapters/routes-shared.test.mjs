@@ -14,7 +14,7 @@ import './lib/apps.mjs';
 import { need } from './lib/route-apps.mjs';
 import { CHAINS } from './lib/route-chains.mjs';
 import { ask, gate, open } from './lib/route-client.mjs';
-import { appBlock, blockWith, imported, LISTEN, replaced } from './lib/route-guide.mjs';
+import { appBlock, imported, LISTEN, redisBlock, replaced } from './lib/route-guide.mjs';
 
 const FRAMEWORKS = ['Express 5', 'Hono', 'Fastify'];
 /** Longer than the `maxTtl` of nodes. */
@@ -192,8 +192,8 @@ test('the example shares its pages, and a write removes them', async () => {
 
 /** By page of the manual: an app on Redis that has the route `/products/:id`. */
 const APPS_ON_REDIS = {
-  guide: replaced(appBlock('express'), /^const cache = .*$/m, blockWith('redisEngine')),
-  details: blockWith('redisEngine', 'details'),
+  guide: replaced(appBlock('express'), /^const cache = .*$/m, redisBlock()),
+  details: redisBlock('details'),
 };
 
 for (const [page, code] of Object.entries(APPS_ON_REDIS)) {

@@ -8,7 +8,11 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { run, write } from '../lib/projects/project.mjs';
+import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { project } from './lib/apps.mjs';
+
+/** Both runners give a test five seconds by default, and ours import the package in that time. */
+const PATIENT = `--testTimeout=${LONG_TIMEOUT_MS}`;
 
 /** What is tested in each environment; stands alone, as its text goes into files there. */
 function contract({ load, test, expect }) {
@@ -25,7 +29,7 @@ function contract({ load, test, expect }) {
 
   test('LRUCache keeps values', async () => {
     const { LRUCache } = await load('tidecache/lru');
-    const cache = new LRUCache({ max: 1, ttl: 1000 });
+    const cache = new LRUCache({ max: 1, ttl: 3_600_000 });
     cache.set('a', 1).set('b', 2);
     expect([...cache]).toEqual([['b', 2]]);
   });
@@ -119,7 +123,7 @@ for (const environment of ['node', 'jsdom']) {
     const cwd = path.join(project, 'jest', environment);
     await write(path.join(project, 'jest'), jest(environment));
     const program = path.join(project, 'node_modules/jest/bin/jest.js');
-    await run(process.execPath, [program, '--rootDir', '.'], { cwd });
+    await run(process.execPath, [program, '--rootDir', '.', PATIENT], { cwd });
   });
 }
 
@@ -132,7 +136,7 @@ test('Jest finds no open handle in a test that uses a cache', async () => {
   });
   const program = path.join(project, 'node_modules/jest/bin/jest.js');
   const words = ['--rootDir', '.', '--detectOpenHandles', '--json', '--outputFile', 'result.json'];
-  await run(process.execPath, [program, ...words], { cwd });
+  await run(process.execPath, [program, ...words, PATIENT], { cwd });
   const result = JSON.parse(await readFile(path.join(cwd, 'result.json'), 'utf8'));
   assert.deepEqual([result.numPassedTests, result.openHandles], [1, []]);
 });
@@ -148,7 +152,7 @@ for (const environment of ['node', 'jsdom', 'happy-dom']) {
       await write(cwd, { 'a.test.mjs': vitest });
       const program = path.join(project, 'node_modules/vitest/vitest.mjs');
       const words = ['run', '--root', '.', '--environment', environment, '--pool', pool];
-      await run(process.execPath, [program, ...words], { cwd });
+      await run(process.execPath, [program, ...words, PATIENT], { cwd });
     });
   }
 }

@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 
 import { examplesOf } from '../../lib/manual/examples.mjs';
 import { inRoot, write } from '../../lib/projects/project.mjs';
+import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { project } from './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
 
@@ -32,6 +33,12 @@ export function replaced(code, pattern, replacement) {
   const result = code.replace(pattern, replacement);
   assert.notEqual(result, code, `the guide has no ${pattern}`);
   return result;
+}
+
+/** Returns a page's block for Redis, with a timeout that cannot pass. */
+export function redisBlock(page) {
+  const code = blockWith('redisEngine', page);
+  return replaced(code, 'new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
 }
 
 let folders = 0;
@@ -71,7 +78,7 @@ export function setUp(framework, changes = {}) {
     code = replaced(code, FIRST_MIDDLEWARE, '');
   }
   if (changes.isOnRedis) {
-    code = replaced(code, /^const cache = .*$/m, `${blockWith('redisEngine')}export { client };`);
+    code = replaced(code, /^const cache = .*$/m, `${redisBlock()}export { client };`);
   }
   if (changes.missing !== undefined) {
     code = replaced(code, new RegExp(`(?<=keepCookies\\(.*)'${changes.missing}'(, )?`), '');

@@ -7,7 +7,7 @@ import { newFile } from '../../lib/caches/persist-files.mjs';
 import { withCluster } from '../../lib/cluster/in-process.mjs';
 import { load } from '../../lib/package.mjs';
 import { timersLeftBy } from '../../lib/time/request-timers.mjs';
-import { until } from '../../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { test as withClients } from '../lib/two-clients.mjs';
 
 const { TTLCache } = await load();
@@ -78,9 +78,9 @@ test('the response cache waits for a pause and for a reader outside of the reque
 
 test(
   'nodes and their client keep time outside of the request',
-  withCluster({}, async (cluster) => {
+  withCluster({ maxTimeout: LONG_TIMEOUT_MS }, async (cluster) => {
     const left = await timersLeftBy(async () => {
-      const cache = cluster.client({ near: new TTLCache() });
+      const cache = cluster.client({ near: new TTLCache(), timeout: LONG_TIMEOUT_MS });
       await cache.connect();
       await cache.set('k', 1);
       await cache.get('k', undefined, { consistency: 'one' });
