@@ -11,6 +11,7 @@ import {
 } from '../../lib/cluster/node-clients.mjs';
 import { commands, Refused, replies, version } from '../../lib/cluster/resp.mjs';
 import { load } from '../../lib/package.mjs';
+import { Random } from '../../lib/random.mjs';
 import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 import { until } from '../../lib/wait.mjs';
 
@@ -105,6 +106,9 @@ for (const [evictionPolicy, least, most] of [
 ]) {
   const many = `${least} to ${most} of 50`;
   test(`after a scan a node with ${evictionPolicy} holds ${many} hot keys`, async (t) => {
+    // A node has no option for the seed of its hashes.
+    const random = new Random(1);
+    t.mock.method(crypto, 'getRandomValues', (words) => words.map(() => random.below(2 ** 32)));
     const node = opened(t, { evictionPolicy, maxEntries: 400 });
     const hot = Array.from({ length: 50 }, (_, at) => `hot ${at}`);
     await ask(node, ...hot.map((key) => ['SET', key, '1']));
