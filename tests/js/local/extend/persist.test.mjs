@@ -6,6 +6,7 @@ import test from 'node:test';
 
 import { newFile } from '../../../lib/caches/persist-files.mjs';
 import { load as loadPackage } from '../../../lib/package.mjs';
+import { virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { deferred, manualClock } from '../../../lib/tools.mjs';
 import { until } from '../../../lib/wait.mjs';
 
@@ -272,7 +273,7 @@ test('changes are written together, and the last ones at close', async () => {
   await again.close();
 });
 
-test('a store that throws causes an error event, and no call fails', async () => {
+virtualTest('a store that throws causes an error event, and no call fails', async () => {
   const errors = [];
   const store = {
     read: async () => {
