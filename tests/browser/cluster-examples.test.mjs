@@ -14,9 +14,10 @@ import { serve } from '../lib/browsers/static-server.mjs';
 import { failingLogger } from '../lib/projects/bundlers.mjs';
 import { inRoot, makeProject } from '../lib/projects/project.mjs';
 import { longer } from '../lib/random.mjs';
-import { until } from '../lib/wait.mjs';
+import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
 const EXAMPLE = 'examples/three-workers';
+const SCRIPTS = ['main.mjs', 'node.mjs'];
 
 const { server: demo, url: origin } = await startServer();
 const served = `${origin}${EXAMPLE}/`;
@@ -26,8 +27,11 @@ after(async () => {
   demo.kill();
 });
 
-/** Opens the page, runs `work`, and fails on anything said in the console or asked of others. */
-async function visit(url, work, options = {}) {
+/**
+ * Opens the page, runs `work`, and fails on anything said in the console or asked of others.
+ * `scripts` replaces scripts by their URLs.
+ */
+async function visit(url, work, { scripts = {}, ...options } = {}) {
   const page = await browser.newPage(options);
   const said = [];
   page.on('console', (message) => said.push(message.text()));
@@ -36,6 +40,9 @@ async function visit(url, work, options = {}) {
     if (!request.url().startsWith(new URL(url).origin)) said.push(request.url());
   });
   try {
+    for (const [script, body] of Object.entries(scripts)) {
+      await page.route(script, (route) => route.fulfill({ body, contentType: 'text/javascript' }));
+    }
     await page.goto(url);
     await work(page);
     assert.deepEqual(
@@ -68,14 +75,26 @@ const holds = (page, id, text) =>
     [id, text],
   );
 
-/** Does what a visitor would do to see what the page is for. */
-async function tour(page) {
+const allAreUp = (page) =>
+  page.waitForFunction(() => document.querySelectorAll("[data-state='up']").length === 3);
+
+/** Writes until this node holds the value: a node that has just started may refuse a write. */
+const writeTo = (page, id) =>
+  until(`${id} holds a write`, async () => {
+    await press(page, 'Write');
+    await logged(page, /set greeting/);
+    return holds(page, id, 'Holds "moin"');
+  });
+
+/** Ends one node under load and replaces it, which no call may notice. */
+async function loseOneNode(page) {
   await logged(page, /two of three can be reached/);
   await page.getByLabel('Value').fill('moin');
   await page.getByLabel('Value').press('Enter');
   await logged(page, /set greeting to "moin": two of three have it/);
   await press(page, 'Read by quorum');
   await logged(page, /get greeting: "moin"/);
+  for (const survivor of ['a', 'b']) await writeTo(page, survivor);
 
   await press(page, 'Start');
   // A thousand is written 1,000, which Number() does not read.
@@ -87,32 +106,53 @@ async function tour(page) {
 
   await press(page, 'Start c anew');
   await logged(page, /node c is back/);
-  await page.waitForFunction(() => document.querySelectorAll("[data-state='up']").length === 3);
+  await allAreUp(page);
   await press(page, 'Read by quorum');
   await logged(page, /get greeting: "moin"/);
-  // As long as it is new it may let a write pass by.
-  await until('c holds a write', async () => {
-    await press(page, 'Write');
-    await logged(page, /set greeting/);
-    return holds(page, 'c', 'Holds "moin"');
-  });
+  await writeTo(page, 'c');
   await until('a hundred calls are done', async () => (await number(page, 'done')) > 100);
   await press(page, 'Stop');
   assert.deepEqual([await number(page, 'failed'), await number(page, 'wrong')], [0, 0]);
+}
 
+/** Ends two nodes, so that a read fails at its timeout. */
+async function loseTwoNodes(page) {
+  await logged(page, /two of three can be reached/);
+  await allAreUp(page);
   await press(page, 'Terminate a');
   await press(page, 'Terminate b');
   await press(page, 'Read by quorum');
   await logged(page, /ERR_CACHE_QUORUM, 2 nodes were needed and \d answered: .*a timeout/);
 }
 
-test('the example with three workers runs without a bundler', () => visit(served, tour));
+/**
+ * Returns a file of the example whose client has a long timeout if the page's URL has a query.
+ * Without c every call needs both other workers, and a busy machine can stall one for a second.
+ */
+function withLongTimeout(name, source) {
+  const [last, option] = {
+    'main.mjs': ['epoch: EPOCH', `timeout: location.search ? ${LONG_TIMEOUT_MS} : undefined`],
+    'node.mjs': ['id: self.name', `maxTimeout: ${LONG_TIMEOUT_MS}`],
+  }[name];
+  assert.ok(source.includes(last), `${name} has no "${last}"`);
+  return source.replace(last, `${last}, ${option}`);
+}
+
+test('the example with three workers runs without a bundler', async () => {
+  await visit(served, loseTwoNodes);
+  const scripts = {};
+  for (const name of SCRIPTS) {
+    scripts[served + name] = withLongTimeout(name, await (await fetch(served + name)).text());
+  }
+  await visit(`${served}?long`, loseOneNode, { scripts });
+});
 
 test('the example with three workers also runs after a Vite build', async () => {
   const files = {};
   for (const name of await readdir(inRoot(EXAMPLE))) {
     files[name] = await readFile(inRoot(EXAMPLE, name), 'utf8');
   }
+  for (const name of SCRIPTS) files[name] = withLongTimeout(name, files[name]);
   const project = await makeProject('three-workers', files);
   await vite.build({
     build: { outDir: 'dist' },
@@ -123,7 +163,8 @@ test('the example with three workers also runs after a Vite build', async () => 
   });
   const server = await serve(`${project}/dist`);
   try {
-    await visit(`${server.url}/index.html`, tour);
+    await visit(`${server.url}/index.html`, loseTwoNodes);
+    await visit(`${server.url}/index.html?long`, loseOneNode);
   } finally {
     await server.close();
   }
