@@ -14,6 +14,7 @@ import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS as timeout, until } from '../lib/wait.mjs';
 import { load, project } from './lib/apps.mjs';
 
+const { TTLCache } = await load('tidecache');
 const { apolloCache } = await load('tidecache/apollo');
 const { DistributedCache } = await load('tidecache/cluster');
 const { customEngine } = await load('tidecache/engine');
@@ -235,6 +236,31 @@ test('an object whose keys throws or rejects works as long as nothing is listed'
   for (const keys of [assert.fail, async () => assert.fail()]) {
     assert.equal(await keyvStore({ get: async () => 1, keys }).get('k'), 1);
   }
+});
+
+test('an object whose keys opens a missing file causes no uncaught error', async () => {
+  let stream;
+  const keys = () => (stream = fs.createReadStream(path.join(project, 'no-index-yet')));
+  assert.equal(await keyvStore({ get: async () => 1, keys }).get('k'), 1);
+  await until('the stream is closed', () => stream.closed);
+});
+
+test('a mock that always returns the same generator still lists its keys', async () => {
+  const listing = (async function* () {
+    yield 'ada';
+  })();
+  assert.deepEqual(await unstorageDriver({ keys: () => listing }).getKeys(''), ['ada']);
+});
+
+test('a TTLCache behind a Proxy with a method of every name can be cleared', async () => {
+  const cache = new TTLCache();
+  const call = (name, ...given) => cache[name]?.(...given);
+  const proxy = new Proxy({}, { get: (_, name) => call.bind(undefined, name) });
+  const keyv = new Keyv({ store: keyvStore(proxy), namespace: 'users' });
+  await cache.set('other', 1);
+  await keyv.set('ada', 2);
+  await keyv.clear();
+  assert.deepEqual(await keysOf(cache), ['other']);
 });
 
 const HOSTS = {

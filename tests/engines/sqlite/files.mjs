@@ -9,7 +9,9 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
 import { checkDriver } from '../../../pkg/engine.js';
+import { keyvStore } from '../../../pkg/keyv.js';
 import { sqliteEngine } from '../../../pkg/sqlite.js';
+import { unstorageDriver } from '../../../pkg/unstorage.js';
 import { BUN, DENO, NODES } from '../../lib/projects/runtimes.mjs';
 import { requireApp } from '../../lib/servers/postgres.mjs';
 import { connectTo, newFile, OPENERS } from '../../lib/servers/sqlite.mjs';
@@ -287,4 +289,17 @@ test('an awaited write survives a kill', async (t) => {
   const { engine, child } = newPlace(t);
   assert.equal(await startChild({ ...child, task: 'killed' }).result, 'SIGKILL');
   assert.equal(await cacheOn(t, engine()).get('last'), 'awaited');
+});
+
+test('the adapters close the cursor that an own keys opens, which would block writes', async () => {
+  const db = OPENERS['better-sqlite3'](':memory:');
+  db.exec('CREATE TABLE entries (key, value)');
+  const names = db.prepare('SELECT key FROM entries').pluck();
+  const cache = () => ({
+    set: async (key, value) => db.prepare('INSERT INTO entries VALUES (?, ?)').run(key, value),
+    keys: () => names.iterate(),
+  });
+  await keyvStore(cache()).set('ada', 1);
+  assert.deepEqual(await unstorageDriver(cache()).getKeys(''), ['ada']);
+  db.close();
 });

@@ -100,7 +100,7 @@ const LISTER = /* @__PURE__ */ Symbol.for('tidecache.lister');
 
 /** Whether only this process uses a cache. An application's own object says so by having `keys`. */
 export function isLocal(cache: CacheLike<unknown>): boolean {
-  return Reflect.get(cache, LISTER) === undefined && hasOwnKeys(cache);
+  return overridesKeys(cache) === undefined && hasOwnKeys(cache);
 }
 
 /**
@@ -108,9 +108,17 @@ export function isLocal(cache: CacheLike<unknown>): boolean {
  * other services. A `TTLCache` has one, and an application's own object or subclass may.
  */
 export function hasOwnKeys(cache: CacheLike<unknown>): boolean {
-  const hooks = cache as object as Record<symbol, (() => unknown) | undefined>;
-  const overrides = hooks[Symbol.for('tidecache.overridesKeys')]?.() ?? true;
+  const overrides = overridesKeys(cache) ?? true;
   return cache.keys !== undefined && overrides === true && !forwardsSharedKeys(cache);
+}
+
+/**
+ * Asks a `DistributedCache` whether its `keys` was replaced; `undefined` for any other cache. Only
+ * the answer tells them apart, since a Proxy may have a method of every name.
+ */
+function overridesKeys(cache: object): unknown {
+  const hooks = cache as Record<symbol, (() => unknown) | undefined>;
+  return hooks[Symbol.for('tidecache.overridesKeys')]?.();
 }
 
 /** The results of {@link forwardsSharedKeys}. */
@@ -118,7 +126,7 @@ const forwarders = /* @__PURE__ */ new WeakMap<object, boolean>();
 
 /**
  * Whether `keys` returns the iterator of a `DistributedCache`, as in a wrapper that forwards all
- * methods. It calls `keys` once for each cache, and does not iterate.
+ * methods. It calls `keys` once for each cache, and closes the result without iterating.
  */
 function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
   if (!forwarders.has(cache)) {
@@ -126,12 +134,43 @@ function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
     try {
       const listing = cache.keys!();
       Promise.resolve(listing).catch(() => undefined);
+      closeUnread(listing).catch(() => undefined);
       forwarders.set(cache, Symbol.for('tidecache.sharedListing') in listing);
     } catch {
       // A `keys` that throws or rejects does so again for the call that needs the keys.
     }
   }
   return forwarders.get(cache)!;
+}
+
+/** A readable stream of Node. */
+interface KeyStream {
+  pipe: unknown;
+  on(event: 'error', listener: () => void): unknown;
+  destroy(): unknown;
+}
+
+/** An iterator, or the cursor of a database. */
+interface KeyCursor {
+  [Symbol.toStringTag]?: string;
+  next: unknown;
+  return?(): unknown;
+  close?(): unknown;
+}
+
+/** Frees a listing, which may hold a file or lock a database before its first key is read. */
+async function closeUnread(listing: object): Promise<void> {
+  if ('pipe' in listing) {
+    const stream = listing as KeyStream;
+    stream.on('error', () => undefined);
+    stream.destroy();
+  } else if ('next' in listing) {
+    const cursor = listing as KeyCursor;
+    // Closing a generator before its start frees nothing, and a mock may return it again.
+    if (cursor[Symbol.toStringTag]?.endsWith('Generator') !== true) {
+      await (cursor.return === undefined ? cursor.close?.() : cursor.return());
+    }
+  }
 }
 
 /** Whether {@link keysBelow} works. */
