@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { Readable } from 'node:stream';
 import { after, mock, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -245,11 +246,21 @@ test('an object whose keys opens a missing file causes no uncaught error', async
   await until('the stream is closed', () => stream.closed);
 });
 
-test('a mock that always returns the same generator still lists its keys', async () => {
-  const listing = (async function* () {
+test('a mock that always returns the same generator or stream still lists its keys', async () => {
+  const generator = (async function* () {
     yield 'ada';
   })();
-  assert.deepEqual(await unstorageDriver({ keys: () => listing }).getKeys(''), ['ada']);
+  for (const listing of [generator, Readable.from(['ada'])]) {
+    assert.deepEqual(await unstorageDriver({ keys: () => listing }).getKeys(''), ['ada']);
+  }
+});
+
+test('a TTLCache lists its keys behind a Proxy whose unknown methods throw', async () => {
+  const cache = new TTLCache();
+  const call = (name, ...given) => cache[name](...given);
+  const proxy = new Proxy({}, { get: (_, name) => call.bind(undefined, name) });
+  await cache.set('ada', 1);
+  assert.deepEqual(await unstorageDriver(proxy).getKeys(''), ['ada']);
 });
 
 test('a TTLCache behind a Proxy with a method of every name can be cleared', async () => {

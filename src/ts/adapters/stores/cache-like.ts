@@ -118,7 +118,12 @@ export function hasOwnKeys(cache: CacheLike<unknown>): boolean {
  */
 function overridesKeys(cache: object): unknown {
   const hooks = cache as Record<symbol, (() => unknown) | undefined>;
-  return hooks[Symbol.for('tidecache.overridesKeys')]?.();
+  try {
+    return hooks[Symbol.for('tidecache.overridesKeys')]?.();
+  } catch {
+    // Such a Proxy has forwarded the call to a cache without this method.
+    return undefined;
+  }
 }
 
 /** The results of {@link forwardsSharedKeys}. */
@@ -126,7 +131,7 @@ const forwarders = /* @__PURE__ */ new WeakMap<object, boolean>();
 
 /**
  * Whether `keys` returns the iterator of a `DistributedCache`, as in a wrapper that forwards all
- * methods. It calls `keys` once for each cache, and closes the result without iterating.
+ * methods. It calls `keys` once for each cache, and does not iterate.
  */
 function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
   if (!forwarders.has(cache)) {
@@ -134,7 +139,7 @@ function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
     try {
       const listing = cache.keys!();
       Promise.resolve(listing).catch(() => undefined);
-      closeUnread(listing).catch(() => undefined);
+      discard(listing).catch(() => undefined);
       forwarders.set(cache, Symbol.for('tidecache.sharedListing') in listing);
     } catch {
       // A `keys` that throws or rejects does so again for the call that needs the keys.
@@ -147,7 +152,6 @@ function forwardsSharedKeys(cache: CacheLike<unknown>): boolean {
 interface KeyStream {
   pipe: unknown;
   on(event: 'error', listener: () => void): unknown;
-  destroy(): unknown;
 }
 
 /** An iterator, or the cursor of a database. */
@@ -158,12 +162,11 @@ interface KeyCursor {
   close?(): unknown;
 }
 
-/** Frees a listing, which may hold a file or lock a database before its first key is read. */
-async function closeUnread(listing: object): Promise<void> {
+/** Closes an unread cursor, which may lock its database, or ignores an unread stream's errors. */
+async function discard(listing: object): Promise<void> {
   if ('pipe' in listing) {
-    const stream = listing as KeyStream;
-    stream.on('error', () => undefined);
-    stream.destroy();
+    // Destroying the stream would reject a `pipeline` that feeds it.
+    (listing as KeyStream).on('error', () => undefined);
   } else if ('next' in listing) {
     const cursor = listing as KeyCursor;
     // Closing a generator before its start frees nothing, and a mock may return it again.
