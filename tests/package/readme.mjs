@@ -11,6 +11,7 @@ import path from 'node:path';
 import { moduleOf, typeCheck } from '../lib/manual/example-modules.mjs';
 import { examplesOf } from '../lib/manual/examples.mjs';
 import { inRoot, makeProject, run, write } from '../lib/projects/project.mjs';
+import { withLongTimeouts } from './lib/long-timeouts.mjs';
 
 /** Returns the Markdown files whose examples are run. */
 async function papers() {
@@ -41,7 +42,7 @@ async function main(files) {
         await write(project, { [`${name}.mts`]: `${example.code}\nexport {};\n` });
       }
       try {
-        await write(project, { [`${name}.mjs`]: await moduleOf(example) });
+        await write(project, { [`${name}.mjs`]: withLongTimeouts(await moduleOf(example)) });
         await run(process.execPath, [path.join(project, `${name}.mjs`)], { cwd: project });
         console.log(`ok     ${place}`);
         ran++;

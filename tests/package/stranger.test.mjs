@@ -20,6 +20,7 @@ import { serve } from '../lib/browsers/static-server.mjs';
 import { examplesOf, withChecks } from '../lib/manual/examples.mjs';
 import { unrunExamples } from '../lib/manual/manual.mjs';
 import { inRoot, makeProject, run, tarball, write } from '../lib/projects/project.mjs';
+import { withLongTimeouts } from './lib/long-timeouts.mjs';
 
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
@@ -100,7 +101,7 @@ test("README's first examples give in Node what they say", async () => {
     const name = `line-${line}.mjs`;
     // As it stands, and then with what it says checked.
     for (const text of [code, checks + withChecks(code, 'js')]) {
-      await write(folder, { [name]: text });
+      await write(folder, { [name]: withLongTimeouts(text) });
       await run(process.execPath, [name], { cwd: folder });
     }
   }
