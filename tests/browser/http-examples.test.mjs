@@ -42,12 +42,13 @@ async function visit(url, work, options = {}) {
   }
 }
 
-/** Waits until every harbour and where it came from is shown. */
+/** Waits until every harbour and where it came from is shown, and no picture is still loading. */
 const shown = (page) =>
   page.waitForFunction(
     () =>
       document.querySelectorAll('#harbours svg').length === 4 &&
-      document.querySelectorAll('#why tr').length === 4,
+      document.querySelectorAll('#why tr').length === 4 &&
+      [...document.images].every(({ complete }) => complete),
   );
 const sources = (page) => page.locator('#why td:nth-child(2)').allTextContents();
 

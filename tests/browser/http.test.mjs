@@ -125,7 +125,9 @@ test('two tabs that ask at once make one request', () =>
     });
     answer();
     for (const { body } of await Promise.all(asking)) assert.equal(body, 'once');
-    assert.deepEqual(site.asked, ['/data/once']);
+    // A second or two after a navigation, the browser checks the worker's scripts for an update.
+    const asked = site.asked.filter((path) => !/\/(sw\.mjs|http\.js)$/.test(path));
+    assert.deepEqual(asked, ['/data/once']);
   }));
 
 test('two pages that cache by themselves share one request by a lock', () =>

@@ -161,7 +161,7 @@ test('broadcast sends changes between two tabs and a worker', async () => {
   await one.waitForFunction(() => cache.size === 0);
   const warmed = await other.evaluate(async () => {
     await cache.set('warm', [1, 2]);
-    const options = { warm: true, warmTimeout: '10s' };
+    const options = { warm: true, warmTimeout: '1h' };
     const next = new TTLCache({ channel: broadcast('tabs', options) });
     return next.get('warm');
   });
