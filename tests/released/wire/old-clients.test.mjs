@@ -32,7 +32,7 @@ async function withNode(start, setup, work) {
   }
 }
 
-// One at a time: a recorded TTL is wrong if other nodes start between its `SET` and its `TTL`.
+// One at a time: a recorded lease could end while the other nodes start.
 describe("today's nodes answer clients of 0.1.0 as its nodes did", () => {
   for (const [kind, [start, ways]] of Object.entries(NODES)) {
     for (const [name, except] of Object.entries(TAPES)) {

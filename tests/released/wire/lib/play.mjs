@@ -19,6 +19,16 @@ const BACK = '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n';
 const corrected = (call, recorded) =>
   call === 'DBSIZE' && recorded === ':3\r\n' ? ':2\r\n' : recorded;
 
+/** The TTL of the entries whose remaining time is recorded. */
+const TTL_MS = 60_000;
+
+/** A lease of a second could end before the next command. Clients of 0.1.0 also ask for five. */
+const withLongLease = (text) =>
+  text.replace(
+    /^(\*4\r\n\$8\r\nTC\.(?:LEASE|CLAIM)\r\n[^]*\r\n)1000\r\n$/,
+    (_, start) => `${start}5000\r\n`,
+  );
+
 /** One conversation of an old program with a node of today. */
 export class Play {
   #names = new Map();
@@ -35,7 +45,7 @@ export class Play {
       let said;
       for (const { kind, text } of messages) {
         if (kind === '~') await other.ask(this.#fill(text));
-        else if (kind === '>') said = this.#fill(text);
+        else if (kind === '>') said = this.#fill(withLongLease(text));
         else if (kind === '<') this.#check(call, said, text, await talker.ask(said));
         else await this.#checkPush(call, text, talker);
         if (text.startsWith(REFUSED)) await talker.ask(BACK);
@@ -58,13 +68,25 @@ export class Play {
   }
 
   #check(call, said, recorded, heard) {
-    const answer = this.#name(heard);
+    const answer = this.#name(this.#withFullTtl(call, recorded, heard));
     if (isKept(corrected(call, recorded), answer)) return;
     assert.fail(
       `programs with tidecache ${this.release} break at: ${call}\n` +
         `they say           ${toLine(this.#name(said))}\n` +
         `this node answers  ${toLine(answer)}\n` +
         `and they know only ${toLine(recorded)}`,
+    );
+  }
+
+  /** Restores a remaining TTL that has fallen by no more than this conversation has lasted. */
+  #withFullTtl(call, recorded, heard) {
+    if (call !== 'TTL' && !recorded.includes('‹left›')) return heard;
+    const unitMs = call === 'TTL' ? 1000 : 1;
+    const full = TTL_MS / unitMs;
+    // A server's clock may be rounded the other way.
+    const least = Math.round((TTL_MS - (Date.now() - this.#now) - 2) / unitMs);
+    return heard.replace(/(?<=:)\d+(?=\r\n$)/, (left) =>
+      Number(left) >= least && Number(left) < full ? full : left,
     );
   }
 
