@@ -19,7 +19,7 @@ import { freeze } from '../lib/servers/freeze.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { newCache, newRedisNode, untilReadsFail } from './lib/caches.mjs';
+import { connected, newCache, newRedisNode, untilReadsFail } from './lib/caches.mjs';
 import { startTwemproxy } from './lib/proxies.mjs';
 
 const host = '127.0.0.1';
@@ -84,7 +84,7 @@ class Program {
 
   async prepare() {
     const { client, key } = this;
-    await this.cache?.connect();
+    if (this.cache) await connected(this.cache);
     if (this.subscribes) await client.subscribe(key, (message) => this.heard.push(message));
     await client.watch(key);
     await client.set(key, 'changed');

@@ -15,7 +15,7 @@ import { redisEngine } from '../../pkg/redis.js';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { newCache } from './lib/caches.mjs';
+import { connected, newCache } from './lib/caches.mjs';
 import { RedisLoad } from './lib/redis-load.mjs';
 
 const names = Object.keys(LIBRARIES);
@@ -53,7 +53,7 @@ test('a master ends by kill -9 under load', async (t) => {
   const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
   const caches = names.map((name) => open(redis, name, `${name}:`));
   t.after(() => Promise.all(caches.map((cache) => cache.close())));
-  await Promise.all(caches.map((cache) => cache.connect()));
+  await Promise.all(caches.map(connected));
   const loads = caches.map((cache) => new RedisLoad(cache, keys));
   t.after(() => Promise.all(loads.map((load) => load.stop())));
   await Promise.all(loads.map((load) => load.start()));

@@ -8,7 +8,7 @@ import { keysOf } from '../lib/cluster/listed-rows.mjs';
 import { longer } from '../lib/random.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
-import { newCache } from './lib/caches.mjs';
+import { connected, newCache } from './lib/caches.mjs';
 
 const pairs = (count) => Array.from({ length: count }, (_, at) => [`k${at}`, at]);
 
@@ -47,7 +47,7 @@ for (const name of longer(['node-redis'], Object.keys(LIBRARIES))) {
     const hasty = open(t, link, { timeout: 200, whenUnavailable: 'load' });
     await cache.setMany(pairs(100));
     assert.equal((await keysOf(cache)).length, 100);
-    await hasty.connect();
+    await connected(hasty);
     for (const server of cluster.servers) {
       await server.stop('SIGKILL');
       await assert.rejects(keysOf(hasty), { code: 'ERR_CACHE_CONNECTION' });

@@ -15,7 +15,7 @@ import { ManagedRedis } from '../lib/servers/managed-redis.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
-import { newCache } from './lib/caches.mjs';
+import { connected, newCache } from './lib/caches.mjs';
 
 const host = '127.0.0.1';
 const LOAD = { whenUnavailable: 'load', logger: { error() {} } };
@@ -205,7 +205,7 @@ test('after a failover behind one address, clients move only when the address ha
   });
   t.after(() => managed.stop());
   const inAll = (call) => Promise.all(all.map(call));
-  await inAll(({ cache }) => cache.connect().then(() => cache.set('k', 'old')));
+  await inAll(({ cache }) => connected(cache).then(() => cache.set('k', 'old')));
   const ids = await inAll(({ id }) => id());
   const [old, promoted] = managed.servers;
   await promoted.says('DBSIZE', (text) => text.startsWith(`:${all.length}`));

@@ -8,7 +8,7 @@ import { keysOf } from '../lib/cluster/listed-rows.mjs';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { until } from '../lib/wait.mjs';
-import { newCache } from './lib/caches.mjs';
+import { connected, newCache } from './lib/caches.mjs';
 
 test('Sentinel leads every library to the new master', async (t) => {
   const servers = await RedisServers.sentinel(PROGRAMS.redis);
@@ -32,7 +32,7 @@ test('Sentinel leads every library to the new master', async (t) => {
     return cache;
   });
   for (const cache of caches) {
-    await cache.connect();
+    await connected(cache);
     assert.equal(await cache.set('k', 'before'), true);
     assert.equal(await cache.get('k'), 'before');
     assert.equal(await cache.set('k', 'no', { ifAbsent: true }), false);
