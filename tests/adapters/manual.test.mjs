@@ -1,4 +1,4 @@
-/** The examples of docs/adapters.md that need a framework. */
+/** The examples of docs/adapters/keyv-unstorage-apollo.md that need a framework. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
@@ -22,7 +22,7 @@ const ASK = {
   'needs fastify': `async () => (await app.inject('/')).headers['cache-status']`,
 };
 
-const examples = await exampleModules('adapters.md');
+const examples = await exampleModules('adapters/keyv-unstorage-apollo.md');
 const onRedis = examples.find(({ reason }) => reason === 'needs a Redis client');
 
 test('each example in the manual that needs a framework has a test', () => {

@@ -113,9 +113,9 @@ for (const [row, figure] of FAILING_ROWS) {
 test('the guides pass the settings that the rows use', async () => {
   const pages = {
     'guides/server.md': SERVER_GUIDE,
-    'shared.md': SHARED_GUIDE,
-    'guides/routes.md': ORIGIN_GUIDE,
-    'http.md': ORIGIN_GUIDE,
+    'distributed/overview.md': SHARED_GUIDE,
+    'http/routes.md': ORIGIN_GUIDE,
+    'http/fetch.md': ORIGIN_GUIDE,
   };
   for (const [page, settings] of Object.entries(pages)) {
     const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');

@@ -39,7 +39,7 @@ function testWarnings(start, name) {
       await appWith(sets, '1m')
     )({}, {});
     assert.equal(said().length, 2);
-    assert.match(said()[0], /request has a Cookie.*guides\/routes.md#keep-only-your-own-cookies/);
+    assert.match(said()[0], /request has a Cookie.*http\/routes.md#keep-only-your-own-cookies/);
     assert.match(said()[1], /Set-Cookie.*middleware that sets a cookie on every response/);
     assert.doesNotMatch(said().join(), /secret|isAnonymous/);
   });

@@ -1,5 +1,5 @@
 /**
- * The code blocks of docs/guides/routes.md on shops that know nothing of the cache, under seeded
+ * The code blocks of docs/http/routes.md on shops that know nothing of the cache, under seeded
  * concurrent traffic. Each visitor has to see what the same shop shows without a cache.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * `keepCookies`, as docs/guides/routes.md has it. If any part of an app still sees a cookie that
+ * `keepCookies`, as docs/http/routes.md has it. If any part of an app still sees a cookie that
  * the cache does not, a user's response is shared. So the apps here report every view of them.
  */
 import assert from 'node:assert/strict';

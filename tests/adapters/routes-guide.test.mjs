@@ -1,5 +1,5 @@
 /**
- * The examples, recipes and warnings of docs/guides/routes.md and of the pages it refers to.
+ * The examples, recipes and warnings of docs/http/routes.md and of the pages it refers to.
  * routes-cookies.test.mjs has its first middleware, and routes-careless.test.mjs whole shops.
  */
 import assert from 'node:assert/strict';
@@ -65,7 +65,7 @@ for (const framework of Object.keys(LISTEN)) {
 }
 
 test('the guide has the anchors that its released versions had', async () => {
-  const guide = await readFile(inRoot('docs/guides/routes.md'), 'utf8');
+  const guide = await readFile(inRoot('docs/http/routes.md'), 'utf8');
   const anchors = [...guide.matchAll(/^## (.*)|<a id="(.*?)">/gm)].map(
     ([, title, id]) => id ?? title.toLowerCase().replaceAll(' ', '-'),
   );
@@ -326,7 +326,7 @@ const PROBES = {
 };
 
 test('routeCache and responseCache differ as the table says', async () => {
-  const manual = await readFile(inRoot('docs/adapters.md'), 'utf8');
+  const manual = await readFile(inRoot('docs/adapters/keyv-unstorage-apollo.md'), 'utf8');
   const { Hono } = await load('hono');
   const { createCache } = await load('tidecache/http');
   const { responseCache, routeCache } = await load('tidecache/hono');

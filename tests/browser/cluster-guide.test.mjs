@@ -1,4 +1,4 @@
-/** The examples of docs/guides/nodes.md with the packed package, each in the runtime that it names. */
+/** The examples of docs/nodes/javascript-nodes.md, each in the runtime that it names. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { copyFile, readFile } from 'node:fs/promises';
@@ -25,7 +25,7 @@ import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 const token = 'a-token-for-the-guide';
 process.env.CACHE_TOKEN = token;
 
-const examples = await unrunExamples('guides/nodes.md');
+const examples = await unrunExamples('nodes/javascript-nodes.md');
 const project = await makeProject('nodes-guide', {
   'index.html': '<body><script type="module" src="/main.js"></script></body>',
 });

@@ -121,7 +121,7 @@ test('the recipes keep fonts, images and an API, and forget at a write and a sig
 });
 
 test("the plugin takes the guide's routes, and an upload without one has progress", async (t) => {
-  const code = (await examplesIn('guides/service-worker.md')).find((one) => /match:/.test(one));
+  const code = (await examplesIn('http/service-worker.md')).find((one) => /match:/.test(one));
   const root = path.join(project, 'app');
   await write(root, {
     'index.html': pageOf('home'),

@@ -103,7 +103,7 @@ async function startPlainApp(t, name, settings) {
 }
 
 test('the guide shows the files of the example, and its worker has ten lines at most', async () => {
-  const guide = await read(inRoot('docs/guides/service-worker.md'));
+  const guide = await read(inRoot('docs/http/service-worker.md'));
   for (const name of ['src/sw.js', 'src/main.js', 'vite.config.js']) {
     assert.ok(guide.includes(`\n${await read(EXAMPLE, name)}\`\`\``), name);
   }

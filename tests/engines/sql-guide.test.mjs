@@ -1,4 +1,4 @@
-/** The examples of docs/guides/sql.md, on a real file and a real PostgreSQL. */
+/** The examples of docs/distributed/sql.md, on a real file and a real PostgreSQL. */
 import assert from 'node:assert/strict';
 import { access, mkdir, readFile, symlink } from 'node:fs/promises';
 import path from 'node:path';
@@ -9,7 +9,7 @@ import { inRoot, makeProject, run, write } from '../lib/projects/project.mjs';
 import { Postgres, project as apps } from '../lib/servers/postgres.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 
-const PAGE = 'guides/sql.md';
+const PAGE = 'distributed/sql.md';
 const NODE_24 = inRoot('node_modules/node-24/bin/node');
 
 const [builtIn, withOpen, onPostgres] = (await exampleModules(PAGE)).map(({ code }) => code);
@@ -65,8 +65,8 @@ test("postgresEngine works for a role without CREATE after the guide's statement
   await runScript('postgres', `${patient.replace('total: 42', 'total: 0')}\n${shutDown}`, env);
 });
 
-test('the examples of docs/shared.md on SQLite give what they say', async () => {
-  const examples = (await exampleModules('shared.md')).filter(({ code }) =>
+test('the examples of docs/distributed/overview.md on SQLite give what they say', async () => {
+  const examples = (await exampleModules('distributed/overview.md')).filter(({ code }) =>
     /':memory:'|maxValueBytes/.test(code),
   );
   assert.ok(examples.length >= 2);

@@ -26,7 +26,7 @@ import { withLongTimeouts } from './lib/long-timeouts.mjs';
 const FIRST = 5;
 
 const [readme, http, details] = await Promise.all(
-  ['README.md', 'docs/http.md', 'docs/details/http.md'].map((paper) =>
+  ['README.md', 'docs/http/fetch.md', 'docs/details/http.md'].map((paper) =>
     readFile(inRoot(paper), 'utf8'),
   ),
 );
@@ -119,7 +119,7 @@ test("README's first example runs in a page that Vite builds", async () => {
 });
 
 // That of the guide is in tests/browser/http-vite.test.mjs.
-test('the service worker of docs/http.md answers without a network', async () => {
+test('the service worker of docs/http/fetch.md answers without a network', async () => {
   const tides = '/api/tides.json';
   const page = `import { register } from 'tidecache/register';
 await register('/sw.js', { type: 'module' });

@@ -270,7 +270,7 @@ file. Flags override variables, and variables override the file.
   --check                check all settings and exit
   --help, --version
 
-docs/node.md describes everything else.
+docs/nodes/native-server.md describes everything else.
 "
     )
 }

@@ -49,7 +49,7 @@ pub(crate) fn refusal(status: StatusCode, why: &str) -> HttpResponse {
 /// Returns an error response with the explanation and the headers of its status.
 pub(crate) fn error_response(status: StatusCode) -> HttpResponse {
     let why = match status {
-        StatusCode::BAD_REQUEST => "invalid request, see docs/node.md\n",
+        StatusCode::BAD_REQUEST => "invalid request, see docs/nodes/native-server.md\n",
         StatusCode::UNAUTHORIZED => "the token is missing or wrong\n",
         StatusCode::FORBIDDEN => "the setting origins does not list the origin of this page\n",
         StatusCode::NOT_FOUND => "not found\n",

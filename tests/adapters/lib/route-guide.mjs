@@ -1,4 +1,4 @@
-/** The code blocks of docs/guides/routes.md, as modules that tests put their own routes on. */
+/** The code blocks of docs/http/routes.md, as modules that tests put their own routes on. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import { project } from './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
 
 const HOST = '127.0.0.1';
-const PAGES = { guide: 'docs/guides/routes.md', details: 'docs/details/adapters.md' };
+const PAGES = { guide: 'docs/http/routes.md', details: 'docs/details/adapters.md' };
 /** From the first middleware to the comment that says where the app's own goes. */
 const FIRST_MIDDLEWARE = /^app\.(use|addHook)\([^]*?^\/\/ Sessions and all other .*$/m;
 

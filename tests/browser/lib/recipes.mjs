@@ -1,4 +1,4 @@
-/** An app made of the code in docs/guides/browser.md, and the tests of it in a real browser. */
+/** An app made of the code in docs/http/browser-cache.md, and the tests of it in a real browser. */
 import assert from 'node:assert/strict';
 import { mkdir, symlink } from 'node:fs/promises';
 import path from 'node:path';
@@ -89,7 +89,7 @@ addEventListener('focus', (event) => event.isTrusted && event.stopImmediatePropa
 
 /** Makes a project with the guide's files, and the frameworks that the step `adapters` uses. */
 export async function makeApp(name) {
-  const examples = await unrunExamples('guides/browser.md');
+  const examples = await unrunExamples('http/browser-cache.md');
   assert.equal(examples.length, FILES.length);
   const files = Object.fromEntries(FILES.map((file, at) => [file, examples[at].code]));
   // The tests count requests, so no TTL may end by itself.

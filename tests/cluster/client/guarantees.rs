@@ -1,5 +1,5 @@
-//! What the client guarantees on every backend (docs/shared.md), beside a client of the npm
-//! package, which reaches an engine directly or through a gateway.
+//! What the client guarantees on every backend (docs/distributed/overview.md), beside a client of
+//! the npm package, which reaches an engine directly or through a gateway.
 //! tests/engines/guarantees.test.mjs has the rules for JavaScript.
 
 use std::future::pending;

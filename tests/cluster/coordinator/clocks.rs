@@ -1,4 +1,4 @@
-//! One node of three whose clock is far off: what docs/cluster.md says of that.
+//! One node of three whose clock is far off: what docs/nodes/quorum-cluster.md says of that.
 
 use tidecache::cluster::NodeState::{self, Down, Up};
 

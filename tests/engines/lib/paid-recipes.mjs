@@ -1,6 +1,6 @@
 /**
- * Tests the code of docs/guides/paid-calls.md, with the real SDKs and a mock of their server. Where
- * the guide warns of a mistake, a test makes that mistake in the guide's text and shows the harm.
+ * Tests the code of docs/caching/paid-calls.md, with the real SDKs and a mock of their server.
+ * Where the guide warns of a mistake, a test makes that mistake in the guide's text and shows the harm.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -16,7 +16,7 @@ import { deferred } from '../../lib/tools.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { CHUNKS, ModelServer, vectorOf } from './model-server.mjs';
 
-const blocks = await unrunExamples('guides/paid-calls.md');
+const blocks = await unrunExamples('caching/paid-calls.md');
 const GUIDE = blocks.map(({ code }) => code).join('\n');
 const ANSWER = CHUNKS.join('');
 /** The set-up installs the SDKs here. */

@@ -1,4 +1,4 @@
-/** Builds a framework's site by its line in docs/guides/service-worker.md, and visits it. */
+/** Builds a framework's site by its line in docs/http/service-worker.md, and visits it. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -26,7 +26,7 @@ export const npm = (cwd, ...words) => run('npm', words, { cwd, env });
  * version, and sets `globalThis.isStarted` once the framework runs.
  */
 export async function checkSite(t, name, root, filesOf) {
-  const guide = await readFile(inRoot('docs/guides/service-worker.md'), 'utf8');
+  const guide = await readFile(inRoot('docs/http/service-worker.md'), 'utf8');
   const [, script, folder] = new RegExp(`^\\| ${name} .+\`(.+ (\\S+))\` \\|$`, 'm').exec(guide);
   const host = await startStaticHost(t, path.join(root, folder));
   const deploy = async (version) => {

@@ -85,7 +85,7 @@ export class StartPanel extends Panel {
       ${CODE_BOX}
     </section>
     <ul class="ways">
-      <li><a href="../guides/browser.html" target="_top">Survive a reload, sync across tabs</a>
+      <li><a href="../http/browser-cache.html" target="_top">Survive a reload, sync across tabs</a>
         <span>Entries are saved in IndexedDB, and a delete reaches every tab.</span>
         <button type="button" class="try">Try it here</button>
         <div class="saved" hidden>
@@ -94,7 +94,7 @@ export class StartPanel extends Panel {
             <button type="button" class="delete">Delete</button>
             <a href="${SAVED}" target="_blank">Open a second tab</a></p>
         </div></li>
-      <li><a href="../guides/service-worker.html" target="_top">Make an app work offline</a>
+      <li><a href="../http/service-worker.html" target="_top">Make an app work offline</a>
         <span>A service worker serves this playground: disconnect and reload to try it.</span></li>
       <li><a href="#/cluster">Read with a quorum</a>
         <span>Kill and disconnect nodes in web workers while reads and writes go on.</span></li>

@@ -167,7 +167,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "browser", about: "the packed package in Chromium and Firefox",
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, BROWSERS, ENGINES, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, &["tests/browser", "examples", "docs/guides/browser.md"]],
+        from: &[PACKAGE, &["tests/browser", "examples", "docs/http/browser-cache.md"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
@@ -331,14 +331,14 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "offline-site", about: "a VitePress site works offline by the guide",
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[&["tests/frameworks", "docs/guides"]],
+        from: &[&["tests/frameworks", "docs/http"]],
         commands: &["{node-test} {tests:tests/frameworks!newest}"],
     },
     Step {
         name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
         tier: Matrix, counting: NodeTest,
         needs: &[Package, BROWSERS, Wait::Setup(Need::Frameworks)],
-        from: &[&["tests/browser", "docs/guides/browser.md"]],
+        from: &[&["tests/browser", "docs/http/browser-cache.md"]],
         commands: &["{node-test} {tests:tests/browser/more-}"],
     },
     Step {

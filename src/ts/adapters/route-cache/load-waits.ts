@@ -82,7 +82,7 @@ export class LoadWaits {
     const isOvertaken = known !== undefined && known.overdueAt !== Infinity;
     const load = isOvertaken ? known : this.#track(waiter);
     load.waitsRunOut++;
-    warnOfWaits(load.waitsRunOut, 'docs/guides/routes.md');
+    warnOfWaits(load.waitsRunOut, 'docs/http/routes.md');
   }
 
   /** Makes a waiter's load overdue, unless it ends in time. Resolves when that is decided. */

@@ -1,6 +1,6 @@
 /**
  * `routeCache` without a framework. A cached response is an ordinary entry that `getOrSet` loads,
- * so leases, tags and stale windows are those of the cache. docs/design.md traces a miss.
+ * so leases, tags and stale windows are those of the cache. docs/internals/design.md traces a miss.
  *
  * {@link PageCache.find} resolves with a cached response, or a {@link Run}: the handler has to
  * run. A loader never calls a handler. It lets its own request go on, and waits for the response.

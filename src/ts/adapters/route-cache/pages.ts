@@ -329,7 +329,7 @@ export function warnOfCookies(visitor: Visitor, sent: Head, routeTtl: number | u
       identity === 'cookie'
         ? 'routeCache has not stored a response, because its request has a Cookie with analytics ' +
             "cookies. Keep only your app's own with keepCookies, as the first middleware; see " +
-            'docs/guides/routes.md#keep-only-your-own-cookies'
+            'docs/http/routes.md#keep-only-your-own-cookies'
         : 'routeCache has not stored a response, because it has Set-Cookie. Look for middleware ' +
             'that sets a cookie on every response, such as a session or a CSRF token',
     );

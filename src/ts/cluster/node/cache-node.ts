@@ -167,7 +167,8 @@ export class CacheNode implements AsyncDisposable {
 
   /**
    * Changes to a higher epoch: the node forgets everything and ends all connections. Calls fail
-   * until nodes and clients all have it; docs/cluster.md shows how to move without an outage.
+   * until nodes and clients all have it; docs/nodes/quorum-cluster.md shows how to move
+   * without an outage.
    * @param nodes the ids of the nodes of that epoch, as the option `nodes` has them
    * @throws {RangeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not higher.
    */

@@ -127,7 +127,7 @@ export class Collapsing {
       const result = await abortable(waiting, options?.signal);
       if (result === 'run out' || other.isTimedOut) {
         other.waitsRunOut++;
-        warnOfWaits(other.waitsRunOut, 'docs/http.md');
+        warnOfWaits(other.waitsRunOut, 'docs/http/fetch.md');
       }
       // After an abort one of the waiting requests takes the turn, and the others wait for it.
       const turn = other.isAborted ? await this.enter(key, options) : new Turn();

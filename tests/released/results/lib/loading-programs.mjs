@@ -1,5 +1,6 @@
 /**
- * Random programs of loading calls, with every kind of loader and result that docs/loading.md has.
+ * Random programs of loading calls, with every kind of loader and result that
+ * docs/caching/loading.md has.
  *
  * Calls begin at multiples of 100 ms, and each kind of duration has its own last two digits. So
  * events of different kinds never coincide, and no result depends on the order of microtasks.
