@@ -37,7 +37,7 @@ function counting(cache, options, ...earlier) {
   return async (url = '/', init) => (await app.request(url, init)).text();
 }
 
-test('the example pages are written and read as docs/compatibility.md says', async (t) => {
+test('the example pages are written and read as the stored formats say', async (t) => {
   for (const { storedAt, url, request, headers, body, key, hex } of golden) {
     const now = t.mock.method(Date, 'now', () => storedAt);
     const [written, read] = [new TTLCache(), new TTLCache()];

@@ -430,7 +430,7 @@ impl Write {
 }
 
 /// Whether `key` is the marker of a tag, of a namespace or of all tags, after any reserved prefix.
-/// docs/compatibility.md lists these names.
+/// docs/internals/stored-formats.md lists these names.
 pub(super) fn is_marker(key: &[u8]) -> bool {
     const STEM: &[u8] = "\u{ffff}tidecache:".as_bytes();
     let mut parts = key.windows(STEM.len() + 1);

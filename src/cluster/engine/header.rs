@@ -1,5 +1,5 @@
 //! The 20 bytes in front of each value in an engine, as the npm package writes them
-//! (docs/compatibility.md).
+//! (docs/internals/stored-formats.md).
 //!
 //! They are 0xFF, the format (1), the codec's flags, 0, and a version: 48 bits of milliseconds, 16
 //! bits of a counter and 64 random bits, big-endian.

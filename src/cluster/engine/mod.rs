@@ -1,7 +1,8 @@
 //! Entries in Redis, Valkey or NATS, for the gateway and for the Rust client.
 //!
 //! [`EntryStore`] has the operations, and `redis/` and `nats/` carry them out. Entries have the
-//! format of the npm package (`header.rs`, docs/compatibility.md), so all three share one cache.
+//! format of the npm package (`header.rs`, docs/internals/stored-formats.md), so all three share
+//! one cache.
 //!
 //! Calls run in the caller's task, on any thread of a tokio runtime. Both engines connect on first
 //! use (`reconnect.rs`), limit the commands under way (`window.rs`), and report changed keys

@@ -16,9 +16,9 @@
 //! | `TC.WIPE [prefix]` | OK: all keys with the prefix are removed |
 //! | `TC.WATCH ON \| OFF` | OK; then a push for each change |
 //!
-//! The stored bytes are a header of 20 bytes and the value (docs/compatibility.md). A `ttl` is in
-//! milliseconds, -1 for none. `TC.FETCH` adds a 1 after the TTL if a NATS bucket with a limit may
-//! soon drop the entry.
+//! The stored bytes are a header of 20 bytes and the value (docs/internals/stored-formats.md). A
+//! `ttl` is in milliseconds, -1 for none. `TC.FETCH` adds a 1 after the TTL if a NATS bucket with a
+//! limit may soon drop the entry.
 
 use super::arguments::{
     Parsed, checked, exactly, integer, keys, leading, optional, positive_millis, unsigned,

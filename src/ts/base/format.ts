@@ -1,7 +1,7 @@
 /**
  * The version of stored formats. Data of a newer version, of another program or in an unreadable
- * file is never overwritten. docs/compatibility.md lists the formats and says how a new one is
- * named.
+ * file is never overwritten. docs/internals/stored-formats.md lists the formats and says how a new
+ * one is named.
  */
 
 import { CacheError } from './errors.js';

@@ -11,7 +11,7 @@ import { packageOf, releasedProject, root, VERSIONS } from './packages.mjs';
 /** Their folders, the oldest first. */
 export const RELEASES = VERSIONS;
 
-/** Returns a release and all later ones. docs/compatibility.md says which added each format. */
+/** Returns a release and all later ones. docs/internals/stored-formats.md dates each format. */
 export function since(version) {
   if (!VERSIONS.includes(version)) throw new Error(`${version} is not a release`);
   return VERSIONS.slice(VERSIONS.indexOf(version));

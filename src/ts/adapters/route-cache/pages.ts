@@ -419,7 +419,7 @@ export function changesOf({ before, headers }: HandlerResponse): Change[] {
   return changes;
 }
 
-/** Returns the bytes of a cached response. docs/compatibility.md describes them. */
+/** Returns the bytes of a cached response. docs/internals/stored-formats.md describes them. */
 export function writePage(head: PageHead, chunks: readonly Uint8Array[]): Uint8Array {
   const text = new TextEncoder().encode(JSON.stringify(head));
   const parts = [text, ...chunks];

@@ -1,5 +1,5 @@
 /**
- * The row of a key that is being loaded. It is a stored format (docs/compatibility.md).
+ * The row of a key that is being loaded. It is a stored format (docs/internals/stored-formats.md).
  *
  * It takes the place of the missing entry, so every write or removal of the key ends it. It is both
  * the guard, which allows the loaded value to be stored, and the lease, which keeps other clients
