@@ -2,9 +2,9 @@
  * Writes what was measured into the documents, between `<!-- bench:PART -->` and
  * `<!-- bench:end -->`. What stands outside the markers stays.
  *
- * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/ or
- * docs/data, `details` are the tables of the block `PART:details`, `cases` go into docs/data/PART.csv,
- * `chart` into docs/data/PART.svg, and `headline` into the README.
+ * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/,
+ * `details` are the tables of the block `PART:details`, `cases` go into docs/data/PART.csv, `chart`
+ * into docs/data/PART.svg, and `headline` into the README.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -55,11 +55,9 @@ export async function writeDocs({ reports, machine }, folder = root) {
 }
 
 async function pagesOf(folder) {
-  const filesIn = async (place) => (await readdir(place)).map((name) => path.join(place, name));
-  const files = await Promise.all(
-    ['docs', 'docs/data'].map((one) => filesIn(path.join(folder, one))),
-  );
-  return files.flat().filter((file) => file.endsWith('.md'));
+  const names = await readdir(path.join(folder, 'docs'));
+  const pages = names.filter((name) => name.endsWith('.md'));
+  return pages.map((name) => path.join(folder, 'docs', name));
 }
 
 const partsOf = (text) =>

@@ -27,15 +27,15 @@ export function summaryOf({ stampede, loading, single, sql, outages, routes, wor
     ),
     ...loadingRows(loading),
     rowOf(
-      '[A miss on Redis](data/single.md), one call at a time: µs of CPU',
+      '[A miss on Redis](#single-calls-on-redis), one call at a time: µs of CPU',
       versus(across(single, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
     ),
     rowOf(
-      '[A large value on Redis](data/single.md), with msgpackr as the codec: µs of CPU per hit',
+      '[A large value on Redis](#single-calls-on-redis), with msgpackr: µs of CPU per hit',
       versus(across(single, 'hit, 200 rows'), 'Tidecache, msgpackr', ['GET by hand', bento]),
     ),
     rowOf(
-      '[A miss on PostgreSQL](data/sql.md), one call at a time: µs of CPU',
+      '[A miss on PostgreSQL](#sqlite-and-postgresql), one call at a time: µs of CPU',
       versus(across(sql, 'PostgreSQL: miss'), 'Tidecache', [bento, 'Keyv']),
     ),
     rowOf(

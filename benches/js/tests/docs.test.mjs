@@ -41,7 +41,7 @@ async function written(context, reports) {
     'README.md': `Speed: ${block('a', 'old')}`,
     'docs/page.md': pageOf('another', 'old', 'old'),
     'docs/summary.md': block('summary', 'old'),
-    'docs/data/more.md': block('machine', 'another') + block('a:details', 'old'),
+    'docs/more.md': block('machine', 'another') + block('a:details', 'old'),
   });
   assert.deepEqual(await documentedParts(folder), ['a', 'b']);
   await writeDocs({ reports, machine }, folder);
@@ -55,7 +55,7 @@ test('a whole run writes the machine once, tables, cases and README', async (con
   assert.equal(await read('docs/data/a.csv'), 'case,ns\n"get, ""hot""",1\n');
   assert.equal(await read('docs/data/a.svg'), '<svg/>');
   assert.equal(
-    await read('docs/data/more.md'),
+    await read('docs/more.md'),
     block('machine', RUN) + block('a:details', tables[0]),
   );
   assert.equal(await read('README.md'), `Speed: ${block('a', 'Fast.')}`);
@@ -69,13 +69,10 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
 
-const PAGES = ['docs/benchmarks.md', 'docs/data/benchmarks.md'];
-const readPages = () => Promise.all(PAGES.map((page) => readFile(inRoot(page), 'utf8')));
+const readPage = () => readFile(inRoot('docs/benchmarks.md'), 'utf8');
 
-test('the benchmarks are from one build, which each page names once', async () => {
-  const builds = (await readPages()).map((page) => page.match(/\bbuild\s[0-9a-f]{12}\b/g));
-  assert.equal(builds[0].length, 1);
-  assert.deepEqual(builds[1], builds[0]);
+test('the benchmarks are from one build, which the page names once', async () => {
+  assert.equal((await readPage()).match(/\bbuild\s[0-9a-f]{12}\b/g).length, 1);
 });
 
 /** Returns the tables of a page, each as rows of cells; the heads are the first row. */
@@ -112,7 +109,7 @@ test('a printed ratio is the quotient of the figures beside it', async () => {
   assert.deepEqual(wrongIn(sample), []);
   assert.deepEqual(wrongIn(sample.replace('400', '500')), [['1,000', '500', '2.50']]);
   assert.deepEqual(wrongIn(sample.replace('1.00', '1.10')), [['2.50', '2.50', '1.10']]);
-  assert.deepEqual((await readPages()).flatMap(wrongIn), []);
+  assert.deepEqual(wrongIn(await readPage()), []);
 });
 
 test('the summary has the best rival of each job, and the worst of the loading calls', async (context) => {
