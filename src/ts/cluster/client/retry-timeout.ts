@@ -3,7 +3,8 @@
  * each would take effect, count as failed, and remove everybody's new entries again.
  *
  * So the timeout doubles when a removal times out although the engine answers a patient read.
- * Without that condition a long outage would raise it, and delay the recovery.
+ * Without that condition a long outage would raise it, and delay the recovery. On nodes it never
+ * grows, so nodes that reply more slowly than `timeout` need a longer `timeout`.
  */
 
 /** The timeout grows up to this. */

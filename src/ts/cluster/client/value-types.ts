@@ -1,7 +1,7 @@
 /**
  * The option `types`: the default codec with the program's own classes. A value of such a type is
  * written as devalue writes the result of a reducer, `["NAME",INDEX]`, so a reader without that
- * name fails.
+ * name fails. A plain object that refers back to an instance is incomplete when `decode` runs.
  */
 
 import { defaultStringifyOperations as plain, parse } from 'devalue';
