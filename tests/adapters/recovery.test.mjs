@@ -112,8 +112,8 @@ for (const [row, figure] of FAILING_ROWS) {
 
 test('the guides pass the settings that the rows use', async () => {
   const pages = {
-    'guides/server.md': SERVER_GUIDE,
-    'distributed/overview.md': SHARED_GUIDE,
+    'caching/loading.md': SERVER_GUIDE,
+    'caching/timeouts.md': SHARED_GUIDE,
     'http/routes.md': ORIGIN_GUIDE,
     'http/fetch.md': ORIGIN_GUIDE,
   };

@@ -1,19 +1,20 @@
-/** The app of docs/guides/server.md in three processes. Only its constructors are changed. */
+/** The app of docs/caching/loading.md in three processes. Only its constructors are changed. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import { test } from 'node:test';
 
+import { examplesOf } from '../lib/manual/examples.mjs';
+import { textOf } from '../lib/manual/manual.mjs';
 import { PATIENCE } from '../lib/servers/gateway.mjs';
 import { Native, root } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
-const guide = readFileSync(`${root}/docs/guides/server.md`, 'utf8');
-const examples = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code]) => code);
-// `whatIf` is for local caches only.
-const [USERS, NEWS] = examples.filter((code) => !code.includes('whatIf'));
+const exampleOf = async (heading) =>
+  examplesOf(await textOf(`caching/loading.md#${heading}`))[0].code;
+const USERS = await exampleOf('Cache a database query');
+const NEWS = await exampleOf('Stale-while-revalidate and stale-if-error');
 
 /** Returns the declarations of an example, with a distributed cache. The test makes its calls. */
 function declarationsOf(example, backend) {

@@ -65,11 +65,16 @@ test("postgresEngine works for a role without CREATE after the guide's statement
   await runScript('postgres', `${patient.replace('total: 42', 'total: 0')}\n${shutDown}`, env);
 });
 
+test('the example of docs/caching/testing.md on SQLite gives what it says', async () => {
+  const [{ code }] = await exampleModules('caching/testing.md#Testing without Redis');
+  await runScript('testing', code);
+});
+
 test('the examples of docs/distributed/overview.md on SQLite give what they say', async () => {
   const examples = (await exampleModules('distributed/overview.md')).filter(({ code }) =>
     /':memory:'|maxValueBytes/.test(code),
   );
-  assert.ok(examples.length >= 2);
+  assert.ok(examples.length >= 1);
   for (const { line, code } of examples) {
     await runScript(`shared-${line}`, code.replace("'10s'", LONG_TIMEOUT_MS));
   }

@@ -1,7 +1,7 @@
 /**
  * `getOrSetMany` in a cluster. Waiting for one lease while holding another could deadlock with
  * another client. So a round loads the keys whose leases are free, and leaves the other keys to the
- * next round.
+ * next round. A batch that times out while it takes its leases loads only the keys it has reached.
  */
 
 import { Batch } from '../../base/batch.js';
