@@ -1,6 +1,10 @@
-/** The examples of docs/nodes/javascript-nodes.md, each in the runtime that it names. */
+/**
+ * The examples of docs/nodes/javascript-nodes.md and docs/nodes/browser-clients.md, each in the
+ * runtime that it names.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFile, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -25,7 +29,10 @@ import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 const token = 'a-token-for-the-guide';
 process.env.CACHE_TOKEN = token;
 
-const examples = await unrunExamples('nodes/javascript-nodes.md');
+const examples = [
+  ...(await unrunExamples('nodes/javascript-nodes.md')),
+  ...(await unrunExamples('nodes/browser-clients.md')),
+];
 const project = await makeProject('nodes-guide', {
   'index.html': '<body><script type="module" src="/main.js"></script></body>',
 });
@@ -137,6 +144,23 @@ test('three Durable Objects are a cluster', async (t) => {
   t.after(() => miniflare.dispose());
   const { host } = await miniflare.ready;
   await roundTrip(t, [`${host}/a`, `${host}/b`, `${host}/c`]);
+});
+
+test('a page of an allowed origin uses three nodes by WebSocket and by fetch', async (t) => {
+  const ports = await reservePorts(3);
+  const local = (what) => example(what).replaceAll(/707(\d)/g, (_, digit) => ports[digit - 1]);
+  const nodes = local('three free ports').replace('http://localhost:5173', site.url);
+  await write(project, { 'nodes.mjs': `${nodes}console.log('listening');` });
+  const child = spawn(process.execPath, ['nodes.mjs'], { cwd: project });
+  t.after(() => child.kill());
+  await Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
+  assert.equal(child.exitCode, null);
+  for (const scheme of ['ws', 'http']) {
+    const page = await browser.newPage();
+    await open(page, local('a page and its nodes').replaceAll('ws:', `${scheme}:`), 'cache');
+    assert.equal((await page.textContent('body')).trim(), 'high');
+    await page.close();
+  }
 });
 
 /** Starts three native nodes. Resolves with them, their writer, and the guide's code for them. */

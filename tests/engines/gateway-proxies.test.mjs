@@ -14,7 +14,7 @@ import { until } from '../lib/wait.mjs';
 import { newCache, untilReadsFail } from './lib/caches.mjs';
 import { startNginx, startTwemproxy } from './lib/proxies.mjs';
 
-const guide = await readFile(new URL('../../docs/details/server.md', import.meta.url), 'utf8');
+const guide = await readFile(new URL('../../docs/nodes/production.md', import.meta.url), 'utf8');
 const [, GUIDE] = /```nginx\n([^`]+)```/.exec(guide);
 
 const redis = await RedisServers.start(PROGRAMS.redis, ['user app on >pw ~* &* +@all -@dangerous']);

@@ -1,4 +1,4 @@
-/** The two procedures of "Changing the nodes" in docs/nodes/quorum-cluster.md, under load. */
+/** The ways to new nodes in docs/nodes/quorum-cluster.md and production.md, under load. */
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 

@@ -11,6 +11,8 @@
 //! The version is backdated by the maximum clock skew between two clients, because the next
 //! writer's clock may be behind. It stays just above the replicas' versions of the key and their
 //! startup floors. A later write must exceed those too, and so supersedes the loaded value.
+//! It is backdated less after a node's start, a clear, or a write that is unfinished or forgotten,
+//! and by at most a sixteenth of `max_ttl`. A writer whose clock is behind may then lose.
 //!
 //! A lease is short, and its holder renews it while it loads. So other clients wait as long as the
 //! load takes, but only about two seconds for a crashed client. After the load the lease is

@@ -20,7 +20,8 @@ pub enum ReplaceKind {
     /// leaves room for an expire between it and a later write.
     Load,
     /// Marks the entry as stale. It is backdated half as far, and takes a larger step above the
-    /// entry, so that it supersedes the refreshes that are running.
+    /// entry, so that it supersedes the refreshes that are running. With a `max_ttl` below 64
+    /// times the drift that is less than the skew, so it may undo a write just after it.
     Expire,
     /// Extends the marker of a tag. It is backdated as far as possible, so that it also loses
     /// against a slow delete that began before the read.

@@ -9,6 +9,8 @@
 //! A gateway does not know the timeouts of its clients, so it plans for `max_timeout`. Only when
 //! many clients overload it does it plan for their default timeout, the *budget*. Rising latency
 //! looks like a growing queue, so it first measures which of them it is: see [`Load`].
+//! That takes about 2 s at three times the load that fits, and over 10 s if the engine stalls
+//! meanwhile. It finds no overload of an engine that is over 500 ms away.
 
 use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};

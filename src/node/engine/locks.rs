@@ -11,6 +11,7 @@
 //! Writes of one key take a round trip each, and every invalidation of a tag removes the same keys.
 //! So a removal is *merged* into the previous call on its key, if that is a removal which is not
 //! yet sent. It would have found nothing to remove, so it sends nothing and only awaits that call.
+//! Its reply is 0, or the failure of that call.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;

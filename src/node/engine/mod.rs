@@ -4,7 +4,7 @@
 //! The [`Session`](crate::cluster::session::Session) passes on commands on entries. Each runs in a
 //! task of its own, `locks.rs` orders those on the same key, and `replies.rs` orders the replies.
 //! The format of entries is that of the npm package, so that servers with `tidecache/redis` or
-//! `tidecache/nats` and clients of this gateway share one cache (docs/nodes/native-server.md).
+//! `tidecache/nats` and clients of this gateway share one cache (docs/nodes/gateway.md).
 //!
 //! A gateway neither caches entries nor buffers writes.
 

@@ -34,7 +34,7 @@ export interface CacheNodeOptions {
   /**
    * Which entry is evicted when the node is full. A read is answered faster if the replicas of a
    * key evict the same entries, which `'s3-fifo'` and `'lru'` nearly always do
-   * (docs/details/cluster.md).
+   * (docs/nodes/quorum-cluster.md).
    * @defaultValue `'s3-fifo'`
    */
   evictionPolicy?: EvictionPolicy;

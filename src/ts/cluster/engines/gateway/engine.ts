@@ -38,7 +38,7 @@ export interface GatewayOptions {
    * engine, one is used until it fails.
    */
   readonly url: string | URL | readonly (string | URL)[];
-  /** Token for the gateway, or a function that returns it. The cache's `token` works too. */
+  /** Token for the gateway, or a function that returns it. The cache's `token` overrides it. */
   readonly token?: string | (() => Promise<string>);
   /**
    * Returns the token or ticket for one gateway, in place of `token`. It is called for each

@@ -47,7 +47,10 @@ import {
 /** The shortest and the longest pause between attempts to connect. */
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2000;
-/** After this time a connection attempt may be dead, so another starts in parallel. */
+/**
+ * After this time a connection attempt may be dead, so another starts in parallel. Calls can time
+ * out first, but a shorter time would cost more connections and tickets while an engine stalls.
+ */
 const ATTEMPT_MS = 2000;
 /** How often a watched connection is pinged, and how long a reply may take. */
 const PING_MS = 15_000;
