@@ -127,8 +127,9 @@ export class World {
 
 /** Returns what holds of these quorums while `missing` nodes cannot be reached. */
 export function guarantee({ copies, read, write }: Quorums, missing: number): string {
-  const overlap = `No read returns an older value than the last write that was acknowledged before
-    it: any ${read} of the ${copies} replicas share a node with any ${write}.`;
+  const overlap = `A read never returns a value older than the last confirmed write. A write reaches
+    at least ${write} of the ${copies} replicas and a read asks ${read}, so the read always asks
+    a node that got the write.`;
   const spare = (quorum: number): string =>
     copies === quorum ? 'none' : `${copies - quorum} of the ${copies}`;
   if (missing === 0) {
