@@ -1,4 +1,4 @@
-/** The examples of docs/adapters/keyv-unstorage-apollo.md that need a framework. */
+/** The examples of the adapters and of `responseCache` that need a framework. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
@@ -22,7 +22,10 @@ const ASK = {
   'needs fastify': `async () => (await app.inject('/')).headers['cache-status']`,
 };
 
-const examples = await exampleModules('adapters/keyv-unstorage-apollo.md');
+const examples = [
+  ...(await exampleModules('adapters/keyv-unstorage-apollo.md')),
+  ...(await exampleModules('http/response-middleware.md')),
+];
 const onRedis = examples.find(({ reason }) => reason === 'needs a Redis client');
 
 test('each example in the manual that needs a framework has a test', () => {
@@ -49,9 +52,9 @@ test('the Keyv of the example on Redis takes a long key, and clears it', async (
   assert.equal(await keyv.get(key), undefined);
 });
 
-for (const { reason, line, code } of examples.filter((one) => one !== onRedis)) {
+for (const { reason, code } of examples.filter((one) => one !== onRedis)) {
   test(`the example that ${reason} does what it says`, async () => {
-    const file = `manual-${line}.mjs`;
+    const file = `manual-${reason.replaceAll(' ', '-')}.mjs`;
     await write(project, { [file]: `${code}\nexport const ask = ${ASK[reason]};\n` });
     const { ask } = await import(pathToFileURL(path.join(project, file)).href);
     if (ask === undefined) return;

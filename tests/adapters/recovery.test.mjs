@@ -115,7 +115,6 @@ test('the guides pass the settings that the rows use', async () => {
     'caching/loading.md': SERVER_GUIDE,
     'caching/timeouts.md': SHARED_GUIDE,
     'http/routes.md': ORIGIN_GUIDE,
-    'http/fetch.md': ORIGIN_GUIDE,
   };
   for (const [page, settings] of Object.entries(pages)) {
     const text = await readFile(new URL(`../../docs/${page}`, import.meta.url), 'utf8');

@@ -4,12 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { inRoot } from '../lib/projects/project.mjs';
+import { textOf } from '../lib/manual/manual.mjs';
 import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 import { HONO, need } from './lib/route-apps.mjs';
@@ -64,16 +63,13 @@ for (const framework of Object.keys(LISTEN)) {
   });
 }
 
-test('the guide has the anchors that its released versions had', async () => {
-  const guide = await readFile(inRoot('docs/http/routes.md'), 'utf8');
-  const anchors = [...guide.matchAll(/^## (.*)|<a id="(.*?)">/gm)].map(
-    ([, title, id]) => id ?? title.toLowerCase().replaceAll(' ', '-'),
-  );
-  const released = `express hono fastify visitors-with-cookies tracking-parameters-and-languages
-    two-caches-in-one-request several-processes koa what-is-stored routecache-or-responsecache
-    stale-while-revalidate-and-stale-if-error limits`.split(/\s+/);
-  const lost = released.filter((anchor) => !anchors.includes(anchor));
-  assert.deepEqual(lost, []);
+test('the guides and their former pages have the headings that warnings link to', async () => {
+  for (const page of ['http/routes.md', 'guides/routes.md']) {
+    assert.match(await textOf(page), /^## Keep only your own cookies$/m, page);
+  }
+  for (const page of ['http/routes.md', 'guides/routes.md', 'http/fetch.md', 'http.md']) {
+    assert.match(await textOf(page), /^## Protect the origin$/m, page);
+  }
 });
 
 test('the recipe for API keys keeps the responses of partners and of users apart', async (t) => {
@@ -232,7 +228,7 @@ test("Hono's languageDetector without its cookie needs Vary", async (t) => {
 });
 
 test('isAnonymous: the recipe bypasses the cache for API keys, and for cookies', async (t) => {
-  const { isAnonymous } = await imported(blockWith('const isAnonymous', 'details'));
+  const { isAnonymous } = await imported(blockWith('const isAnonymous'));
   const { app, cache } = await setUp('express');
   app.get('/', expressCache(cache, { ttl: '5m', isAnonymous }), ({ headers }, response) => {
     response.send(headers['x-api-key'] ?? userOf(headers) ?? 'nobody');
@@ -256,7 +252,7 @@ test('a cache of Express does not notice one in a Hono app below it', async (t) 
 });
 
 test('routeCache: the recipe for Koa has hits, and stores no error or broken stream', async (t) => {
-  const code = blockWith("from 'koa'", 'details');
+  const code = blockWith("from 'koa'");
   const { app, cache } = await imported(`${code}app.use(cached);\nexport { app, cache };\n`);
   const at = await started(t, 'express', app);
   const [errors, end, breaks] = [[], gate(), gate()];
@@ -326,7 +322,7 @@ const PROBES = {
 };
 
 test('routeCache and responseCache differ as the table says', async () => {
-  const manual = await readFile(inRoot('docs/adapters/keyv-unstorage-apollo.md'), 'utf8');
+  const manual = await textOf('http/response-middleware.md#routeCache or responseCache');
   const { Hono } = await load('hono');
   const { createCache } = await load('tidecache/http');
   const { responseCache, routeCache } = await load('tidecache/hono');

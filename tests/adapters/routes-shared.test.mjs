@@ -190,14 +190,14 @@ test('the example shares its pages, and a write removes them', async () => {
   ]);
 });
 
-/** By page of the manual: an app on Redis that has the route `/products/:id`. */
+/** By section of the guide: an app on Redis that has the route `/products/:id`. */
 const APPS_ON_REDIS = {
-  guide: replaced(appBlock('express'), /^const cache = .*$/m, redisBlock()),
-  details: redisBlock('details'),
+  'Several processes': replaced(appBlock('express'), /^const cache = .*$/m, redisBlock()),
+  'Serve hits from memory': redisBlock('Serve hits from memory'),
 };
 
-for (const [page, code] of Object.entries(APPS_ON_REDIS)) {
-  test(`the example for Redis in the ${page} caches a response under its tag`, async (t) => {
+for (const [heading, code] of Object.entries(APPS_ON_REDIS)) {
+  test(`the example "${heading}" caches a response under its tag`, async (t) => {
     process.env.REDIS_URL = `redis://127.0.0.1:${redis.port}`;
     const { app, cache, client } = await imported(`${code}export { app, cache, client };\n`);
     const server = await LISTEN.express(app);

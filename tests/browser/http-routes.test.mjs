@@ -1,4 +1,4 @@
-/** Generated workers with routes in Chromium, and the recipes of docs/from-workbox.md. */
+/** Generated workers with routes in Chromium, and the recipes of docs/http/service-worker.md. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -10,7 +10,8 @@ import { build } from 'vite';
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { findUpdate, firstVisit, startStaticHost } from '../lib/browsers/static-host.mjs';
 import { examplesOf } from '../lib/manual/examples.mjs';
-import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
+import { textOf } from '../lib/manual/manual.mjs';
+import { makeProject, write } from '../lib/projects/project.mjs';
 import { until } from '../lib/wait.mjs';
 
 const project = await makeProject('worker-routes');
@@ -20,8 +21,8 @@ after(() => browser.close());
 
 const SVG = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>';
 const pageOf = (title, more = '') => `<!doctype html><html><head></head><h1>${title}</h1>${more}`;
-const examplesIn = async (page) =>
-  examplesOf(await readFile(inRoot('docs', page), 'utf8')).map(({ code }) => code);
+const exampleUnder = async (heading) =>
+  examplesOf(await textOf(`http/service-worker.md#${heading}`))[0].code;
 const optionsOf = async (code) =>
   (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default;
 
@@ -84,7 +85,8 @@ test('the recipes keep fonts, images and an API, and forget at a write and a sig
     'https://cdn.example': await serveFiles(t, { 'a.svg': SVG }),
   };
   const [styles, fonts, cdn] = Object.values(others);
-  const [recipes, signOut] = await examplesIn('from-workbox.md');
+  const recipes = await exampleUnder('Web fonts, a CDN and an API');
+  const signOut = await exampleUnder('Remove private responses at logout');
   const options = await optionsOf(recipes.replace(/https:\/\/[\w.]+/g, (one) => others[one].url));
   const files = {
     'styled.html': pageOf(
@@ -121,7 +123,7 @@ test('the recipes keep fonts, images and an API, and forget at a write and a sig
 });
 
 test("the plugin takes the guide's routes, and an upload without one has progress", async (t) => {
-  const code = (await examplesIn('http/service-worker.md')).find((one) => /match:/.test(one));
+  const code = await exampleUnder('Cache other requests');
   const root = path.join(project, 'app');
   await write(root, {
     'index.html': pageOf('home'),

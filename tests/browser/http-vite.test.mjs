@@ -104,8 +104,10 @@ async function startPlainApp(t, name, settings) {
 
 test('the guide shows the files of the example, and its worker has ten lines at most', async () => {
   const guide = await read(inRoot('docs/http/service-worker.md'));
-  for (const name of ['src/sw.js', 'src/main.js', 'vite.config.js']) {
-    assert.ok(guide.includes(`\n${await read(EXAMPLE, name)}\`\`\``), name);
+  const custom = await read(inRoot('docs/http/custom-service-worker.md'));
+  const pages = { 'src/sw.js': custom, 'src/main.js': guide, 'vite.config.js': custom };
+  for (const [name, page] of Object.entries(pages)) {
+    assert.ok(page.includes(`\n${await read(EXAMPLE, name)}\`\`\``), name);
   }
   assert.ok(guide.split('```')[1].endsWith(configWith()));
   assert.ok((await read(EXAMPLE, 'src/sw.js')).trimEnd().split('\n').length <= 10);

@@ -321,7 +321,7 @@ test('the rows for navigateFallbackAllowlist and onOfflineReady do what they say
 });
 
 test("a custom worker has more entries, ignores a query, and answers a share's POST", async (t) => {
-  const examples = await unrunExamples('http/fetch.md');
+  const examples = await unrunExamples('http/custom-service-worker.md#Add your own fetch listener');
   const code = `import { createCache, registerRoute as route } from 'tidecache/http/lite';
     const cache = createCache();
     const receiveShare = async (request) => new Response((await request.formData()).get('text'));

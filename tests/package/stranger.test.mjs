@@ -25,8 +25,8 @@ import { withLongTimeouts } from './lib/long-timeouts.mjs';
 /** So many of README's examples, from the first on, are typed in Node. */
 const FIRST = 5;
 
-const [readme, http, details] = await Promise.all(
-  ['README.md', 'docs/http/fetch.md', 'docs/details/http.md'].map((paper) =>
+const [readme, customWorker] = await Promise.all(
+  ['README.md', 'docs/http/custom-service-worker.md'].map((paper) =>
     readFile(inRoot(paper), 'utf8'),
   ),
 );
@@ -119,7 +119,7 @@ test("README's first example runs in a page that Vite builds", async () => {
 });
 
 // That of the guide is in tests/browser/http-vite.test.mjs.
-test('the service worker of docs/http/fetch.md answers without a network', async () => {
+test('the custom worker that lists its files answers without a network', async () => {
   const tides = '/api/tides.json';
   const page = `import { register } from 'tidecache/register';
 await register('/sw.js', { type: 'module' });
@@ -131,7 +131,7 @@ document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
     'index.html': '<body><script type="module" src="/main.js"></script></body>',
     'main.js': page,
     'public/assets/map.txt': 'a map',
-    'sw.js': exampleWith(http, 'cache.listen('),
+    'sw.js': exampleWith(customWorker, 'new HttpSemantics({'),
   });
   await buildApp('offline', 'index.html', 'app.js', true);
   const dist = await buildApp('offline', 'sw.js', 'sw.js', false);
@@ -201,7 +201,7 @@ async function install(page) {
 }
 
 test('the worker with the module as a separate file keeps the module, and caches', async (t) => {
-  const code = exampleWith(details, 'tidecache/http/slim');
+  const code = exampleWith(customWorker, 'tidecache/http/slim');
   const page = await openSite(t, {
     '/sw.js': { body: await bundle([code]) },
     '/http.wasm': { body: await readFile(path.join(project, 'node_modules/tidecache/http.wasm')) },
@@ -217,6 +217,7 @@ test('the worker with the module as a separate file keeps the module, and caches
 
 test("the worker of From Workbox routes requests and deletes only Workbox's caches", async (t) => {
   const parts = (await unrunExamples('from-workbox.md')).map(({ code }) => code);
+  parts.push(exampleWith(customWorker, 'BackgroundSyncPlugin'));
   const page = await openSite(t, {
     '/sw.js': { body: await bundle(parts) },
     '/api/notes': { body: '' },
@@ -237,7 +238,7 @@ test("the worker of From Workbox routes requests and deletes only Workbox's cach
 });
 
 test('the line for other bundlers lets a waiting worker take over', async (t) => {
-  const code = exampleWith(details, 'SKIP_WAITING');
+  const code = exampleWith(customWorker, 'SKIP_WAITING');
   const page = await openSite(t, { '/sw.js': { body: '// old' }, '/next.js': { body: code } });
   await install(page);
   await page.evaluate(async () => void (await navigator.serviceWorker.register('/next.js')));

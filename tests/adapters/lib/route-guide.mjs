@@ -1,30 +1,30 @@
 /** The code blocks of docs/http/routes.md, as modules that tests put their own routes on. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 import { examplesOf } from '../../lib/manual/examples.mjs';
-import { inRoot, write } from '../../lib/projects/project.mjs';
+import { textOf } from '../../lib/manual/manual.mjs';
+import { write } from '../../lib/projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { project } from './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
 
 const HOST = '127.0.0.1';
-const PAGES = { guide: 'docs/http/routes.md', details: 'docs/details/adapters.md' };
+const HEADINGS = { express: 'Express', hono: 'Hono', fastify: 'Fastify' };
 /** From the first middleware to the comment that says where the app's own goes. */
 const FIRST_MIDDLEWARE = /^app\.(use|addHook)\([^]*?^\/\/ Sessions and all other .*$/m;
 
-const blocks = {};
-for (const [page, file] of Object.entries(PAGES)) {
-  blocks[page] = examplesOf(await readFile(inRoot(file), 'utf8')).map(({ code }) => code);
-}
+const sections = (await textOf('http/routes.md')).split(/^##+ /m);
 
-/** Returns the one code block of the guide, or of `'details'`, that has these words. */
-export function blockWith(words, page = 'guide') {
-  const found = blocks[page].filter((code) => code.includes(words));
-  assert.equal(found.length, 1, `blocks of the ${page} with ${words}`);
+/** Returns the one code block of the guide, or of its section `heading`, that has these words. */
+export function blockWith(words, heading) {
+  const found = sections
+    .filter((section) => heading === undefined || section.startsWith(`${heading}\n`))
+    .flatMap((section) => examplesOf(section).map(({ code }) => code))
+    .filter((code) => code.includes(words));
+  assert.equal(found.length, 1, `blocks of the guide with ${words}`);
   return found[0];
 }
 
@@ -35,9 +35,9 @@ export function replaced(code, pattern, replacement) {
   return result;
 }
 
-/** Returns a page's block for Redis, with a timeout that cannot pass. */
-export function redisBlock(page) {
-  const code = blockWith('redisEngine', page);
+/** Returns a section's block for Redis, with a timeout that cannot pass. */
+export function redisBlock(heading = 'Several processes') {
+  const code = blockWith('redisEngine', heading);
   return replaced(code, 'new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
 }
 
@@ -57,7 +57,8 @@ export async function imported(code) {
 }
 
 /** Returns the block that sets up `'express'`, `'hono'` or `'fastify'`. */
-export const appBlock = (framework) => blockWith(`from 'tidecache/${framework}'`);
+export const appBlock = (framework) =>
+  blockWith(`from 'tidecache/${framework}'`, HEADINGS[framework]);
 
 /**
  * Runs a framework's block without its route, and with the block for tracking parameters. Resolves

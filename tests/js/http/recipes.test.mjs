@@ -1,4 +1,4 @@
-/** The recipes of docs/from-workbox.md that need no browser, and the limit on variants. */
+/** The recipes of the custom service worker that need no browser, and the limit on variants. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -42,7 +42,10 @@ export interface Visitor {
    * - `'known'`: it has `Authorization`, `isPrivate` is set, or an earlier cache has refused it.
    */
   readonly identity: 'anonymous' | 'cookie' | 'known';
-  /** Whether earlier middleware has marked its response `private` or `no-store`. */
+  /**
+   * Whether earlier middleware has marked its response `private` or `no-store`. It then gets only
+   * a cached response whose handler had replaced `Cache-Control`.
+   */
   readonly isPrivate: boolean;
 }
 

@@ -16,9 +16,16 @@ import {
   type Visitor,
 } from './pages.js';
 
-/** Options of `routeCache`. `R` is the framework's request, or the context of Hono. */
+/**
+ * Options of `routeCache`. `R` is the framework's request, or the context of Hono; annotate a
+ * function's parameter to read your own properties. The functions must be synchronous. If one
+ * throws or returns the wrong type, the request bypasses the cache, and the mistake is logged.
+ */
 export interface RouteCacheOptions<R> {
-  /** The tags of a request's response. The handler can add more in the header `Cache-Tag`. */
+  /**
+   * The tags of a request's response. The handler can add more in the header `Cache-Tag`. In a
+   * cluster, such a response is not stored if any tag is invalidated during its first load.
+   */
   tags?: readonly string[] | ((request: R) => readonly string[]);
   /**
    * The lifetime of a 200 without `Cache-Control` and `Expires`. Such a response is shared among

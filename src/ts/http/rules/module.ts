@@ -24,6 +24,8 @@ export const httpModule = /* @__PURE__ */ Object.assign(
  * a `source`: the bytes of `tidecache/http.wasm`, a `WebAssembly.Module`, a `Response`, a URL to
  * fetch, or a Promise of one of these. Until then requests go to the network, and wait for the
  * module only if that fails.
+ *
+ * In pages of Chrome before 114, `init` and `CachePolicy` do not work, but `createCache` does.
  * @throws {CacheError} `ERR_CACHE_WASM`: the module was not found, is not WebAssembly, or is
  * forbidden; see `cause`. The next call tries again.
  */

@@ -127,6 +127,7 @@ export class BrowserStore implements ResponseStore {
       storageUrl(record.id),
       body.original?.clone() ?? wrapped(body.body(), known),
     );
+    // A write that streams has no time limit, so `settled` and `close` may wait for it.
     await (body.isWhole ? inTime(put) : put);
     return body.bytes;
   }

@@ -35,7 +35,11 @@ export interface ServiceWorkerOptions {
   readonly routes?: readonly WorkerRoute[] | undefined;
   /** For a generated worker: the URLs of scripts that it runs first, such as one for push. */
   readonly importScripts?: readonly string[] | undefined;
-  /** Whether a new version takes over immediately, and open tabs reload. @defaultValue `false` */
+  /**
+   * Whether a new version takes over immediately, and open tabs reload. With `register: false`,
+   * only tabs that call `watchUpdates` reload.
+   * @defaultValue `false`
+   */
   readonly autoUpdate?: boolean | undefined;
   /**
    * Builds a worker that removes itself and its caches, and registers none. @defaultValue `false`
