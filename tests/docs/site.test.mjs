@@ -24,7 +24,7 @@ const PAGES = [
   'start',
   'guides/server',
   'cluster',
-  'details/rust',
+  'rust-cluster',
   'playground',
   'benchmarks',
   'reference/adapters',

@@ -29,8 +29,8 @@ const NPM_LIST = 'packaging/npm-files.txt';
 const CRATE_PAPERS = [
   ...['.cargo_vcs_info.json', 'CHANGELOG.md', 'Cargo.lock', 'Cargo.toml', 'Cargo.toml.orig'],
   ...['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'],
-  ...['docs/details/rust.md', 'docs/from-moka.md'],
-  ...['docs/rust-cluster.md', 'docs/rust.md', 'examples/hit_ratio.rs', 'examples/native.rs'],
+  ...['docs/from-moka.md', 'docs/rust-cluster.md', 'docs/rust.md'],
+  ...['examples/hit_ratio.rs', 'examples/native.rs'],
 ];
 
 const failures = [];

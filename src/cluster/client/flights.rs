@@ -10,7 +10,8 @@
 //! 3. a call begins, and joins the flight.
 //!
 //! So a counter of *steps* orders these events. A result has the last step at which it is known to
-//! have been current, and calls that began later start over.
+//! have been current, and calls that began later start over. The exception is a value that cannot
+//! be stored, such as one that is too large: a call that began after the `delete` still gets it.
 
 use core::any::Any;
 use core::future::poll_fn;

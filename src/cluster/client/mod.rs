@@ -81,7 +81,9 @@ pub use value::{Codec, JsBytes, JsDate, JsMap, JsSet, ValueError};
 /// ```
 ///
 /// Clones are cheap and share connections, near cache and counters. The connections are opened by
-/// the first call, restored when they are lost, and closed with the last clone.
+/// the first call, restored when they are lost, and closed with the last clone. Their tasks
+/// run on that call's runtime, so a single-threaded one has to stay in `block_on`. They restart if
+/// the runtime ends, so the client may be in a `static`.
 ///
 /// A call ends within its timeout. The timeout pauses while a write is queued behind large values.
 /// In a load, and for an entry with tags or a stale window, it applies to each request.

@@ -99,7 +99,7 @@ impl<K, V, S> CacheBuilder<K, V, S> {
         self.map(|builder| builder.default_ttl(ttl))
     }
 
-    /// Like [`sync::CacheBuilder::time_to_idle`].
+    /// Like [`sync::CacheBuilder::time_to_idle`]. An idle entry becomes stale, as after its TTL.
     pub fn time_to_idle(self, idle: Duration) -> Self {
         self.map(|builder| builder.time_to_idle(idle))
     }

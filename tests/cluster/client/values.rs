@@ -1,5 +1,5 @@
-//! The tables of "Values" in docs/details/rust.md and of values.md, line by line through a node.
-//! The expressions of JavaScript are those of the pages; the values of Rust are here.
+//! The tables of values.md, line by line through a node.
+//! The expressions of JavaScript are those of that page; the values of Rust are here.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
@@ -13,8 +13,7 @@ use tidecache::cluster::{Client, ClientError, Codec, JsBytes, JsDate, JsMap, JsS
 
 use crate::support::{Node, connected, javascript, options};
 
-const PAGE: &str =
-    concat!(include_str!("../../../docs/details/rust.md"), include_str!("values.md"));
+const PAGE: &str = include_str!("values.md");
 
 #[derive(Debug, Serialize, Deserialize)]
 struct User {

@@ -48,7 +48,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
         from: &[
             RUST, &["*.rs", "tests/golden", "tests/released"],
-            &["docs/rust.md", "docs/rust-cluster.md", "docs/details/rust.md", "docs/from-moka.md"],
+            &["docs/rust.md", "docs/rust-cluster.md", "docs/from-moka.md"],
         ],
         commands: &[
             // Only the programs that a feature changes: the server's adds commands to `wire`.
@@ -194,7 +194,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md", "docs/details/rust.md"]],
+        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
         commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
