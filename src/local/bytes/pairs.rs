@@ -16,7 +16,11 @@ pub struct OutOfMemory;
 /// Keys and values as bytes.
 ///
 /// The *weight* of a pair is the length of its key and value plus [`PIECE_HEADER`].
-/// docs/details/local.md states a bound on the memory for a given weight.
+///
+/// Whatever was stored and removed before, a pair takes at most an eighth more than it weighs, plus
+/// 16 bytes per 4 KB, rounded up. Partly filled pages take at most 2.2 MB. The index and the
+/// records take about 50 bytes a pair, or up to twice that, since their lists double. Empty pages
+/// stay with their cache until it is cleared or closed, or a sweep finds it empty.
 #[derive(Debug)]
 pub struct BytePairs {
     chunks: Chunks,
@@ -165,7 +169,7 @@ impl BytePairs {
         index.try_reserve(count, |&slot| chunks.hash_of(slot, *key)).map_err(|_| OutOfMemory)
     }
 
-    /// Checks the invariants, including the bound on the memory overhead (docs/details/local.md).
+    /// Checks the invariants, including the bound on the memory overhead of [`BytePairs`].
     ///
     /// # Panics
     ///

@@ -9,7 +9,8 @@
 //!    bound too, and becomes `earliest`.
 //!
 //! A timer wheel would be exact, but costs 8 bytes and a link update per insert. A pass over a
-//! million slots reads 16 MB sequentially, in 245 steps.
+//! million slots reads 16 MB sequentially, in 245 steps. So a full cache with more slots than one
+//! step visits may evict a live entry while it still holds an expired one.
 
 use core::task::Waker;
 

@@ -12,7 +12,7 @@ interface Parts {
 /**
  * Returns a deep copy. Of a view only the visible part is copied, since the rest of its buffer may
  * belong to others. A `Buffer` stays a `Buffer`. If the methods of a class are lost, a warning is
- * logged.
+ * logged. A `Buffer` inside a Map or a Set becomes a `Uint8Array`.
  */
 export function copyOf<V>(value: V): V {
   const seen = new Set<unknown>();

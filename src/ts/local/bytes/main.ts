@@ -16,7 +16,11 @@ export type { PairStore, Storage } from '../../base/storage.js';
  *
  * Values are copied when they are stored and returned. Other values cause a
  * {@link CacheSerializationError}. The weight of an entry is 8 plus the bytes of its key and value;
- * docs/details/local.md says how much memory that needs.
+ * docs/caching/in-memory.md says how much memory that needs. A pair may have almost 2 GiB.
+ *
+ * One result may serve several caches. It has its own WebAssembly module, also with
+ * `tidecache/slim`. If memory runs out, a write fails with `ERR_CACHE_MEMORY` and changes nothing,
+ * except that a value above 4 KB may have evicted other entries first.
  */
 export function bytes(): Storage {
   return {

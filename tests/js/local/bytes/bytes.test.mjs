@@ -180,7 +180,7 @@ test('an entry weighs eight and the bytes of its key and value', async () => {
   assert.deepEqual([cache.size, cache.getStats().weight], [1, 2_000_000]);
 });
 
-/** The bound of docs/bytes.md. */
+/** The bound that `BytePairs` states in src/local/bytes/pairs.rs. */
 function boundOf(count, weight) {
   const table = 2 ** Math.ceil(Math.log2((count * 8) / 7 + 16)) * 5;
   return (weight * 9) / 8 + 16 * count + 2.2e6 + 2 * table + 16 * count + 72 * count;
