@@ -22,7 +22,7 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.mi
 const PAGES = [
   'index',
   'start',
-  'guides/server',
+  'caching/loading',
   'cluster',
   'rust-cluster',
   'playground',

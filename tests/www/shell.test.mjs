@@ -169,7 +169,7 @@ test('the documentation is a link away, from below its site and from the demonst
     for (const place of ['https://site.example/play/index.html', 'https://site.example/']) {
       assert.equal(new URL(address, place).href, 'https://site.example/start.html');
     }
-    for (const name of ['start.html', 'benchmarks.html', 'guides/server.md']) {
+    for (const name of ['start.html', 'benchmarks.html', 'caching/loading.md']) {
       const response = await fetch(new URL(name, page.url()));
       assert.match(await response.text(), /<h1/, name);
     }

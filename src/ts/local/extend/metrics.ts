@@ -89,7 +89,8 @@ const EVENTS = ['hit', 'miss', 'set', 'remove', 'refresh', 'error'] as const;
  * Estimates the hit rate that a `TTLCache` would have at 0.5, 1, 2 and 4 times its limit, under
  * `lru`, `adaptive` and its own policy. It replays a sample of the keys, holds no values and does
  * not change the cache. Until it is stopped, {@link metricsText} and {@link instrument} export the
- * estimates. Starting is O(n); a change of `maxSize` starts again.
+ * estimates. Starting is O(n); a change of `maxSize` starts again. Calls for one cache share their
+ * estimates until these are stopped.
  *
  * ```ts
  * const watch = whatIf(users);
