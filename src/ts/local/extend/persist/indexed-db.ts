@@ -465,7 +465,10 @@ function afterExpire(entry: SavedEntry, removals: Removals): SavedEntry {
   return at >= entry.createdAt && at < entry.expiresAt ? { ...entry, expiresAt: at } : entry;
 }
 
-/** Returns the update of an entry, unless another tab has let the entry slide further. */
+/**
+ * Returns the update of an entry, unless another tab has let the entry slide further. So after the
+ * clock was set back, a restored entry may live longer by that much.
+ */
 function laterSlide(known: SavedEntry, update: SavedEntry): SavedEntry {
   const isSameSlide = update.slide !== 0 && update.slide === known.slide;
   return isSameSlide && known.expiresAt > update.expiresAt ? known : update;

@@ -56,7 +56,8 @@ export interface DumpedCache {
 
 /**
  * Resolves with the valid entries of a cache as bytes, with their deadlines, in the order of
- * eviction.
+ * eviction (exactly for LRU and FIFO). It takes a whole cache, not a namespace, and leaves out
+ * cached errors, frequencies and statistics.
  * @throws {CacheSerializationError} `ERR_CACHE_SERIALIZATION`: a value cannot be encoded; the error
  * has its `key`.
  */
@@ -66,7 +67,7 @@ export async function dump(cache: DumpedCache): Promise<Uint8Array> {
 
 /**
  * Stores the entries of a {@link dump} that are still valid, as sets would: extra entries are
- * evicted. Resolves with how many were stored.
+ * evicted. `jitter` and `preSet` do not apply. Resolves with how many were stored.
  * @throws {CacheSerializationError} `ERR_CACHE_SNAPSHOT`: it is damaged, of another format or of a
  * newer version; nothing was loaded.
  */
