@@ -2,6 +2,9 @@
  * A *patient* call may wait for its turn in a burst, while its engine keeps answering. A call is
  * patient if its engine allows that, and the application has set neither `timeout` nor `'load'`.
  * The `timeout` of a load has its own rule (`LoadCall.limitPatience`).
+ *
+ * So a patient call whose row is locked may fail only when the burst is over, and a blocked event
+ * loop can make it wait longer than {@link PATIENCE_MS}.
  */
 
 import { within } from '../../base/waiting.js';
