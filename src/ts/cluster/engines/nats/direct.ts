@@ -5,6 +5,9 @@
  * server then closes the leaf link for all its clients. A direct read returns the raw value, but
  * from any replica or mirror, which may lag. So the leader is asked for its last sequence first,
  * and a direct read is accepted only if its server has reached that sequence.
+ *
+ * With a key above 400 bytes or a bucket name above 50, the headers of that reply leave room only
+ * for values that are 2 KiB below the limit.
  */
 
 import { outsideRequest } from '../../../base/platform.js';

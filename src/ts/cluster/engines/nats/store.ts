@@ -10,6 +10,9 @@
  *
  * A full bucket drops its oldest messages, and tells no watcher. So a key without a message may
  * still have near copies, and reads say which entries are old, so that those of tags are renewed.
+ *
+ * Entries expire by the leader's clock, which a client knows to within half a round trip. For that
+ * long, one client may still read an entry that has expired for another.
  */
 
 import { outsideRequest } from '../../../base/platform.js';
