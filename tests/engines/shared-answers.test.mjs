@@ -1,7 +1,7 @@
 /**
  * A random program gets the same answers, loader calls, events and statistics from a `TTLCache` and
  * from clients of every backend that take turns. Comments mark the differences, which
- * docs/details/cluster.md lists.
+ * docs/distributed/overview.md and the doc comments list.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';

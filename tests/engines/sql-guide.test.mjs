@@ -70,12 +70,9 @@ test('the example of docs/caching/testing.md on SQLite gives what it says', asyn
   await runScript('testing', code);
 });
 
-test('the examples of docs/distributed/overview.md on SQLite give what they say', async () => {
-  const examples = (await exampleModules('distributed/overview.md')).filter(({ code }) =>
-    /':memory:'|maxValueBytes/.test(code),
-  );
-  assert.ok(examples.length >= 1);
-  for (const { line, code } of examples) {
-    await runScript(`shared-${line}`, code.replace("'10s'", LONG_TIMEOUT_MS));
-  }
-});
+for (const place of ['overview.md#Conditional writes', 'serialization.md#Large values']) {
+  test(`the example of ${place} on SQLite gives what it says`, async () => {
+    const [{ code }] = await exampleModules(`distributed/${place}`);
+    await runScript(place.split('.')[0], code.replace("'10s'", LONG_TIMEOUT_MS));
+  });
+}
