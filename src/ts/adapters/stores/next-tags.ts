@@ -6,6 +6,9 @@
  * is made anew from the *log* of the latest revalidations. An entry is a miss if the log does not
  * reach back to it, because older revalidations were dropped or the log itself was lost.
  *
+ * A revalidation is forgotten only if its marker is lost and the log fails too: it was lost before
+ * this instance first read it (which matters for prerendered files), or its lease was lost.
+ *
  * Tokens that an entry records would need no log. But Next names the tags of a path only when it
  * reads, and prerendered files record nothing, so each new path would reload all shared data.
  */
