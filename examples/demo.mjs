@@ -1,5 +1,5 @@
 /**
- * Shows what the package does, as a transcript in the order of the README.
+ * Shows what the package does, as a transcript.
  *
  *     node examples/demo.mjs                            a generated day of a web shop
  *     node examples/demo.mjs --trace FILE               your own request log
