@@ -37,6 +37,16 @@ test('each method and property of a class has a signature and a description', ()
   );
 });
 
+/** Calls a member. A generator does nothing until it is asked for its first item. */
+async function call(cache, name) {
+  const result = await cache[name]();
+  return result?.next?.();
+}
+
+test('the reference has no comments for the linter', () => {
+  for (const [file, text] of pages) assert.ok(!text.includes('eslint-'), file);
+});
+
 test('the table of members says what each kind of cache offers and refuses', async (t) => {
   const node = new CacheNode();
   t.after(() => node[Symbol.asyncDispose]());
@@ -49,7 +59,7 @@ test('the table of members says what each kind of cache offers and refuses', asy
   assert.ok(rows.length > 40, `${rows.length} rows`);
   for (const [, name, ...cells] of rows) {
     for (const [at, cache] of caches.entries()) {
-      const code = await (async () => cache[name]())().catch((error) => error.code);
+      const code = await call(cache, name).catch((error) => error.code);
       const isOffered = name in cache && code !== 'ERR_CACHE_UNSUPPORTED';
       assert.equal(cells[at] !== 'no', isOffered, `${name}, column ${at + 1}`);
     }

@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test';
 
 import { build, site } from '../../xtask/docs/build.mjs';
 import { brokenLinks } from '../../xtask/docs/links.mjs';
+import { POINTERS } from '../../xtask/docs/sidebar.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { untilInPage } from '../lib/browsers/page-waits.mjs';
@@ -22,9 +23,9 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.mi
 const PAGES = [
   'index',
   'start',
-  'caching/loading',
-  'cluster',
-  'rust-cluster',
+  'caching/timeouts',
+  'nodes/quorum-cluster',
+  'troubleshooting',
   'playground',
   'benchmarks',
   'reference/adapters',
@@ -185,13 +186,37 @@ async function search(page, words) {
   return found.evaluateAll((results) => results.map(({ pathname }) => pathname));
 }
 
-test('the search has guides first, and the API where no guide fits', async () => {
+/** Words that people search for, and the page that has to come first. */
+const SEARCHES = {
+  stale: /^\/caching\//,
+  TTLCache: /^\/(?:caching\/|start)/,
+  evictionPolicy: /^\/caching\/eviction/,
+  logout: /^\/http\/(?:service-worker|browser-cache)/,
+  ACL: /^\/distributed\/redis/,
+  testing: /^\/caching\/testing/,
+  'service worker': /^\/http\/service-worker/,
+};
+
+test('the search has the manual first, and the API where no other page fits', async () => {
   const { page, close } = await visit('start', {});
-  for (const words of ['stale', 'TTLCache', 'evictionPolicy', 'service worker']) {
+  for (const [words, expected] of Object.entries(SEARCHES)) {
     const [first] = await search(page, words);
-    assert.match(first, /^\/(?:guides\/|start)/, words);
+    assert.match(first, expected, words);
   }
   assert.match((await search(page, 'UndiciStoreOptions'))[0], /^\/reference\/http/);
+  await close();
+});
+
+test('the pages that only point to another are in neither the sidebar nor the search', async () => {
+  const { page, close } = await visit('start', {});
+  const links = page.locator('.VPSidebar a');
+  const listed = await links.evaluateAll((all) => all.map(({ pathname }) => pathname));
+  assert.ok(listed.includes('/http/routes.html'));
+  // Their titles end with this word.
+  const found = await search(page, 'moved');
+  for (const name of POINTERS) {
+    assert.ok(![...listed, ...found].includes(`/${name}.html`), name);
+  }
   await close();
 });
 

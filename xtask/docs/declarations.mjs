@@ -8,6 +8,9 @@ const COLUMNS = 80;
 
 const TAG = /(?:^|\s)@(defaultValue|deprecated|example|internal|param|returns|throws)\b/;
 
+const LINTER_COMMENT = /^ *\/\/ eslint-.*\n/gm;
+const DOC_COMMENT = /\/\*\*[^]*?\*\//g;
+
 const fileOf = (entry) => inRoot('src/ts/entry', `${entry.replace('/', '-') || 'default'}.ts`);
 const isOurs = (node) => node?.getSourceFile().fileName.includes('/src/ts/') === true;
 const hasModifier = (node, flags) => (ts.getCombinedModifierFlags(node) & flags) !== 0;
@@ -64,7 +67,9 @@ export class Declarations {
 
   /** Returns a declaration as its users see it, without a body or an initial value. */
   signatureOf(node) {
-    if (ts.isTypeAliasDeclaration(node)) return node.getText().replace(/^export |;$/g, '');
+    if (ts.isTypeAliasDeclaration(node)) {
+      return node.getText().replace(LINTER_COMMENT, '').replace(/^export |;$/g, '');
+    }
     const isNew = ts.isConstructorDeclaration(node);
     const name = isNew ? `new ${node.parent.name.text}` : modifiersOf(node) + nameOf(node);
     const isOptional = node.questionToken ?? (ts.isParameter(node) ? node.initializer : undefined);
@@ -151,5 +156,6 @@ function parametersOf({ parameters = [] }) {
 }
 
 function oneLine(node) {
-  return node.getText().replace(/\s+/g, ' ').replace(/^\| /, '');
+  const code = node.getText().replace(LINTER_COMMENT, '').replace(DOC_COMMENT, '');
+  return code.replace(/\s+/g, ' ').replace(/^\| /, '');
 }

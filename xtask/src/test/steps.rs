@@ -98,7 +98,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
         tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js"]],
+        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js", "packaging"]],
         commands: &["{node-test} {tests:tests/docs} {tests:benches/js/tests}"],
     },
     Step {
