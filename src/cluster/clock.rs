@@ -51,6 +51,11 @@ impl Sample {
         Self { taken, wall_ms: wall_ms.min(MS_MAX), round_trip }
     }
 
+    /// Returns when the answer arrived, by the client's monotonic clock.
+    pub(super) const fn taken_at(&self) -> Instant {
+        self.taken.instant
+    }
+
     /// Returns the node's clock at `now`, if both clocks run at the same speed.
     fn wall_ms_at(&self, now: Now) -> u64 {
         self.wall_ms + now.since(self.taken).as_millis() as u64

@@ -94,6 +94,10 @@ pub(super) struct NodeClock {
     /// The time in its last greeting or refusal.
     pub(super) last: Option<Sample>,
     pub(super) fault: Option<ClockFault>,
+    /// From when new samples can confirm `fault`.
+    pub(super) confirmable_at: Option<Instant>,
+    /// The last fault that new samples have confirmed.
+    pub(super) confirmed: Option<ClockFault>,
     /// The fault that the last warning was about.
     pub(super) reported: Option<ClockFault>,
 }

@@ -6,17 +6,26 @@
 //! A node is blamed only if more than half of all nodes contradict it. Corrected time would be no
 //! proof, since it comes from the wrong node if that answers first, and an operator who restarts a
 //! healthy node on our advice causes an outage.
+//!
+//! The warning also waits until new samples confirm the fault two seconds later. If both clocks of
+//! the client stand still, as in a paused virtual machine, its samples from before and after the
+//! pause contradict each other although all nodes are right.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::Coordinator;
 use super::exchange::Exchange;
 use super::node::{ClockFault, Node, NodeClock};
 use crate::cluster::clock::Sample;
+use crate::time::Instant;
+
+/// How long after a fault was found the samples that confirm it have to be taken.
+const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
 
 impl NodeClock {
     fn needs_warning(&self) -> bool {
-        self.fault.is_some() && self.fault != self.reported
+        self.confirmed != self.reported
     }
 }
 
@@ -25,8 +34,17 @@ impl Exchange {
     pub(super) fn compare_clocks(&mut self, node: u32, sample: Sample) {
         self.nodes[node as usize].clock.last = Some(sample);
         for at in 0..self.nodes.len() {
-            let fault = self.clock_fault(&self.nodes[at]);
-            self.nodes[at].clock.fault = fault;
+            let judged = &self.nodes[at];
+            let fault = self.clock_fault(judged, Instant::ORIGIN);
+            let by_new_samples =
+                judged.clock.confirmable_at.and_then(|since| self.clock_fault(judged, since));
+            let clock = &mut self.nodes[at].clock;
+            if fault != clock.fault {
+                clock.fault = fault;
+                clock.confirmable_at = Some(self.now.instant + CONFIRMATION_DELAY);
+            } else if fault.is_some() && fault == by_new_samples {
+                clock.confirmed = fault;
+            }
             if fault.is_some() && self.nodes[at].is_connected() {
                 // Requests keep asking for the time, so that a correction is noticed.
                 self.clock.doubt();
@@ -34,11 +52,13 @@ impl Exchange {
         }
     }
 
-    fn clock_fault(&self, node: &Node) -> Option<ClockFault> {
-        let (own, allowed) = node.clock.last.zip(node.allowed)?;
+    /// Judges `node` by the samples that were taken at `since` or later.
+    fn clock_fault(&self, node: &Node, since: Instant) -> Option<ClockFault> {
+        let sample_of = |node: &Node| node.clock.last.filter(|sample| sample.taken_at() >= since);
+        let (own, allowed) = sample_of(node).zip(node.allowed)?;
         let drift_ms = allowed.drift_ms.max(self.limits.drift_ms);
         let (mut later, mut below_floor) = (0, 0);
-        for other in self.nodes.iter().filter_map(|other| other.clock.last) {
+        for other in self.nodes.iter().filter_map(sample_of) {
             later += usize::from(own.is_behind(&other, allowed.drift_ms));
             below_floor += usize::from(other.is_far_before(self.now, allowed.floor_ms, drift_ms));
         }
@@ -64,8 +84,8 @@ impl Coordinator {
     pub(crate) fn take_warning(&mut self) -> Option<Vec<u8>> {
         let at = self.exchange.nodes.iter().position(|node| node.clock.needs_warning())?;
         let clock = &mut self.exchange.nodes[at].clock;
-        clock.reported = clock.fault;
-        let why: &[u8] = match clock.fault? {
+        clock.reported = clock.confirmed;
+        let why: &[u8] = match clock.confirmed? {
             ClockFault::Behind => b"its clock is behind the other nodes; correct the clock",
             ClockFault::StartedAhead => {
                 b"it started with its clock ahead of the other nodes; correct the clock, then \

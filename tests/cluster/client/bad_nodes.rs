@@ -72,17 +72,25 @@ async fn a_node_that_started_ahead_is_down_with_one_warning() {
         until("b has answered", async || !cache.nodes()[1].round_trip.is_zero()).await;
         let states = [NodeState::Up, NodeState::Down, NodeState::Up];
         until("b is down", async || cache.nodes().iter().map(|node| node.state).eq(states)).await;
+        // The parent closes this input when it has read the warning, which takes two seconds.
+        let input = std::thread::spawn(|| std::io::stdin().read_line(&mut String::new()));
+        let has_warned = async || cache.set("k", &1).await.is_ok() && input.is_finished();
+        until("the client has warned", has_warned).await;
         for value in 0..5 {
             cache.set("k", &value).await.unwrap();
         }
-        // It still counts for `connect`. This client warns, too.
+        // It still counts for `connect`.
         connected(options.write_quorum(3)).await;
         return;
     }
     let mut test = Command::new(std::env::current_exe().unwrap());
     test.arg("a_node_that_started_ahead").env("TIDECACHE_TEST_CHILD", "1");
-    let output = test.output().unwrap();
-    let log = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success() && log.lines().count() == 2, "{log}");
-    assert!(log.lines().all(|it| it.contains("node b ") && it.contains("restart it")), "{log}");
+    test.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = test.spawn().unwrap();
+    let mut log = BufReader::new(child.stderr.take().unwrap()).lines();
+    let warning = log.next().unwrap().unwrap();
+    drop(child.stdin.take());
+    let rest: Vec<String> = log.map(Result::unwrap).collect();
+    assert!(child.wait().unwrap().success() && rest.is_empty(), "{warning} {rest:?}");
+    assert!(warning.contains("node b ") && warning.contains("restart it"), "{warning}");
 }

@@ -111,6 +111,57 @@ test('getOrSet takes no longer while a node is suspect', async (t) => {
   assert.equal(await cache.get('suspect7'), 7);
 });
 
+/** Writes for long enough that a wrong clock is found, and confirmed two seconds later. */
+async function keepWriting(cache) {
+  for (let count = 0; count < 3; count++) {
+    await cache.set('k', 1);
+    await elapse(1500);
+  }
+}
+
+test('nodes: a wrong clock is down immediately, and its warning waits two seconds', async (t) => {
+  const { machines, cache, warnings, states } = start(t, 'short');
+  machines[0].skewMs = -10_000;
+  await cache.connect();
+  for (let count = 0; count < 19; count++) {
+    await cache.set('k', 1);
+    await elapse(95);
+  }
+  assert.deepEqual([states(), warnings], [['down', 'up', 'up'], []]);
+  await keepWriting(cache);
+  assert.equal(warnings.length, 1);
+});
+
+/** What else happens while the client's clocks stand still. */
+const PAUSES = {
+  'nothing else happens': () => {},
+  'a node restarts': (machine) => machine.restartEmpty(),
+  'a node stops answering': (machine) => (machine.state = 'unresponsive'),
+};
+
+for (const [at, [name, meanwhile]] of Object.entries(PAUSES).entries()) {
+  test(`nodes: a paused client warns only of a real fault if ${name}`, async (t) => {
+    const { machines, cache, warnings } = start(t, `paused${at}`);
+    await cache.connect();
+    await elapse(1000);
+    for (const machine of machines) machine.skewMs = 5000;
+    await meanwhile(machines[2]);
+    // A request asks for the time again once the samples are half a minute old.
+    await elapse(31_000);
+    await keepWriting(cache);
+    await keepWriting(cache);
+    assert.deepEqual(warnings, []);
+
+    Object.assign(machines[2], { state: 'running', skewMs: -10_000 });
+    await machines[2].restartEmpty();
+    await elapse(31_000);
+    await keepWriting(cache);
+    await keepWriting(cache);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0], /-c refuses writes .* clock is behind/);
+  });
+}
+
 test('nodes: a clock that is behind is down until it is corrected, with one warning', async (t) => {
   const { machines, cache, warnings, states } = start(t, 'behind');
   // The wrong node answers first, so the client has its time at first.
@@ -124,8 +175,7 @@ test('nodes: a clock that is behind is down until it is corrected, with one warn
   cache.on('node', ({ id, state }) => events.push(`${id} ${state}`));
   for (const skewMs of [-10_000, 0, -10_000]) {
     machines[0].skewMs = skewMs;
-    await cache.set('k', 1);
-    await elapse(1500);
+    await keepWriting(cache);
   }
   assert.deepEqual(events, ['behind-a up', 'behind-a down']);
   assert.equal(warnings.length, 1);
@@ -134,10 +184,7 @@ test('nodes: a clock that is behind is down until it is corrected, with one warn
 
 test('nodes: one that started ahead is down until it restarts, as its warning says', async (t) => {
   const { machines, cache, warnings, states } = start(t, 'ahead');
-  const write = async () => {
-    await cache.set('k', 1);
-    await elapse(1500);
-  };
+  const write = () => keepWriting(cache);
   machines[2].skewMs = 3_600_000;
   await write();
   machines[2].skewMs = 0;
