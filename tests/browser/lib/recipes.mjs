@@ -111,15 +111,22 @@ export async function makeApp(name) {
 /** Resolves with the compiler's complaint about the guide's files, if it has one. */
 export const checkTypes = (project) => typeCheck(project, [...FILES, 'types.ts'], ['DOM']);
 
+/** Sends a status without a body. With `'lost'`, the connection breaks instead. */
+function answerWith(status, response) {
+  if (status === 'lost') response.destroy();
+  else response.writeHead(status, { location: '/away' }).end();
+}
+
 /** Answers a request to the API, whose one session belongs to the user `api.name`. */
 async function answerApi(api, request, response, pathname) {
   if (api.isOffline) return request.socket.destroy();
   if (pathname === '/api/sign-out') {
     api.signOuts++;
     if (api.signOutStatus === 'none') return undefined;
-    if (api.signOutStatus <= 401) api.name = undefined;
-    return response.writeHead(api.signOutStatus, { location: '/away' }).end();
+    if (api.endsSession ?? api.signOutStatus <= 401) api.name = undefined;
+    return answerWith(api.signOutStatus, response);
   }
+  if (pathname === '/api/me' && api.meStatus) return answerWith(api.meStatus, response);
   if (pathname === '/api/moved') return response.writeHead(302, { location: '/api/news' }).end();
   if (request.method !== 'GET') api.headers = request.headers;
   if (pathname === '/api/sign-in' || request.method === 'PUT')
@@ -439,7 +446,8 @@ async function unconfirmedSignOut({ api, open }) {
   // The server has ended the session by itself.
   api.signOutStatus = 401;
   await dispatch(tab, 'online');
-  await until('the components load again', () => api.loads > 1);
+  await knowsSession(tab, 'ended');
+  await until('the components load again, after the check of the session', () => api.loads > 2);
   assert.equal(api.name, undefined);
   await tab.evaluate(() => signIn({ name: 'Grace' }));
   await shows(tab, 'Grace');
@@ -461,6 +469,49 @@ async function failedSignOuts({ api, open }) {
     assert.match(await nameOrError(), status < 500 ? /Ada/ : /not confirmed/);
     await tab.evaluate(() => signIn({ name: 'Grace' }));
     assert.equal(await nameOrError(), 'Grace');
+  }
+}
+
+/** The answer to a sign-out, and its outcome if the session has ended and if it is alive. */
+const SIGN_OUTS = [
+  [204, 'ended', 'ended'],
+  [302, 'ended', 'started'],
+  [308, 'ended', 'started'],
+  [401, 'ended', 'started'],
+  [403, 'ended', 'started'],
+  [429, 'signing-out', 'signing-out'],
+  [503, 'signing-out', 'signing-out'],
+  ['lost', 'signing-out', 'signing-out'],
+];
+
+/** The answer of /api/me after a redirected sign-out, and the outcome. */
+const SESSION_CHECKS = [
+  [302, 'ended'],
+  [403, 'ended'],
+  [429, 'signing-out'],
+  [503, 'signing-out'],
+  ['lost', 'signing-out'],
+];
+
+async function signOutTable({ api, open }) {
+  const tab = await open('/other');
+  const check = async (server, state) => {
+    Object.assign(api, server);
+    const outcome = await tab.evaluate(async () => [
+      await signOut(),
+      localStorage.getItem('api-session').split(' ')[0],
+    ]);
+    assert.deepEqual(outcome, [state === 'ended', state], JSON.stringify(server));
+    await tab.evaluate(() => signIn({ name: 'Grace' }));
+    api.meStatus = undefined;
+    assert.deepEqual(await tab.evaluate(() => getUser()), { name: 'Grace' });
+  };
+  for (const [signOutStatus, ifEnded, ifAlive] of SIGN_OUTS) {
+    await check({ signOutStatus, endsSession: true }, ifEnded);
+    await check({ signOutStatus, endsSession: false }, ifAlive);
+  }
+  for (const [meStatus, state] of SESSION_CHECKS) {
+    await check({ signOutStatus: 302, endsSession: true, meStatus }, state);
   }
 }
 
@@ -578,6 +629,7 @@ export function recipeTests(project, framework, browserName, start) {
       'a sign-in clears the cache, and late answers of the last session change nothing': nextUser,
       'a sign-out clears offline, and nothing loads until it is confirmed': unconfirmedSignOut,
       'a sign-out that fails tells the user, and never prevents a sign-in': failedSignOuts,
+      'signOut is true after a 2xx or if /api/me refuses the user, else false': signOutTable,
       'a 403 or a redirect removes the data, with one clear': refusedData,
       'public data, an intended redirect, a 204 and custom headers work': ordinaryRequests,
       'a hidden tab loads nothing until it is visible': hiddenTab,
