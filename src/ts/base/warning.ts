@@ -46,8 +46,19 @@ export function warnOfGenerator(value: unknown): void {
   }
 }
 
-/** Warns that a value has arrived after its load's timeout. A key may be secret, so it has none. */
+/** A few late values are no overload, and Jest fails a run that logs after a test of a timeout. */
+const LATE_VALUES_MIN = 10;
+let lateValues = 0;
+
+/**
+ * Counts a value that has arrived after its load's timeout, and warns at the tenth. The message has
+ * no key, since a key may be secret.
+ */
 export function warnOfLateValue(): void {
+  lateValues++;
+  if (lateValues < LATE_VALUES_MIN) {
+    return;
+  }
   warnOnce(
     'a loader has returned its value after its timeout, so the value is not stored; if the ' +
       'loader cannot be cancelled, pass continueAfterTimeout: true, or a slow source may stay ' +

@@ -180,7 +180,7 @@ const NEW_COPIES = {
 
 for (const [name, open] of Object.entries(NEW_COPIES)) {
   for (const tags of [[], ['t']]) {
-    virtualTest(`${name} warns once of a dropped value, with ${tags.length} tags`, async (t) => {
+    virtualTest(`${name} warns at the tenth late value, with ${tags.length} tags`, async (t) => {
       const cache = await open();
       const { mock } = t.mock.method(console, 'warn', () => {});
       const late = async (value, how) => {
@@ -192,8 +192,10 @@ for (const [name, open] of Object.entries(NEW_COPIES)) {
       await late('value', { timeout: 200, signal: AbortSignal.timeout(50) });
       await late(undefined, { timeout: 100 });
       await late(new Error('cancelled'), { timeout: 100 });
+      for (let count = 0; count < 9; count++) await late('value', { timeout: 100 });
       assert.equal(mock.callCount(), 0);
       await late('value', { timeout: 100 });
+      assert.equal(mock.callCount(), 1);
       await late('value', { timeout: 100 });
       assert.equal(mock.callCount(), 1);
       assert.match(mock.calls[0].arguments[0], /cannot be cancelled, pass continueAfterTimeout/);
