@@ -1,5 +1,6 @@
 /** `postgresEngine` on a real server: its table, its roles, its connections and its locks. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 
@@ -340,4 +341,40 @@ test("pool: pg's own query gets a callback, and an application's wrapper gets no
     client.query = (text, values) => query(text, values);
   });
   assert.equal(await cacheOn(t, engine({ pool: wrapped })).get('k'), 'stored');
+});
+
+test('pool: a subclass of Client works if its query takes no callback', async (t) => {
+  const { engine } = newPlace(t);
+  const [twoArguments, awaiting] = [poolOf(t), poolOf(t)];
+  twoArguments.Client = class extends twoArguments.Client {
+    query(text, values) {
+      return super.query(text, values);
+    }
+  };
+  awaiting.Client = class extends awaiting.Client {
+    query(...given) {
+      return super.query(...given).then((result) => result);
+    }
+  };
+  await cacheOn(t, engine({ pool: twoArguments })).set('k', 'stored');
+  assert.equal(await cacheOn(t, engine({ pool: awaiting })).get('k'), 'stored');
+});
+
+test('pool: each statement of a burst runs in the async context of its call', async (t) => {
+  const { engine } = newPlace(t);
+  const [pool, request] = [poolOf(t), new AsyncLocalStorage()];
+  const statements = [];
+  pool.Client = class extends pool.Client {
+    query(text, values, callback) {
+      statements.push({ key: String(values?.[0]), context: request.getStore() });
+      return super.query(text, values, callback);
+    }
+  };
+  const cache = cacheOn(t, engine({ pool }));
+  await cache.set('warm', 1);
+  const keys = Array.from({ length: 200 }, (_, at) => `request:${at}`);
+  await Promise.all(keys.map((key) => request.run(key, () => cache.set(key, 1))));
+  const ofRequests = statements.filter(({ key }) => key.startsWith('request:'));
+  assert.equal(ofRequests.length, keys.length);
+  for (const { key, context } of ofRequests) assert.equal(context, key);
 });

@@ -113,7 +113,7 @@ export class DriverQueue {
       }
       const request: DriverRequest = {
         signal,
-        send,
+        send: waits ? inCurrentContext(send) : send,
         resolve,
         reject,
         pending: this.#pending.get(signal) ?? this.#listenTo(signal),
@@ -276,6 +276,19 @@ export class DriverQueue {
       this.#window = Math.max(WINDOW_MIN, fitting, this.#window - 1);
     }
   }
+}
+
+/**
+ * Returns a function that calls `send` in the current async context. A waiting request is sent when
+ * another one ends, and tracing would assign its statement to that other request.
+ */
+function inCurrentContext(send: () => Promise<unknown>): () => Promise<unknown> {
+  let start!: () => void;
+  const answer = new Promise<void>((resolve) => (start = resolve)).then(send);
+  return () => {
+    start();
+    return answer;
+  };
 }
 
 function isPatient({ patienceMs = 0 }: CallSignal): boolean {
