@@ -1,4 +1,7 @@
-/** The response cache where the script has no HTTP URL: a Chrome extension, a worker of a Blob. */
+/**
+ * The response cache where the script has no HTTP URL or `origin`: a Chrome extension, a worker of
+ * a Blob, an `about:` frame, a page with a variable of that name.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -70,6 +73,7 @@ test('an extension stores, shares, precaches and purges responses', async (t) =>
   assert.deepEqual(await inWorker('read', 'read'), ['1', '1']);
   assert.deepEqual(await popup.evaluate((url) => self.run([url, 'read', 'purge']), url), ['1', 1]);
   assert.deepEqual(await inWorker('precache', 'precache', 'purge', 'read'), [1, 0, 1, '3']);
+  assert.deepEqual(await popup.evaluate(storedOrigins), ['https://tidecache.invalid']);
 });
 
 test('a worker that was started from a Blob shares its responses with the page', async (t) => {
@@ -85,3 +89,42 @@ test('a worker that was started from a Blob shares its responses with the page',
   await tab.evaluate(script);
   assert.deepEqual(await tab.evaluate((url) => self.run([url, 'read']), url), ['1']);
 });
+
+/** Resolves with the origins of the keys in Cache Storage. */
+async function storedOrigins() {
+  const all = await Promise.all((await caches.keys()).map((name) => caches.open(name)));
+  const keys = (await Promise.all(all.map((cache) => cache.keys()))).flat();
+  return [...new Set(keys.map(({ url }) => new URL(url).origin))];
+}
+
+for (const value of ['{ lat: 53, lng: 8 }', "'Hamburg'"]) {
+  test(`a page with \`var origin = ${value}\` stores responses as any other`, async (t) => {
+    const url = await startCounter(t);
+    const tab = await browser.newPage();
+    await tab.goto(new URL('/', url).href);
+    await tab.addScriptTag({ content: `var origin = ${value};` });
+    await tab.evaluate(script);
+    assert.deepEqual(await tab.evaluate((url) => self.run([url, 'read', 'read']), url), ['1', '1']);
+    assert.deepEqual(await tab.evaluate(storedOrigins), [new URL(url).origin]);
+  });
+}
+
+for (const source of [{ src: 'about:blank' }, { srcdoc: 'frame' }]) {
+  test(`a frame with ${JSON.stringify(source)} shares its responses with the page`, async (t) => {
+    const url = await startCounter(t);
+    const tab = await browser.newPage();
+    await tab.goto(new URL('/', url).href);
+    const readInFrame = async (source, script, url) => {
+      const frame = Object.assign(document.createElement('iframe'), source);
+      const loaded = new Promise((resolve) => (frame.onload = resolve));
+      document.body.append(frame);
+      await loaded;
+      frame.contentWindow.eval(script);
+      return [...(await frame.contentWindow.run([url, 'read', 'read']))];
+    };
+    assert.deepEqual(await tab.evaluate(readInFrame, source, script, url), ['1', '1']);
+    await tab.evaluate(script);
+    assert.deepEqual(await tab.evaluate((url) => self.run([url, 'read']), url), ['1']);
+    assert.deepEqual(await tab.evaluate(storedOrigins), [new URL(url).origin]);
+  });
+}

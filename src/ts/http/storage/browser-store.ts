@@ -204,8 +204,9 @@ export class BrowserStore implements ResponseStore {
 /** Returns a key for Cache Storage, which accepts only HTTP URLs. Nothing is fetched from it. */
 export function storageUrl(name: string): string {
   const path = `/.tidecache/${name}`;
-  const { origin } = globalThis as { origin?: string };
-  if (origin?.startsWith('http') === false) {
+  // The global `origin` may be a variable of the page. An `about:` frame has its parent's base URL.
+  const base = location.protocol === 'about:' ? document.baseURI : location.origin;
+  if (!base.startsWith('http')) {
     // A browser extension has its own scheme.
     return `https://tidecache.invalid${path}`;
   }
