@@ -236,6 +236,25 @@ test('express: a Hono app below it has hits for visitors with unlisted cookies',
   );
 });
 
+test('express: keepCookies passes a rewritten request that is routed again', async (t) => {
+  const { keepCookies } = need('tidecache/express');
+  const app = need('express')().use(keepCookies(['cart']), need('cookie-parser')());
+  app.get('/products/7', ({ cookies, headers }, response) =>
+    response.json([cookies, headers.cookie]),
+  );
+  app.get('/assam', (request, response, next) => {
+    request.url = '/products/7';
+    app(request, response, next);
+  });
+  app.get('/late', keepCookies(['lang']), (_, response) => response.end());
+  app.use((error, _, response, next) => (error ? response.end(error.message) : next()));
+  const server = await LISTEN.express(app);
+  t.after(server.stop);
+  const get = async (url) => (await sendHttp1(server, url, ['_ga=1; cart=2'])).body;
+  assert.deepEqual(JSON.parse(await get('/assam')), [{ cart: '2' }, 'cart=2']);
+  assert.match(await get('/late'), /keepCookies must run first/);
+});
+
 test('express: the filter that users have copied from an earlier guide still works', async (t) => {
   const pasted = 'app.use((request, _, next) => (app.filterCookies(request), next()));';
   const code = replaced(appBlock('express'), /^app\.use\(keepCookies.*/m, pasted);

@@ -142,8 +142,13 @@ export function keepCookies(
   names: readonly string[],
 ): (request: NodeRequestLike, response: unknown, next: () => void) => void {
   const filter = filterOf(names);
+  // An app may rewrite a request and route it again, after its cookies were filtered and parsed.
+  const filtered = new WeakSet<NodeRequestLike>();
   return (request, _, next) => {
-    checkUnparsed(request);
+    if (!filtered.has(request)) {
+      checkUnparsed(request);
+      filtered.add(request);
+    }
     filterInNode(request, filter);
     next();
   };
