@@ -145,3 +145,20 @@ test('responses to `inject` are stored, with a body and without', async () => {
   }
   assert.deepEqual(payloads, ['text', 'text', undefined, undefined]);
 });
+
+test('hashKey and withCache accept request.query and request.params as plain objects', async () => {
+  const { hashKey, TTLCache, withCache } = await load('tidecache');
+  let runs = 0;
+  const search = withCache(new TTLCache(), async ({ text }) => `${text} ${++runs}`);
+  const app = fastify();
+  apps.push(app);
+  app.get('/:text', async ({ query, params }) => ({
+    keys: [hashKey(query), hashKey(params)],
+    results: [await search({ text: 'tea' }), await search(query), await search(params)],
+  }));
+  const key = hashKey({ text: 'tea' });
+  assert.deepEqual((await app.inject('/tea?text=tea')).json(), {
+    keys: [key, key],
+    results: ['tea 1', 'tea 1', 'tea 1'],
+  });
+});

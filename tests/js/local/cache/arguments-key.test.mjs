@@ -109,6 +109,7 @@ test('equal arguments have one key, whatever the order of fields', async () => {
       { b: [2, { c: 3 }], a: 1 },
     ],
     [Object.assign(Object.create(null), { a: 1 }), { a: 1 }],
+    [Object.assign(Object.create(Object.create(null)), { a: 1 }), { a: 1 }],
     [new Date(5), new Date(5)],
     [new URL('https://a.example'), new URL('HTTPS://a.example:443/')],
     [new Map([['k', { a: 1 }]]), new Map([['k', { a: 1 }]])],

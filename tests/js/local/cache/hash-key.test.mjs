@@ -21,6 +21,15 @@ test('hashKey: the golden examples hold, also for values of another realm', () =
   }
 });
 
+test('hashKey: a prototype without properties is plain, and one with inherited data is not', () => {
+  const below = (prototype) => Object.assign(Object.create(prototype), { a: 1 });
+  assert.equal(hashKey(below(Object.create(null))), hashKey({ a: 1 }));
+  const defaults = Object.assign(Object.create(null), { b: 2 });
+  for (const prototype of [defaults, Object.create(defaults)]) {
+    assert.throws(() => hashKey(below(prototype)), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
+  }
+});
+
 /** Parts of the encoding, and characters that UTF-8 does not tell apart. */
 const PIECES = [
   '',
