@@ -80,7 +80,10 @@ test('fetch warns once on a server when ten waits for one response have run out'
     assert.equal(await warningsAfter(10).finally(() => delete globalThis[ofBrowsers]), 0);
   }
   assert.deepEqual([await warningsAfter(10), await warningsAfter(20)], [1, 1]);
-  assert.match(mock.calls[0].arguments[0], /long polls and streams.*http\/fetch.md#protect-the-origin/);
+  assert.match(
+    mock.calls[0].arguments[0],
+    /long polls and streams.*http\/fetch.md#protect-the-origin/,
+  );
   assert.doesNotMatch(mock.calls[0].arguments[0], /secret|origin\.test/);
 });
 
