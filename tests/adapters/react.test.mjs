@@ -19,7 +19,7 @@ const { act, createElement } = require('react');
 const { createRoot, hydrateRoot } = require('react-dom/client');
 const { renderToString } = require('react-dom/server');
 
-const examples = await unrunExamples('details/local.md');
+const examples = await unrunExamples('http/browser-cache.md#A React hook without a loader');
 const { code } = examples.find(({ reason }) => reason === 'needs React');
 await write(project, { 'use-cached.mjs': code });
 const { useCached } = await import(pathToFileURL(path.join(project, 'use-cached.mjs')).href);

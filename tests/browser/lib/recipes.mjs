@@ -14,8 +14,17 @@ import { startOrigin } from '../../lib/servers/origin.mjs';
 import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
 
-/** The guide's blocks, in its order. */
-const FILES = ['cache.ts', 'news.ts', 'api.ts', 'button.ts', 'watch-key.ts', 'React.ts', 'Vue.ts'];
+/** The guide's files, each with the heading above its block. */
+const HEADINGS = {
+  'cache.ts': 'Create the cache',
+  'news.ts': 'Fetch public data',
+  'api.ts': 'Signed-in users',
+  'button.ts': 'Logout',
+  'watch-key.ts': 'Keep a component up to date',
+  'React.ts': 'React',
+  'Vue.ts': 'Vue',
+};
+const FILES = Object.keys(HEADINGS);
 
 const TYPES = `import { fetchJson, getUser, type User } from './api.js';
 import { useCached as inReact } from './React.js';
@@ -89,9 +98,14 @@ addEventListener('focus', (event) => event.isTrusted && event.stopImmediatePropa
 
 /** Makes a project with the guide's files, and the frameworks that the step `adapters` uses. */
 export async function makeApp(name) {
-  const examples = await unrunExamples('http/browser-cache.md');
-  assert.equal(examples.length, FILES.length);
-  const files = Object.fromEntries(FILES.map((file, at) => [file, examples[at].code]));
+  const files = {};
+  for (const [file, heading] of Object.entries(HEADINGS)) {
+    const examples = await unrunExamples(`http/browser-cache.md#${heading}`);
+    assert.equal(examples.length, 1, heading);
+    files[file] = examples[0].code;
+  }
+  // The one other block is the hook of tests/adapters/react.test.mjs.
+  assert.equal((await unrunExamples('http/browser-cache.md')).length, FILES.length + 1);
   // The tests count requests, so no TTL may end by itself.
   files['cache.ts'] = files['cache.ts'].replace("defaultTtl: '1m'", "defaultTtl: '1d'");
   const manifest = JSON.stringify({ type: 'module' });

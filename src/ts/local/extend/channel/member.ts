@@ -133,7 +133,12 @@ export class Member implements Extension {
     };
   }
 
-  /** A page in the back-forward cache gets no messages, so it starts again as after a reload. */
+  /**
+   * A page in the back-forward cache gets no messages, so it starts again as after a reload. Its
+   * unfinished writes are stored first, and its running loads store nothing. Asynchronous calls
+   * wait for the read. The cache stays empty if that exceeds `loadTimeout`, or if `persistIn` had
+   * unfinished writes and its store has changed or failed meanwhile.
+   */
   onReturn(): void {
     this.#returns++;
     // A state that was requested before the page was left may be outdated.

@@ -13,6 +13,8 @@
  *
  * The version of a loaded value is the time when its load began. So another tab's change during the
  * load wins, even if the loading tab stores the value and closes before it gets that tab's message.
+ * A third tab that starts before that change is stored may keep the value until its TTL ends. A
+ * `set` in the millisecond of a removal can count as removed in the next tab, which loads it again.
  */
 
 import { beforePageHide, Database, resultOf } from '../../../base/database.js';
