@@ -68,7 +68,10 @@ export class Declarations {
   /** Returns a declaration as its users see it, without a body or an initial value. */
   signatureOf(node) {
     if (ts.isTypeAliasDeclaration(node)) {
-      return node.getText().replace(LINTER_COMMENT, '').replace(/^export |;$/g, '');
+      return node
+        .getText()
+        .replace(LINTER_COMMENT, '')
+        .replace(/^export |;$/g, '');
     }
     const isNew = ts.isConstructorDeclaration(node);
     const name = isNew ? `new ${node.parent.name.text}` : modifiersOf(node) + nameOf(node);

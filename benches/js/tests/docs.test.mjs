@@ -41,6 +41,7 @@ async function written(context, reports) {
     'README.md': `Speed: ${block('a', 'old')}`,
     'docs/page.md': pageOf('another', 'old', 'old'),
     'docs/summary.md': block('summary', 'old'),
+    'docs/data/a.csv': 'old',
     'docs/more.md': block('machine', 'another') + block('a:details', 'old'),
   });
   assert.deepEqual(await documentedParts(folder), ['a', 'b']);
@@ -54,10 +55,7 @@ test('a whole run writes the machine once, tables, cases and README', async (con
   assert.equal(await read('docs/page.md'), pageOf(RUN, ...tables));
   assert.equal(await read('docs/data/a.csv'), 'case,ns\n"get, ""hot""",1\n');
   assert.equal(await read('docs/data/a.svg'), '<svg/>');
-  assert.equal(
-    await read('docs/more.md'),
-    block('machine', RUN) + block('a:details', tables[0]),
-  );
+  assert.equal(await read('docs/more.md'), block('machine', RUN) + block('a:details', tables[0]));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'Fast.')}`);
 });
 
