@@ -9,7 +9,7 @@ import { loadToday, RELEASES, since, stored } from '../../lib/releases/releases.
 import { compareAdapters, compareBuilds } from './lib/adapters.mjs';
 import { compare, compareAll, compareMore, errorsOf } from './lib/caches.mjs';
 import { CHANGED, readChanges } from './lib/changes.mjs';
-import { compareChains, compareRoutes, withRoutesFile } from './lib/routes.mjs';
+import { compareChains, compareHosts, compareRoutes, withRoutesFile } from './lib/routes.mjs';
 import { FAR, texts } from './lib/values.mjs';
 
 const { TTLCache, withCache } = await loadToday('index');
@@ -114,4 +114,9 @@ for (const release of since('0.4.0')) {
 for (const release of since('0.5.0')) {
   test(`routeCache serves what ${release} has stored with varyBy or behind another one`, () =>
     withRoutesFile(stored(release, 'route-chains.bin'), 60_000, compareChains));
+}
+
+for (const release of since('0.7.0')) {
+  test(`routeCache serves what ${release} has stored for forwarded hosts`, () =>
+    withRoutesFile(stored(release, 'route-hosts.bin'), 60_000, compareHosts));
 }

@@ -6,7 +6,7 @@ import test from 'node:test';
 import { loadReleased, loadToday, since, stored } from '../../lib/releases/releases.mjs';
 import { poolAt, Postgres } from '../../lib/servers/postgres.mjs';
 import { deferred } from '../../lib/tools.mjs';
-import { compareTables, opener } from './lib/tables.mjs';
+import { compareLongKeysTable, compareTables, opener } from './lib/tables.mjs';
 
 /** Each resolves with the engine's option for a copy of what a release has stored. */
 const DATABASES = {
@@ -56,6 +56,9 @@ for (const release of since('0.6.0')) {
       const openReleased = await opener((entry) => loadReleased(release, entry), where);
 
       await t.test('all entries are read', () => compareTables(openToday));
+      if (since('0.7.0').includes(release)) {
+        await t.test('entries with long keys are read', () => compareLongKeysTable(openToday));
+      }
       await t.test("the release's guard row is a miss, and a delete wins over its load", () =>
         checkGuardRows(openReleased('old'), openToday('old')),
       );

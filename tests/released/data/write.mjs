@@ -27,7 +27,7 @@ import { changeInPage, expireInPage, liveInPage } from './lib/in-page.mjs';
 import { precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { startPages } from './lib/page.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
-import { fillChains, fillRoutes, withRoutesFile } from './lib/routes.mjs';
+import { fillChains, fillHosts, fillRoutes, withRoutesFile } from './lib/routes.mjs';
 import { startWithState, withClient } from './lib/state.mjs';
 import { fillTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
@@ -101,6 +101,7 @@ async function writeAdapters(folder) {
 async function writeRoutes(folder) {
   await withRoutesFile(path.join(folder, 'routes.bin'), 0, fillRoutes);
   await withRoutesFile(path.join(folder, 'route-chains.bin'), 0, fillChains);
+  await withRoutesFile(path.join(folder, 'route-hosts.bin'), 0, fillHosts);
 }
 
 /** Responses in files. */

@@ -158,3 +158,32 @@ export async function compareChains(cache) {
   });
   assert.equal(await cache.invalidateTags('all'), count);
 }
+
+/** Values of `X-Forwarded-Host`. Each has its own response. */
+const HOSTS = ['tea.example', 'tea.example:8443', 'coffee.example, proxy'];
+
+/** Calls `work(ask, exchange, body)` for a short and a hashed URL of each host in each framework. */
+const inEachHost = (cache, work) =>
+  inEach(cache, async (ask) => {
+    for (const host of HOSTS) {
+      for (const name of ['short', 'x'.repeat(300)]) {
+        await work(ask, [name, { 'x-forwarded-host': host }], `${name} of ${host}`);
+      }
+    }
+  });
+
+/** Stores responses for forwarded hosts. */
+export const fillHosts = (cache) =>
+  inEachHost(cache, async (ask, exchange, body) => {
+    const { size } = cache;
+    await ask(exchange, [200, {}, body]);
+    await until('the response is stored', () => cache.size > size);
+  });
+
+/** Compares a cache with what {@link fillHosts} has stored a minute before. */
+export const compareHosts = (cache) =>
+  inEachHost(cache, async (ask, exchange, body) => {
+    const [status, , found] = await ask(exchange, DOWN);
+    assert.deepEqual([status, String(found)], [200, body]);
+    assert.equal((await ask([exchange[0]], DOWN))[0], 503, 'another host has no response');
+  });

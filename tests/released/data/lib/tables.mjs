@@ -2,10 +2,11 @@
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { compareEngine, fillEngine } from './caches.mjs';
 import { compareEnvelopes, fillEnvelopes } from './envelopes.mjs';
+import { compareLongKeys, fillLongKeys } from './long-keys.mjs';
 import { compareTypedAndHashed, fillTypedAndHashed, TYPES } from './typed-and-hashed.mjs';
 import { LONG } from './values.mjs';
 
-/** Stores plain entries and envelopes in one table, and typed values and hashed keys in another. */
+/** Stores three tables: plain entries and envelopes, typed values and hashed keys, long keys. */
 export async function fillTables(open) {
   const cache = open('tidecache');
   await fillEngine(cache);
@@ -14,6 +15,9 @@ export async function fillTables(open) {
   const typed = open('typed', { types: TYPES });
   await fillTypedAndHashed(typed);
   await typed.close();
+  const long = open('long_keys', { hashLongKeys: true });
+  await fillLongKeys(long);
+  await long.close();
 }
 
 /** Compares the tables with what {@link fillTables} has stored, and changes them. */
@@ -25,6 +29,13 @@ export async function compareTables(open) {
   const typed = open('typed', { types: TYPES });
   await compareTypedAndHashed(typed);
   await typed.close();
+}
+
+/** Compares the table of long keys, which releases have since 0.7.0. */
+export async function compareLongKeysTable(open) {
+  const long = open('long_keys', { hashLongKeys: true });
+  await compareLongKeys(long);
+  await long.close();
 }
 
 /** Resolves with `open` for a package, whose entries `load` imports, on `{ path }` or `{ pool }`. */
