@@ -1,0 +1,100 @@
+/** A *claim* asks the backend for the lease of a key, which is one client's right to load it. */
+
+import type { Lease, Taken } from './backend.js';
+import { SharedCalls } from './concurrency.js';
+import type { Entries } from './entries.js';
+import type { Claim, LoaderRuns } from './loader-runs.js';
+import { unlessBacklogged } from './patience.js';
+import { REFRESH_LEASE, refreshKey, type Settings } from './settings.js';
+
+/** The lease is granted, or another client has it, or the key has changed since it was read. */
+export type ClaimResult<V> = Claim<V> | Taken | 'again';
+
+/** The claims of one client. */
+export class Claims<V> {
+  readonly #entries: Entries<V>;
+  readonly #runs: LoaderRuns<V>;
+  readonly #settings: Settings<V>;
+  /** The pending requests for leases, by key and by the entry to replace. */
+  readonly #pending: SharedCalls<ClaimResult<V>, Claim<V>>;
+
+  constructor(entries: Entries<V>, runs: LoaderRuns<V>, settings: Settings<V>) {
+    this.#entries = entries;
+    this.#runs = runs;
+    this.#settings = settings;
+    this.#pending = new SharedCalls(settings.isolatesRequests);
+  }
+
+  /** Asks for the lease. Concurrent calls share the request, and the earliest one's loader runs. */
+  request(wanted: Claim<V>): Promise<ClaimResult<V>> {
+    const { starter: call, previous } = wanted;
+    const { backend } = this.#entries;
+    const { stem } = this.#settings;
+    const { timeout } = call.reading;
+    const take = async (all: readonly Claim<V>[]): Promise<ClaimResult<V>> => {
+      const { stored, wait, maxLoadMs } = call;
+      const replaced = previous && {
+        found: previous.held.found,
+        lease: refreshKey(stem, REFRESH_LEASE, stored),
+      };
+      // `ClaimParams` explains these flags.
+      const isQuick =
+        call.timeoutScope === 'loader' && wait === undefined && call.round === undefined;
+      const isRepeated = call.reading.conflicts !== undefined;
+      const how = { replaced, isQuick, isRepeated, waitedMs: wait?.ms ?? 0, maxLoadMs, timeout };
+      const claiming = backend.claim(stored, how);
+      this.#entries.outage.breaker.watch(claiming.then(throwIfFailed), this.#settings.timeout);
+      const lease = await claiming;
+      const isLease = lease !== 'again' && 'key' in lease;
+      if (!isLease) {
+        return lease;
+      }
+      const alive = all.filter(isWanted);
+      alive.sort((a, b) => a.starter.sequence - b.starter.sequence);
+      // The others can join the run of a forced call, but not the other way round.
+      const first = alive.find((it) => it.starter.forced !== undefined) ?? alive[0];
+      if (first !== undefined) {
+        return { ...first, lease, previous };
+      }
+      // All callers have aborted. The lease is not needed, unless a run of this client has it too.
+      if (this.#runs.withLease(stored.key, previous) === undefined) {
+        backend.release(lease);
+      }
+      return 'again';
+    };
+    const name = `${previous?.held.found.version.join()} ${previous?.isValid} ${call.stored.key}`;
+    const { call: shared, isFirst } = this.#pending.join(name, take, wanted);
+    if (!isFirst && wanted.isBackground !== true) {
+      call.countCoalesced();
+    }
+    const joined = shared.join(signalOf(wanted));
+    const isPatientClaim = shared.callers[0]!.starter.isPatient;
+    if (wanted.isBackground === true || call.isPatient || !isPatientClaim) {
+      return joined;
+    }
+    return unlessBacklogged(joined, timeout, backend, (error) => {
+      call.report('the loader runs without the cache', error);
+      wanted.isWithdrawn = true;
+      return wanted;
+    });
+  }
+}
+
+/** Whether the result of a claim lets its call load. */
+export function isGranted<V>(result: ClaimResult<V>): result is Claim<V> {
+  return result !== 'again' && 'starter' in result;
+}
+
+/** An engine resolves a failed claim, so that the load goes on. The breaker must see a failure. */
+function throwIfFailed(lease: Lease | Taken | 'again'): void {
+  if (lease !== 'again' && 'failure' in lease) {
+    throw lease.failure;
+  }
+}
+
+/** Returns the signal that withdraws a claim. A refresh has none: it outlasts its caller. */
+const signalOf = <V>({ starter, isBackground }: Claim<V>): AbortSignal | undefined =>
+  isBackground === true ? undefined : starter.reading.signal;
+
+const isWanted = <V>(claim: Claim<V>): boolean =>
+  signalOf(claim)?.aborted !== true && !claim.isWithdrawn && !claim.starter.isAbandoned;
