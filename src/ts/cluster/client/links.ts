@@ -5,7 +5,8 @@
  * at 50 ms and doubles up to 5 s, or 1 s for a node that was up before; an accepted handshake
  * resets it. An operation that needs the node cuts the pause short ({@link NodeLink.dial}). A
  * silent connection is replaced after a {@link NodeLink.check}. A client that makes no calls pauses
- * for longer (`links/idle.ts`).
+ * for longer (`links/idle.ts`), and so does a browser whose sockets do not open
+ * (`links/throttling.ts`).
  *
  * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
  */
@@ -33,6 +34,7 @@ import {
   Session,
   type SessionListener,
 } from '../links/session.js';
+import { isBrowser, throttledPauseMs } from '../links/throttling.js';
 
 const PING_MS = 200;
 
@@ -59,6 +61,8 @@ export class NodeLink {
   #attempt = 0;
   /** How many attempts have failed in a row since the client's last call. */
   #idleFailures = 0;
+  /** In a browser: how many sockets in a row have not opened. */
+  #unopened = 0;
   #isKnown = false;
   #begunAt = 0;
   #pause: ReturnType<typeof setTimeout> | undefined;
@@ -206,6 +210,21 @@ export class NodeLink {
     this.#idleFailures = 0;
   }
 
+  /**
+   * Records that a call has timed out, which ends a browser's long pause. That call has not asked
+   * for this node, because it was still waiting for another one.
+   */
+  recordTimeout(): void {
+    if (this.#isThrottled() && !this.#isStopped) {
+      this.dial();
+    }
+  }
+
+  /** Whether the last attempt was a browser's socket that never opened. */
+  #isThrottled(): boolean {
+    return this.session?.socketPhase === 'created' && isBrowser();
+  }
+
   /** Begins an attempt. */
   #begin(): void {
     this.#pause = undefined;
@@ -216,7 +235,7 @@ export class NodeLink {
         // This attempt was not refused: the node may be down by now.
         session.refusal = undefined;
       }
-      this.#retry(session.isProven);
+      this.#retry(session);
     });
     // An operation that fails during this attempt reports the last refusal.
     session.refusal = before;
@@ -234,12 +253,21 @@ export class NodeLink {
     }
   }
 
-  #retry(wasGood: boolean): void {
+  #retry({ isProven: wasGood, socketPhase }: Session): void {
     // A port is not reopened: late replies could be mistaken for those of the new session.
-    if (!this.#isStopped && this.reconnects) {
-      this.#isKnown ||= wasGood;
-      this.#attempt = wasGood ? 0 : this.#attempt + 1;
-      this.#idleFailures = wasGood ? 0 : this.#idleFailures + 1;
+    if (this.#isStopped || !this.reconnects) {
+      return;
+    }
+    this.#isKnown ||= wasGood;
+    this.#attempt = wasGood ? 0 : this.#attempt + 1;
+    this.#idleFailures = wasGood ? 0 : this.#idleFailures + 1;
+    if (socketPhase === 'opened') {
+      this.#unopened = 0;
+    }
+    if (this.#isThrottled()) {
+      this.#unopened++;
+      this.#wait(throttledPauseMs(this.#unopened));
+    } else {
       const longest = this.#isKnown ? PAUSE_MS_MAX_KNOWN : PAUSE_MS_MAX;
       const usualMs = Math.min(longest, PAUSE_MS_MIN * 2 ** this.#attempt);
       this.#wait(randomPauseMs(usualMs, this.#idleFailures));

@@ -92,6 +92,8 @@ export class Session {
   isOver = false;
   /** Whether the node has accepted the greeting. */
   isProven = false;
+  /** How far its WebSocket has got; `'none'` on other transports, and until there is a token. */
+  socketPhase: 'none' | 'created' | 'opened' = 'none';
   /** Why the node refused the last greeting, or why TLS or HTTP failed. */
   refusal: { readonly reason: string; readonly cause?: unknown } | null | undefined;
   /** Set while the session is up. */
@@ -253,6 +255,7 @@ function openSocket(
     return;
   }
   const socket = newSocket(WebSocket, url, token);
+  session.socketPhase = 'created';
   const close = (): void => {
     clearTimeout(timer);
     // `close` would wait for the peer and keep all unsent data, so a silent socket is terminated.
@@ -275,6 +278,7 @@ function openSocket(
   };
   socket.onopen = () => {
     clearTimeout(timer);
+    session.socketPhase = 'opened';
     socket.onerror = (event) => {
       endSocket(session, event);
     };
