@@ -56,7 +56,7 @@ async function main() {
 
 async function readOptions(file) {
   if (!existsSync(file)) throw new Error(`there is no file '${file}'; correct --config`);
-  const remedy = 'use JSON such as { "base": "/" }, or an .mjs file with `export default { … }`';
+  const remedy = 'use JSON such as { "base": "/" }, or an .mjs file with `export default { ... }`';
   let options;
   try {
     const isModule = /\.[cm]?[jt]s$/.test(file);

@@ -7,6 +7,7 @@
 import { hasLoneSurrogate } from '../../base/bytes-io.js';
 import { sha256 } from '../../base/sha256.js';
 import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
+import { NONCHARACTER } from '../links/noncharacter.js';
 import { TAG_BYTES_MAX } from './envelope.js';
 
 /** How much of a long key stays, so that the prefixes of listings and tokens still match. */
@@ -29,12 +30,12 @@ export function fitKey(namespace: string, prefix: string, key: string): string {
 
 /** Returns a key with its namespace as `hashLongKeys` stores it: itself, or its short name. */
 export function storedName(key: string): string {
-  return fits(key, KEY_BYTES_MAX) ? key : `${startOf(key)}\uFFFF${hashOf(key)}`;
+  return fits(key, KEY_BYTES_MAX) ? key : `${startOf(key)}${NONCHARACTER}${hashOf(key)}`;
 }
 
 /** Whether a key ends like the short name of a longer one. */
 export function isShortName(key: string): boolean {
-  return key.endsWith(`\uFFFF${HASH_MARK}`, key.length - HASH_DIGITS);
+  return key.endsWith(`${NONCHARACTER}${HASH_MARK}`, key.length - HASH_DIGITS);
 }
 
 /** Returns the start of a key that its short name keeps, with U+FFFD for half a surrogate pair. */

@@ -9,6 +9,7 @@ import {
   type NodeCause,
 } from '../../base/errors.js';
 import { isError } from '../../base/platform.js';
+import { NONCHARACTER } from './noncharacter.js';
 
 /** A node or an engine cannot be reached or rejects an operation; the `code` says why. */
 export class CacheConnectionError extends CacheError {
@@ -198,7 +199,7 @@ function nodesMessage(reason: string): string {
 function quorumMessage(failure: QuorumFailure, { key }: CacheErrorOptions): string {
   const { operation, required, received, causes } = failure;
   const reasons = causes.map((cause) => `Node ${cause.node} ${meaningOf(cause)}`);
-  if (String(key).startsWith('\uFFFF') && causes.some(({ state }) => state === 'auth')) {
+  if (String(key).startsWith(NONCHARACTER) && causes.some(({ state }) => state === 'auth')) {
     reasons.push("If the token has a prefix, pass it as the client's option reservedPrefix");
   }
   const tail = operation === 'write' ? '. The write may still have taken effect' : '';

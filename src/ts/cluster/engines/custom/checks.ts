@@ -144,14 +144,20 @@ async function checkBytes(one: CheckedDriver, two: CheckedDriver): Promise<void>
   }
 }
 
+/** Decodes JSON's escapes at run time, so that a bundle of this file needs no charset. */
+function unescaped(...texts: string[]): string[] {
+  return texts.map((text) => JSON.parse(`"${text}"`) as string);
+}
+
 async function checkKeys(one: CheckedDriver, two: CheckedDriver): Promise<void> {
   // Random text, which a storage cannot compress to fit an index.
   const long = Array.from({ length: 29 }, () => crypto.randomUUID())
     .join('')
     .slice(0, 1023);
   const keys = [
-    ...['', 'a', 'A', 'a ', 'a\0', 'a\0b', '\u00E9', 'e\u0301', '\uFEFFa', '\uFFFF', '\uFFFD'],
-    ...['\u{1F600}', '%', '\\', "'", '1', '01', '__proto__', `${long}1`, `${long}2`],
+    ...['', 'a', 'A', 'a ', 'a\0', 'a\0b'],
+    ...unescaped('\\u00E9', 'e\\u0301', '\\uFEFFa', '\\uFFFF', '\\uFFFD', '\\uD83D\\uDE00'),
+    ...['%', '\\', "'", '1', '01', '__proto__', `${long}1`, `${long}2`],
   ];
   while (keys.length < 99) {
     keys.push(`k${keys.length}`);
@@ -284,8 +290,10 @@ async function checkDeadlines(one: CheckedDriver, two: CheckedDriver): Promise<v
 }
 
 async function checkPrefixes(one: CheckedDriver, two: CheckedDriver): Promise<void> {
-  const prefixes = ['', 'a', 'a\0', '%', '\\', '[a]', '*', '(', "'", '\u00E9', '\uFEFF', '\uFFFF'];
-  const keys = prefixes.flatMap((it) => [it, `${it}k`, `${it}\uFFFFk`, `${it}\u{10FFFF}k`]);
+  const prefixes = ['', 'a', 'a\0', '%', '\\', '[a]', '*', '(', "'"];
+  prefixes.push(...unescaped('\\u00E9', '\\uFEFF', '\\uFFFF'));
+  const suffixes = ['', 'k', ...unescaped('\\uFFFFk', '\\uDBFF\\uDFFFk')];
+  const keys = prefixes.flatMap((prefix) => suffixes.map((suffix) => prefix + suffix));
   for (const key of keys) {
     await one.put(key, 'v');
   }
