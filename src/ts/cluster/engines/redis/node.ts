@@ -22,6 +22,7 @@ import {
   clientKind,
   messageOf,
   nextEvent,
+  warnOfKeyPrefix,
   type Emitter,
   type RedisLink,
 } from './link.js';
@@ -34,7 +35,8 @@ import { RedisScript } from './scripts.js';
 export interface RedisNodeOptions {
   /**
    * The application's client for this server: node-redis 5 or newer (`createClient`), ioredis or
-   * iovalkey (`new Redis`). The node connects it if it is not connected, and never closes it.
+   * iovalkey (`new Redis`). The node connects it if it is not connected, and never closes it. Use
+   * `prefix` instead of the client's `keyPrefix`, which is not applied.
    */
   readonly client: object;
   /** The node's name, the same in every client. @defaultValue host and port of the client */
@@ -93,6 +95,7 @@ export function redisNode(options: RedisNodeOptions): NodeOptions {
   const { maxEntries, maxTtlMs, maxOpMs, maxDriftMs } = readNodeLimits(options);
   const settings = [cellsFor(maxEntries), maxTtlMs, maxOpMs, maxDriftMs];
   const link = linkOf(client);
+  warnOfKeyPrefix(client);
   const { id = link.servers()[0]!.id } = options;
   const address = new RedisTransport(client as Emitter, link, prefix, settings.map(String));
   return Object.freeze({
