@@ -17,6 +17,7 @@ import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
 import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
 
+const migration = await readFile(inRoot('docs/from-workbox.md'), 'utf8');
 const project = await makeProject('workers');
 const { writeServiceWorker } = createRequire(`${project}/`)('tidecache/vite');
 const browser = await startChromium();
@@ -285,8 +286,6 @@ test('audio without CORS plays through a route with the option opaque', async (t
   const init = { mode: 'no-cors' };
   assert.equal(await get(tab, `${atOnce.url}/a`, init), 'failed', 'a range is not the whole file');
 });
-
-const migration = await readFile(inRoot('docs/from-workbox.md'), 'utf8');
 
 /** Returns the longest code in the row for an option of Workbox. */
 function codeFor(option) {
