@@ -314,6 +314,20 @@ virtualTest('a driver without a pool takes a burst whole, once it has shown that
   assert.deepEqual(await roundTripsOf(400, LOAD), [3, 3]);
 });
 
+virtualTest('timeouts shrink a large window, so that the next burst is stored', async () => {
+  const { driver, cache } = setUp(Infinity, () => 20);
+  const countFailed = async (keys) => {
+    const outcomes = await each(keys, (key) => outcomeOf(cache.set(key, 1)));
+    return outcomes.filter((outcome) => outcome !== true).length;
+  };
+  await cache.set('first', 1);
+  assert.equal(await countFailed(keysOf(500, 'fast')), 0);
+  driver.before = new PooledDriver(new Map(), 4, () => 80).before;
+  assertBelow(0, await countFailed(keysOf(200, 'surprised')));
+  await elapse(20_000);
+  assert.equal(await countFailed(keysOf(200, 'next')), 0);
+});
+
 virtualTest('under lasting overload most writes of the driver are in time', async () => {
   const { cache } = setUp(4, () => 80, { timeout: '1s' });
   const calls = [];
