@@ -72,7 +72,9 @@ async function count(cache) {
 export const config = { matcher: '/edge' };
 export const middleware = async () =>
   Response.json([typeof EdgeRuntime, ...(await Promise.all(caches.map(count)))]);\n`,
-  'tides.js': /^\/\/ tides\.js$[^`]+/m.exec(await readFile(inRoot('docs/adapters/nextjs.md'), 'utf8'))[0],
+  'tides.js': /^\/\/ tides\.js$[^`]+/m.exec(
+    await readFile(inRoot('docs/adapters/nextjs.md'), 'utf8'),
+  )[0],
   'app/clock/page.js': `import { tides } from '../../tides.js';
 export default async function Page() {
   await tides.set('a', 'ebb');
