@@ -65,7 +65,11 @@ export interface PluginCall {
 
 /** Hooks of a strategy, named as in Workbox. If one throws, the request fails. */
 export interface Plugin {
-  /** Returns the response to store: the one passed in, another, or `null` to store none. */
+  /**
+   * Returns the response to store: the one passed in, another, or `null` to store none. Strategies
+   * other than `HttpSemantics` then store statuses other than 200 too, but not 206 and 304. It
+   * cannot override the origin's `no-store` or `Vary: *`.
+   */
   cacheWillUpdate?(
     call: PluginCall & { readonly response: Response },
   ): Response | null | undefined | Promise<Response | null | undefined>;
@@ -109,7 +113,8 @@ export interface StrategyOptions {
   /** Most bytes in this cache, bodies and headers. @defaultValue the limit set in `createCache` */
   maxBytes?: ByteSize;
   /**
-   * Older entries are never served; they are fetched again if the strategy uses the network.
+   * Older entries are never served; they are fetched again if the strategy uses the network. Under
+   * `listen`, they are also deleted if all strategies with their explicit `cacheName` set this.
    * @defaultValue no limit
    */
   maxAgeSeconds?: number;
@@ -120,7 +125,11 @@ export interface StrategyOptions {
   networkTimeoutSeconds?: number;
   /** Options for `fetch`. */
   fetchOptions?: RequestInit;
-  /** How entries are compared with a request, for example without the query of the URL. */
+  /**
+   * How entries are compared with a request. `ignoreSearch` ignores the query of the URL. With
+   * `ignoreVary`, requests share a response even if they differ in a header that `Vary` names, or
+   * in `X-Forwarded-Host`.
+   */
   matchOptions?: { ignoreSearch?: boolean; ignoreVary?: boolean };
   /** Allows opaque responses: cross-origin ones without CORS. */
   opaque?: OpaqueOptions;

@@ -76,6 +76,7 @@ function prefixesOf(settings: Settings): RoutePrefix[] | undefined {
     const start = typeof match === 'string' && /^(https?:\/\/[\w.:-]+)?\/[\w./-]*/.exec(match)?.[0];
     return (method ? [method] : ['GET', 'HEAD']).map((one): RoutePrefix => [one, start || '']);
   });
+  // Imported scripts may answer other requests, and a tab that does not reload keeps old routes.
   const isKnown = importScripts.length === 0 && (register || !autoUpdate);
   return isKnown && prefixes.every(([, start]) => start) ? prefixes : undefined;
 }
