@@ -1,5 +1,6 @@
 /**
- * With the settings of its guide, every way to load recovers from a stall of the database.
+ * With the settings of its guide, every way to load recovers from a stall of the database, and a
+ * busy cache fills again after an invalidation.
  * A few rows run in CI, and all of them in `cargo xtask soak seeds`.
  */
 import assert from 'node:assert/strict';
@@ -10,6 +11,7 @@ import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
+import { INVALIDATIONS } from '../lib/pressure/refill.mjs';
 import { WORKLOADS } from '../lib/pressure/simulation.mjs';
 import { forSeeds, longer } from '../lib/random.mjs';
 import { HTTP_WAYS, LOADING_WAYS } from './lib/recovery-ways.mjs';
@@ -68,7 +70,25 @@ const FAILING_ROWS = [
   ),
 ];
 
-/** Resolves with the result of `simulate`, which needs its own process. */
+/** The requests a second that each backend has to refill under, at a round trip of 20 ms. */
+const TRAFFIC = {
+  PostgreSQL: 80,
+  'three nodes': 80,
+  'a driver with ten connections': 80,
+  'a driver with four connections': 40,
+};
+const TAGS = { invalidation: 'invalidateTags', settings: {} };
+
+const REFILL_ROWS = longer(
+  [{ backend: 'PostgreSQL', ...TAGS }],
+  Object.keys(TRAFFIC).flatMap((backend) =>
+    Object.keys(INVALIDATIONS).flatMap((invalidation) =>
+      [{}, SERVER_GUIDE, SHARED_GUIDE].map((settings) => ({ backend, invalidation, settings })),
+    ),
+  ),
+);
+
+/** Resolves with the result of a simulation, which needs its own process. */
 async function run(row) {
   const { stdout } = await promisify(execFile)(process.execPath, [ROW, JSON.stringify(row)]);
   return JSON.parse(stdout);
@@ -109,6 +129,24 @@ for (const [row, figure] of FAILING_ROWS) {
     assert.ok(result[figure] > result.judged / 2, JSON.stringify(result));
   });
 }
+
+for (const row of REFILL_ROWS) {
+  const { backend, invalidation, settings } = row;
+  const timeout = settings.timeout ?? 'no';
+  test(`a busy cache on ${backend} (${timeout} timeout) refills after ${invalidation}`, (t) =>
+    forSeeds(1, async (_, seed) => {
+      const { before, after, failed } = await run({ ...row, perSecond: TRAFFIC[backend], seed });
+      t.diagnostic(`${after} % hits a minute later`);
+      assert.deepEqual({ before, failed }, { before: 100, failed: 0 });
+      assert.ok(after >= 80, `${after} % hits a minute later`);
+    }));
+}
+
+test('the simulation finds that in 0.7.0, a busy cache on PostgreSQL does not refill', async () => {
+  const row = { backend: 'PostgreSQL', ...TAGS, perSecond: TRAFFIC.PostgreSQL };
+  const { before, after } = await run({ ...row, release: '0.7.0', seed: 1 });
+  assert.ok(before === 100 && after < 40, `${before} % hits before, ${after} % after`);
+});
 
 test('the guides pass the settings that the rows use', async () => {
   const pages = {

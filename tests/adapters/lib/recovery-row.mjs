@@ -1,11 +1,15 @@
 /** Runs one row of recovery.test.mjs, which is its argument as JSON, and prints the result. */
 import process from 'node:process';
 
+import { simulateRefill } from '../../lib/pressure/refill.mjs';
 import { simulate } from '../../lib/pressure/simulation.mjs';
 import { loadReleased, loadToday } from '../../lib/releases/releases.mjs';
+import { BACKENDS } from './recovery-backends.mjs';
 import { WAYS } from './recovery-ways.mjs';
 
-const { way, settings, release, ...scenario } = JSON.parse(process.argv[2]);
+const { way, backend, settings, release, ...scenario } = JSON.parse(process.argv[2]);
 const load = (entry) => (release ? loadReleased(release, entry) : loadToday(entry));
-const result = await simulate(WAYS[way](load, settings), scenario);
+const result = await (backend === undefined
+  ? simulate(WAYS[way](load, settings), scenario)
+  : simulateRefill(() => BACKENDS[backend](load), { ...scenario, settings }));
 process.stdout.write(JSON.stringify(result), () => process.exit());

@@ -4,7 +4,7 @@
  */
 import { setImmediate as turn } from 'node:timers/promises';
 
-/** Timers are rounded up to a multiple of this. */
+/** By default, timers are rounded up to a multiple of this. */
 export const STEP_MS = 50;
 
 export class SteppedClock {
@@ -12,6 +12,11 @@ export class SteppedClock {
   now = 0;
   /** Sets of timers, by the time at which they fire. */
   #timers = new Map();
+  #stepMs;
+
+  constructor(stepMs = STEP_MS) {
+    this.#stepMs = stepMs;
+  }
 
   /** Replaces the clocks and timers for good. Call it before a cache is imported. */
   install() {
@@ -28,13 +33,13 @@ export class SteppedClock {
   /** Lets the process finish what it can do without time, and then fires the next step's timers. */
   async step() {
     await turn();
-    this.now += STEP_MS;
+    this.now += this.#stepMs;
     for (const timer of this.#timers.get(this.now) ?? []) timer.fire();
     this.#timers.delete(this.now);
   }
 
   #set(repeats, callback, ms = 0, ...args) {
-    const delay = Math.max(1, Math.ceil(ms / STEP_MS)) * STEP_MS;
+    const delay = Math.max(1, Math.ceil(ms / this.#stepMs)) * this.#stepMs;
     const timer = {
       fire: () => {
         if (repeats) timer.refresh();

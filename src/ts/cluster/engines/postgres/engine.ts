@@ -16,6 +16,9 @@ export interface PostgresOptions extends TableOptions {
    * A `Pool` of the package `pg`, connected to the primary server. The engine uses up to four of
    * its connections at a time, and never ends it. Use a separate pool for the cache: in a shared
    * one, slow queries can take all connections, so that even hits time out.
+   *
+   * The pool must not choose its database, role or `search_path` by request, because one query may
+   * read for several requests.
    */
   readonly pool: PostgresPool;
 }
@@ -26,6 +29,9 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize', '
  * Returns an engine that keeps a `DistributedCache` in a table of PostgreSQL. All processes that
  * use the table share its entries, tags and loads. A hit is one query. The engine works behind
  * PgBouncer in transaction mode.
+ *
+ * Reads that wait for a connection share a query of up to 16 keys. A small value may then wait for
+ * large ones, and they fail together. That query appears in the trace of its first caller.
  *
  * The first call creates the table. It is unlogged, so a crash or a failover of the server empties
  * it, and never brings a deleted entry back.
