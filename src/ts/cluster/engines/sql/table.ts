@@ -25,6 +25,10 @@ export interface TableOptions {
    * The largest encoded value that is stored, including a header of 20 bytes and its tags: a number
    * of bytes or a size such as `'20MB'`, from 1 KiB to 128 MiB. Raise the cache's `timeout` too,
    * and use the same limit in all processes.
+   *
+   * On PostgreSQL a value should upload within two seconds. A slower write is undone and sent again
+   * with twice the time. So with `timeout: '10s'`, an upload of 2.5 s is sent twice, and one of
+   * 4.5 s is never stored.
    * @defaultValue 1 MiB
    */
   readonly maxValueBytes?: ValueSize | undefined;
