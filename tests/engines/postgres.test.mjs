@@ -128,6 +128,16 @@ test('a hit is one statement, even with tags, and a miss is three', async (t) =>
   assert.deepEqual(counts, [1, 3, 1]);
 });
 
+test('delete does not download the value', async (t) => {
+  const pool = poolOf(t, { max: 1 });
+  let socket;
+  pool.on('connect', (client) => (socket = client.connection.stream));
+  const cache = cacheOn(t, newPlace(t).engine({ pool }));
+  await cache.set('image', new Uint8Array(500_000));
+  assert.equal(await cache.delete('image'), true);
+  assert.ok(socket.bytesRead < 50_000, `${socket.bytesRead} bytes`);
+});
+
 test("the pool's type parsers, output formats and isolation level change nothing", async (t) => {
   const { engine } = newPlace(t);
   const settings = ['default_transaction_isolation=serializable', 'bytea_output=escape'];

@@ -77,6 +77,18 @@ export function testSqlRules(newPlace) {
     assert.equal(await cacheOn(t, place.engine()).get('count'), 24);
   });
 
+  test('delete counts an entry as long as a guard, but no guard and no expired row', async (t) => {
+    const place = await newPlace(t);
+    const [cache, other] = [cacheOn(t, place.engine()), cacheOn(t, place.engine())];
+    await cache.set('expired', 1);
+    await place.sql(`UPDATE ${place.table} SET expires = 0`);
+    assert.equal(await cache.delete('expired'), false);
+    await cache.set('entry', new Uint8Array(20));
+    assert.deepEqual([await cache.delete('entry'), await cache.delete('entry')], [true, false]);
+    assert.equal(await other.getOrSet('loading', () => cache.delete('loading')), false);
+    assert.equal(await cache.has('loading'), false);
+  });
+
   test('keys and values are parameters', async (t) => {
     const place = await newPlace(t);
     const cache = cacheOn(t, place.engine());

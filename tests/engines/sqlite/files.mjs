@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
-import { DatabaseSync } from 'node:sqlite';
+import { DatabaseSync, StatementSync } from 'node:sqlite';
 import { describe, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
@@ -45,6 +45,15 @@ function newPlace(t) {
 }
 
 testSqlRules(newPlace);
+
+test('delete does not read the value', async (t) => {
+  const cache = cacheOn(t, newPlace(t).engine());
+  await cache.set('image', new Uint8Array(500_000));
+  const { mock } = t.mock.method(StatementSync.prototype, 'get');
+  assert.equal(await cache.delete('image'), true);
+  const columns = mock.calls.flatMap(({ result }) => Object.keys(result ?? {}));
+  assert.deepEqual([columns.includes('expires'), columns.includes('value')], [true, false]);
+});
 
 for (const [client, open] of Object.entries(OPENERS)) {
   describe(client, () => {

@@ -6,7 +6,7 @@ import { hasMethods } from '../../links/addresses.js';
 import { makeEngine } from '../backend.js';
 import { VALUE_BYTES_DEFAULT, VALUE_BYTES_MIN, type ValueLimit } from '../value-limit.js';
 import type { Driver } from './driver.js';
-import { DriverStore } from './store.js';
+import { DriverStore, type DriverTraits } from './store.js';
 
 /**
  * Returns an engine that keeps a `DistributedCache` in the storage of a driver. The driver reads
@@ -28,9 +28,14 @@ export function customEngine(driver: Driver): Engine {
 }
 
 /** Returns the engine of a driver that is built in or was checked. */
-export function driverEngine(name: string, driver: Driver, limit: ValueLimit): Engine {
+export function driverEngine(
+  name: string,
+  driver: Driver,
+  limit: ValueLimit,
+  traits: DriverTraits = {},
+): Engine {
   const limits = { watch: false, minTtlMs: 1, ...limit };
-  return makeEngine(name, limits, new DriverStore(name, driver));
+  return makeEngine(name, limits, new DriverStore(name, driver, traits));
 }
 
 /** Returns the properties of a driver with their defaults. Throws unless it is a driver. */

@@ -25,6 +25,12 @@ const HOLDER_AT = 20;
 const LEASE_END_AT = 36;
 const ROW_BYTES = 40;
 
+/** What tells a guard from an entry, for statements: its length, and its first four bytes. */
+export const GUARD_SHAPE = {
+  bytes: ROW_BYTES,
+  headHex: /* @__PURE__ */ toHex(Uint8Array.from(HEAD)),
+};
+
 /**
  * Returns the row that ends a guard: it has a new id and no lease, and expires immediately. Writing
  * it removes the guard, so drivers need no conditional delete.

@@ -50,7 +50,8 @@ const NAMES: readonly (keyof PostgresOptions)[] = ['pool', 'table', 'maxSize', '
  */
 export function postgresEngine(options: PostgresOptions): Engine {
   const driver = postgresDriver(options);
-  return driverEngine(driver.name, driver, readValueLimit(options.maxValueBytes));
+  const limit = readValueLimit(options.maxValueBytes);
+  return driverEngine(driver.name, driver, limit, { knowsGuards: true });
 }
 
 /** Returns the driver of {@link postgresEngine}. */

@@ -4,6 +4,7 @@
  */
 
 import type { Driver, DriverCall, DriverKeys, DriverRow, DriverWrite } from '../custom/driver.js';
+import { GUARD_SHAPE } from '../custom/guard-row.js';
 import { PAGE_KEYS, pageOf, rangeOf } from '../sql/listing.js';
 import { Sweeper, type SweptTable } from '../sql/sweeper.js';
 import { remainingTtl, storedTtl, type Table } from '../sql/table.js';
@@ -24,6 +25,9 @@ function statementsOf({ quoted: table }: Table) {
       used = excluded.used`;
   const removeSome = (condition: string): string =>
     `DELETE FROM ${table} WHERE rowid IN (SELECT rowid FROM ${table} WHERE ${condition} LIMIT ?)`;
+  // `length` does not read the value, unlike `substr`.
+  const isGuard = `
+    length(value) = ${GUARD_SHAPE.bytes} AND substr(value, 1, 4) = x'${GUARD_SHAPE.headHex}'`;
   return {
     select: `SELECT version, expires, value FROM ${table} WHERE key = ${KEY} AND expires > ?`,
     upsert,
@@ -32,7 +36,7 @@ function statementsOf({ quoted: table }: Table) {
     update: `
       UPDATE ${table} SET version = ?, expires = ?, value = ?, used = ${nextUsed}
       WHERE key = ${KEY} AND expires > ? AND version = ?`,
-    expiry: `SELECT expires FROM ${table} WHERE key = ${KEY}`,
+    entryExpiry: `SELECT expires FROM ${table} WHERE key = ${KEY} AND NOT (${isGuard})`,
     delete: `DELETE FROM ${table} WHERE key = ${KEY}`,
     // One row, since a client needs only `get` and `run`. An x precedes each key.
     list: `
@@ -88,11 +92,12 @@ export class SqliteDriver implements Driver {
     return version;
   }
 
+  /** Resolves with whether the key had an entry. A guard is removed too, but does not count. */
   delete(key: string, { signal }: DriverCall): Promise<boolean> {
     const bytes = encoder.encode(key);
     return this.#file.write(signal, (session) =>
       session.inTransaction(() => {
-        const expires = Number(session.get(this.#sql.expiry, bytes)?.['expires']);
+        const expires = Number(session.get(this.#sql.entryExpiry, bytes)?.['expires']);
         session.run(this.#sql.delete, bytes);
         return expires > Date.now();
       }),

@@ -60,7 +60,8 @@ const NOT_A_PATH = /^[a-z][\w+.-]+:|^~(?=[/\\]|$)/i;
  */
 export function sqliteEngine(options: SqliteOptions): Engine {
   const driver = sqliteDriver(options);
-  return driverEngine(driver.name, driver, readValueLimit(options.maxValueBytes));
+  const limit = readValueLimit(options.maxValueBytes);
+  return driverEngine(driver.name, driver, limit, { knowsGuards: true });
 }
 
 /** Returns the driver of {@link sqliteEngine}. */
