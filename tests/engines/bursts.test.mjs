@@ -157,10 +157,41 @@ modelTest(
   },
 );
 
+const TIMED_OUT = (ms) =>
+  `the engine 'custom' did not answer within ${ms} ms; a write may have been applied`;
+const BUSY = '; it is busy and answers other calls, so make fewer at a time';
+
+for (const [where, count, timeout] of [
+  ['in the queue', 400, 2000],
+  ['in the queue after a short timeout', 400, 100],
+  ["in the driver's pool", 40, 500],
+]) {
+  virtualTest(`a call that times out ${where} says if the engine is busy or silent`, async () => {
+    for (const isSilent of [false, true]) {
+      const { cache, driver } = setUp(1, () => 20, { timeout });
+      driver.hangs = () => isSilent;
+      const outcomes = await each(keysOf(count), (key) => outcomeOf(cache.set(key, 1)));
+      const { name, code, message } = outcomes.at(-1);
+      assert.deepEqual([name, code], ['CacheConnectionError', 'ERR_CACHE_CONNECTION']);
+      assert.equal(message, TIMED_OUT(timeout) + (isSilent ? '' : BUSY));
+    }
+  });
+}
+
+virtualTest('an engine that goes silent in a burst is not called busy', async () => {
+  const { cache, driver } = setUp(1, () => 20, { timeout: 2000 });
+  const writing = each(keysOf(400), (key) => outcomeOf(cache.set(key, 1)));
+  await elapse(800);
+  driver.hangs = () => true;
+  assert.equal((await writing).at(-1).message, TIMED_OUT(2000));
+});
+
 virtualTest('a locked row fails after timeout while other calls are answered', async () => {
   const { cache, driver } = setUp(4, () => 20);
   driver.hangs = (_method, key) => key === 'locked';
-  const failing = timeOf(() => assert.rejects(cache.set('locked', 1), /did not answer/));
+  const failing = timeOf(() =>
+    assert.rejects(cache.set('locked', 1), { message: TIMED_OUT(1000) }),
+  );
   for (const key of keysOf(100)) await cache.set(key, 1);
   assertBelow(await failing, 1000 + SLACK_MS);
 });

@@ -13,6 +13,8 @@ const LONG_WAIT_MS = 500;
 export class Backlog {
   /** When it has last moved. */
   movedAt = -Infinity;
+  /** When a driver last answered while calls had to wait for their turn. Only errors use it. */
+  busyAt = -Infinity;
 
   /** Records the answer to a call that was made at `madeAt`. */
   noteAnswer(madeAt: number, now: number): void {

@@ -257,6 +257,11 @@ export class DriverQueue {
     this.#resize(request, tookMs, timeoutMs);
     if (position > 1 && Math.abs(endsAt - now) > DEADLINE_MARGIN_MS) {
       this.#backlog?.noteAnswer(madeAt, now);
+      // Requests wait here, or inside the driver.
+      const isBusy = this.#waiting > 0 || now - madeAt >= timeoutMs / 2;
+      if (isBusy && this.#backlog !== undefined) {
+        this.#backlog.busyAt = now;
+      }
     }
   }
 
