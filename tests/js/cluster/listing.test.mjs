@@ -10,6 +10,7 @@ import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
 const { TTLCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');
 const { checkDriver, customEngine } = await loadFresh('engine.js');
+const { keyvStore } = await loadFresh('keyv.js');
 
 const warn = mock.method(console, 'warn', () => {}).mock;
 const open = (driver = new ListedRows().driver(), options = {}) =>
@@ -75,6 +76,62 @@ virtualTest('keys has the timeout for each request, and reads no page ahead', as
   assert.equal(pages, 1);
   assert.equal((await keysOf(cache)).length, 450);
 });
+
+/** Resolves with a cache that holds these values, and the number of keys in each of its reads. */
+async function withBatches(values) {
+  const driver = new ListedRows().driver();
+  await open(driver).setMany(values.map((value, at) => [`a:${at}`, value]));
+  const batches = [];
+  const get = (keys) => {
+    batches.push(keys.length);
+    return driver.get(keys);
+  };
+  return { cache: open({ ...driver, get }), batches };
+}
+
+const LARGE = 'x'.repeat(1_000_000);
+
+for (const [name, values, expected] of [
+  ['small values', Array(100).fill(1), [1, 4, 16, 64, 15]],
+  ['large values', Array(12).fill(LARGE), [1, 4, 4, 3]],
+  ['large values after a small one', [1, ...Array(11).fill(LARGE)], [1, 4, 4, 3]],
+  ['small values after large ones', [LARGE, LARGE, ...Array(90).fill(1)], [1, 4, 16, 64, 7]],
+]) {
+  virtualTest(`keys reads about 4 MiB at a time: ${name}`, async () => {
+    const { cache, batches } = await withBatches(values);
+    assert.equal((await keysOf(cache)).length, values.length);
+    assert.deepEqual(batches, expected);
+  });
+}
+
+virtualTest('keys counts the size of entries that it leaves out, also across pages', async () => {
+  const { cache, batches } = await withBatches([]);
+  for (let at = 0; at < 110; at++)
+    await cache.set(`a:${at}`, LARGE.slice(800_000), { tags: ['t'] });
+  await cache.invalidateTags('t');
+  batches.length = 0;
+  assert.deepEqual(await keysOf(cache), []);
+  assert.equal(Math.max(...batches), 20);
+});
+
+const cycle = { text: LARGE };
+cycle.self = cycle;
+
+for (const [name, value] of Object.entries({
+  text: LARGE,
+  'bytes in an object': { value: new Uint8Array(750_000) },
+  'an ArrayBuffer in a Map': { value: new Map([['k', new ArrayBuffer(750_000)]]) },
+  'a cycle': cycle,
+})) {
+  virtualTest(`Keyv's iterator reads about 4 MiB at a time: ${name}`, async () => {
+    const { cache, batches } = await withBatches(Array(12).fill(value));
+    const keys = [];
+    for await (const [key] of keyvStore(cache).iterator('a')) keys.push(key);
+    assert.equal(new Set(keys).size, 12);
+    // It lists the keys first.
+    assert.deepEqual(batches, [1, 4, 4, 3, 1, 4, 4, 3]);
+  });
+}
 
 for (const failing of ['listKeys', 'get']) {
   virtualTest(`keys rejects even with 'load' if ${failing} fails or hangs`, async () => {
