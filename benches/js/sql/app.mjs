@@ -1,5 +1,5 @@
 /** The process of a contestant. It runs the jobs that part.mjs sends, and answers with a number. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 
 import { CONTESTANTS } from './contestants.mjs';
 
@@ -10,21 +10,28 @@ const ROW = { id: 7, name: 'Ada', bio: 'x'.repeat(400) };
 const HOT_KEYS = 64;
 let misses = 0;
 
-/** Returns the CPU microseconds of one of `calls` calls, which are made one at a time. */
-async function cost(calls, keyOf, loader, tags) {
+/** Returns the CPU microseconds of one of `calls` calls, of which `concurrency` are under way. */
+async function cost(calls, keyOf, loader, { tags, concurrency = 1 } = {}) {
   const before = process.cpuUsage();
-  for (let at = 0; at < calls; at++) {
-    const { id } = await getOrSet(keyOf(at), loader, tags);
-    if (id !== ROW.id) throw new Error(`${who} has returned a wrong value`);
-  }
+  let next = 0;
+  const work = async () => {
+    while (next < calls) {
+      const key = keyOf(next++);
+      // Like a server's requests, each begins in its own callback, and not as part of a batch.
+      if (concurrency > 1) await turn();
+      const { id } = await getOrSet(key, loader, tags);
+      if (id !== ROW.id) throw new Error(`${who} has returned a wrong value`);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
   const { user, system } = process.cpuUsage(before);
   return (user + system) / calls;
 }
 
 const JOBS = {
-  calls({ name, calls, isMiss, tags }) {
-    const keyOf = (at) => `${name} ${isMiss ? misses++ : at % HOT_KEYS}`;
-    return cost(calls, keyOf, () => ROW, tags);
+  calls({ name, calls, keys = HOT_KEYS, isMiss, tags, concurrency }) {
+    const keyOf = (at) => `${name} ${isMiss ? misses++ : at % keys}`;
+    return cost(calls, keyOf, () => ROW, { tags, concurrency });
   },
 
   /** Reads random keys of a filled table; returns the microseconds that a call takes. */

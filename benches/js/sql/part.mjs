@@ -13,13 +13,16 @@ const project = path.join(root, 'target/bench/sql');
 /** Keyv 6 and `node:sqlite` need a newer Node than the oldest that the package supports. */
 const NODE = path.join(root, 'node_modules/node-24/bin/node');
 
-const ABOUT = `Microseconds of CPU time of the client's process for one call at a time, in Node 24.`;
+const ABOUT = `Microseconds of CPU time of the client's process for a call, in Node 24. Calls are made
+one at a time, unless a row says otherwise.`;
 const CONTESTANTS = ['Tidecache', 'BentoCache', 'Keyv'];
 const HOUR_MS = 3_600_000;
 
 const CASES = [
   { name: 'hit', calls: 200 },
   { name: 'hit with two tags', calls: 100, tags: ['a', 'b'] },
+  // Concurrent calls have different keys, so that no library can merge them.
+  { name: 'hit, 64 concurrent calls', calls: 640, keys: 640, concurrency: 64 },
   { name: 'miss', calls: 100, isMiss: true },
 ];
 /** How many slices of each case warm the JIT up, and how many make a round. */
