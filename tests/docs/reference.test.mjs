@@ -4,11 +4,13 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { CacheNode, DistributedCache } from '../../pkg/cluster.js';
+import { customEngine } from '../../pkg/engine.js';
 import { createCache, HttpSemantics } from '../../pkg/http.js';
 import { TTLCache } from '../../pkg/index.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { reference } from '../../xtask/docs/reference.mjs';
 import { inRoot } from '../../xtask/docs/tools.mjs';
+import { ListedRows } from '../lib/cluster/listed-rows.mjs';
 
 const pages = reference();
 
@@ -37,10 +39,13 @@ test('each method and property of a class has a signature and a description', ()
   );
 });
 
-/** Calls a member. A generator does nothing until it is asked for its first item. */
-async function call(cache, name) {
-  const result = await cache[name]();
-  return result?.next?.();
+/**
+ * Calls a member of a closed cache, which sends nothing and still says which methods its backend
+ * lacks. An iterator says so only at its first item, and only in an open cache.
+ */
+async function call(name, closed, open) {
+  const result = await closed[name]();
+  if (result?.next !== undefined) await open[name]().next();
 }
 
 test('the reference has no comments for the linter', () => {
@@ -51,15 +56,20 @@ test('the table of members says what each kind of cache offers and refuses', asy
   const node = new CacheNode();
   t.after(() => node[Symbol.asyncDispose]());
   const { url } = await node.listen();
-  const shared = [{ nodes: [url] }, { engine: redisEngine({ url }) }];
-  const caches = [new TTLCache(), ...shared.map((options) => new DistributedCache(options))];
-  // A closed cache sends nothing, and still says which methods its backend lacks.
+  const create = (engine) => [
+    new TTLCache(),
+    new DistributedCache({ nodes: [url] }),
+    new DistributedCache({ engine }),
+  ];
+  const caches = create(redisEngine({ url }));
   for (const cache of caches) await cache.close();
+  const open = create(customEngine(new ListedRows().driver()));
+  t.after(() => Promise.all(open.map((cache) => cache.close())));
   const rows = [...pages.get('docs/api.md').matchAll(/^\| `(\w+)` \| (.+) \| (.+) \| (.+) \|$/gm)];
   assert.ok(rows.length > 40, `${rows.length} rows`);
   for (const [, name, ...cells] of rows) {
     for (const [at, cache] of caches.entries()) {
-      const code = await call(cache, name).catch((error) => error.code);
+      const code = await call(name, cache, open[at]).catch((error) => error.code);
       const isOffered = name in cache && code !== 'ERR_CACHE_UNSUPPORTED';
       assert.equal(cells[at] !== 'no', isOffered, `${name}, column ${at + 1}`);
     }
