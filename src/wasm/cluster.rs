@@ -1,4 +1,4 @@
-//! The exports of a cluster's client, for `src/ts/cluster/client/coordinator.ts`.
+//! The exports of a cluster's client, for `src/ts/cluster/client/quorum/coordinator.ts`.
 //!
 //! The module never calls JavaScript. TypeScript has the connections, timers and Promises. It
 //! reports events with the time, processes the result, and takes the frames for each node at the

@@ -1,5 +1,5 @@
 //! Writes the result of a call as little-endian bytes, which
-//! `src/ts/cluster/client/coordinator.ts` reads.
+//! `src/ts/cluster/client/quorum/coordinator.ts` reads.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -1,7 +1,7 @@
 //! The circuit breaker of `load_when_unavailable`: while the cache does not answer, `get_with`
 //! loads at once. Other calls ignore it, so writes and deletes are always sent or fail.
 //!
-//! `src/ts/cluster/client/breaker.ts` has the same rules.
+//! `src/ts/cluster/client/outage/breaker.ts` has the same rules.
 
 use core::time::Duration;
 use std::sync::Mutex;

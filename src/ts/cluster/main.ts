@@ -18,7 +18,7 @@ export { CacheNode } from './node/cache-node.js';
 export type { CacheNodeStats, PlatformResponse } from './node/cache-node.js';
 export type { Engine, EngineOptions } from './client/backend.js';
 export { DistributedCache } from './client/distributed-cache.js';
-export { jsonCodec } from './client/json-codec.js';
+export { jsonCodec } from './client/formats/json-codec.js';
 export type { ListenOptions, NodeAddressInfo } from './node/listen.js';
 export type { CacheNodeOptions } from './node/options.js';
 export type {

@@ -2,7 +2,7 @@
 
 // These imports come first, so that the texts of the modules do not separate similar code: gzip
 // finds repetitions only within 32 kB.
-import '../cluster/client/client-source.js';
+import '../cluster/client/quorum/client-source.js';
 import '../cluster/node/node-source.js';
 
 export * from '../cluster/main.js';

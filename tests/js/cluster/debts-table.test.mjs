@@ -6,7 +6,7 @@ import { heapBytes } from '../../lib/garbage.mjs';
 import { atScale } from '../../lib/random.mjs';
 import { loadSource } from '../../lib/source.mjs';
 
-const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/debts.ts');
+const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/outage/debts.ts');
 
 const range = (length) => Array.from({ length }, (_, at) => `k${at}`);
 

@@ -7,7 +7,7 @@ import { amount, forSeeds } from '../../lib/random.mjs';
 import { loadSources } from '../../lib/source.mjs';
 
 const { envelope, settings } = await loadSources({
-  envelope: 'cluster/client/envelope.ts',
+  envelope: 'cluster/client/formats/envelope.ts',
   settings: 'cluster/client/settings.ts',
 });
 const { valid, damaged, digests } = JSON.parse(

@@ -11,7 +11,7 @@ import { slow } from '../lib/two-clients.mjs';
 
 const { TTLCache } = await load();
 const { jsonCodec } = await load('tidecache/cluster');
-const { LoaderRuns } = await loadSource('cluster/client/loader-runs.ts');
+const { LoaderRuns } = await loadSource('cluster/client/loading/loader-runs.ts');
 
 const DOWN = new Error('down');
 const STALE = { ttl: 10, staleIfError: '1m' };

@@ -11,7 +11,7 @@ import { until } from '../../lib/wait.mjs';
 const { TTLCache } = await load();
 const { DistributedCache } = await load('tidecache/cluster');
 
-const { NearCopies } = await loadSource('cluster/client/near.ts');
+const { NearCopies } = await loadSource('cluster/client/entries/near.ts');
 
 const ONE = { consistency: 'one' };
 

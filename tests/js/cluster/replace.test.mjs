@@ -31,7 +31,7 @@ const setSkew = (ms) => (globalThis.clientNow = () => Date.now() + ms);
 setSkew(0);
 const { quorum, options, numbers } = await loadSources(
   {
-    quorum: 'cluster/client/quorum.ts',
+    quorum: 'cluster/client/quorum/quorum.ts',
     options: 'cluster/client/options.ts',
     numbers: 'wasm/numbers/client.ts',
   },

@@ -14,7 +14,7 @@ const { jsonCodec } = await load('tidecache/cluster');
 // One bundle, because the codec recognizes the errors of its own copy of devalue.
 const sources = await loadSources({
   codec: 'base/codec.ts',
-  types: 'cluster/client/value-types.ts',
+  types: 'cluster/client/formats/value-types.ts',
 });
 const { decode, encode } = sources.codec;
 const { ValueTypes } = sources.types;

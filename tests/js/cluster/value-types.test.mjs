@@ -18,7 +18,7 @@ const { nextCacheHandler } = await loadFresh('next.js');
 const { unstorageDriver } = await loadFresh('unstorage.js');
 const { codec, valueTypes } = await loadSources({
   codec: 'base/codec.ts',
-  valueTypes: 'cluster/client/value-types.ts',
+  valueTypes: 'cluster/client/formats/value-types.ts',
 });
 
 const FAILS = { code: 'ERR_CACHE_SERIALIZATION', name: 'CacheSerializationError' };

@@ -3,7 +3,7 @@ import { loadSource } from '../../lib/source.mjs';
 
 const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'CLAIM', 'FILL'];
 const names = ['Coordinator', 'NodeEvents', 'clientModule', 'encodeLease', ...kinds];
-const source = await loadSource('cluster/client/quorum.ts', names);
+const source = await loadSource('cluster/client/quorum/quorum.ts', names);
 await source.clientModule().compileAsync();
 
 /** A coordinator with a method for each kind of request. */

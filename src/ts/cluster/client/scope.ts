@@ -12,8 +12,8 @@ import { LogLimiter, say } from '../../base/warning.js';
 import type { DistributedEvents, DistributedStats } from '../links/types.js';
 import type { EncodedKey } from './backend.js';
 import type { Inherited } from './call-options.js';
-import { TAG_BYTES_MAX } from './envelope.js';
-import { isShortName, storedName } from './generated-keys.js';
+import { TAG_BYTES_MAX } from './formats/envelope.js';
+import { isShortName, storedName } from './formats/generated-keys.js';
 import { checkText, encodedKey } from './settings.js';
 
 /** The counters of a client. */

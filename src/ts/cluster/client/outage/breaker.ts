@@ -5,8 +5,8 @@
  * `src/cluster/client/breaker.rs` opens and closes by the same rules.
  */
 
-import { CacheConnectionError, type CacheQuorumError } from '../links/errors.js';
-import { FAILURES_MAX, OPEN_MS } from '../../wasm/numbers/links.js';
+import { CacheConnectionError, type CacheQuorumError } from '../../links/errors.js';
+import { FAILURES_MAX, OPEN_MS } from '../../../wasm/numbers/links.js';
 
 /** Tracks whether the backend of a cache has stopped answering. */
 export class Breaker {

@@ -9,12 +9,12 @@
  * The module reports every outcome by its deadline, regardless of the state of the connections.
  */
 
-import { outsideRequest } from '../../base/platform.js';
-import { ClientCore } from '../../../../target/wasm/client/client.js';
-import { unref } from '../../base/clock.js';
-import type { Key } from '../../base/types.js';
-import { DELAY_MAX_MS } from '../../base/waiting.js';
-import { warnOnce } from '../../base/warning.js';
+import { outsideRequest } from '../../../base/platform.js';
+import { ClientCore } from '../../../../../target/wasm/client/client.js';
+import { unref } from '../../../base/clock.js';
+import type { Key } from '../../../base/types.js';
+import { DELAY_MAX_MS } from '../../../base/waiting.js';
+import { warnOnce } from '../../../base/warning.js';
 import {
   CAUSES,
   DOWN,
@@ -48,16 +48,16 @@ import {
   TTL,
   UP,
   WAKE,
-} from '../../wasm/numbers/client.js';
-import { closedError, type Failure } from '../links/errors.js';
-import type { Session, SessionListener } from '../links/session.js';
-import { startTimeout } from '../links/timeout.js';
-import type { DistributedStats, NodeHealth } from '../links/types.js';
-import type { Token } from '../links/tokens.js';
-import { NOTHING, utf8 } from '../links/wire.js';
-import type { FoundEntry, Lease, StatesListener } from './backend.js';
+} from '../../../wasm/numbers/client.js';
+import { closedError, type Failure } from '../../links/errors.js';
+import type { Session, SessionListener } from '../../links/session.js';
+import { startTimeout } from '../../links/timeout.js';
+import type { DistributedStats, NodeHealth } from '../../links/types.js';
+import type { Token } from '../../links/tokens.js';
+import { NOTHING, utf8 } from '../../links/wire.js';
+import type { FoundEntry, Lease, StatesListener } from '../backend.js';
 import { FrameSender, NodeLink, withReasons, type FrameSource } from './links.js';
-import type { ClusterConfig, Membership } from './options.js';
+import type { ClusterConfig, Membership } from '../options.js';
 
 /** The length of a version. */
 const VERSION_BYTES = 16;

@@ -1,8 +1,8 @@
 /** Takes the calls of a `getOrSetMany` through as many rounds (`round.ts`) as they need. */
 
-import type { Loaded } from '../../base/load-types.js';
-import type { Key } from '../../base/types.js';
-import type { BatchLoader } from '../links/types.js';
+import type { Loaded } from '../../../base/load-types.js';
+import type { Key } from '../../../base/types.js';
+import type { BatchLoader } from '../../links/types.js';
 import type { Attempt, LoadCall } from './load-call.js';
 import { Round } from './round.js';
 

@@ -1,13 +1,13 @@
 /** What a `DistributedCache` needs only on nodes. `tidecache/cluster/lite` is built without it. */
 
-import type { DistributedOptions } from '../links/types.js';
-import type { Backend } from './backend.js';
+import type { DistributedOptions } from '../../links/types.js';
+import type { Backend } from '../backend.js';
 import {
   checkSuccession,
   readClusterOptions,
   readMembership,
   type CacheConfig,
-} from './options.js';
+} from '../options.js';
 import { Quorum } from './quorum.js';
 
 /** Checks the options of a cache on nodes, and returns its backend. */

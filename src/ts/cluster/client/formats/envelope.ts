@@ -6,13 +6,13 @@
  * deadline minus the tail, so the clocks of two clients are never compared.
  */
 
-import { reason, type Encoded } from '../../base/codec.js';
-import { CacheSerializationError, describe } from '../../base/errors.js';
-import { FORMAT, newer } from '../../base/format.js';
-import type { Freshness } from '../../base/load-rules.js';
-import type { Key } from '../../base/types.js';
-import { ENVELOPE, MARK, TAGS_MAX, TAIL_MS_MAX } from '../../wasm/numbers/envelope.js';
-import type { FoundEntry } from './backend.js';
+import { reason, type Encoded } from '../../../base/codec.js';
+import { CacheSerializationError, describe } from '../../../base/errors.js';
+import { FORMAT, newer } from '../../../base/format.js';
+import type { Freshness } from '../../../base/load-rules.js';
+import type { Key } from '../../../base/types.js';
+import { ENVELOPE, MARK, TAGS_MAX, TAIL_MS_MAX } from '../../../wasm/numbers/envelope.js';
+import type { FoundEntry } from '../backend.js';
 
 const SPANS_AT = 3;
 const COUNT_AT = 35;

@@ -9,7 +9,7 @@
  * If this client already has a run for the key, the call joins it. If another client has the lease,
  * the call pauses, and reads the *notes* that say how that client's load has ended (`wait.ts`).
  * `getOrSetMany` makes the attempts of its keys together, in *rounds* (`round.ts`). A call with
- * `fresh` is *forced*, and takes every entry for a miss (`reload.ts`).
+ * `fresh` is *forced*, and takes every entry for a miss (`forced-load.ts`).
  *
  * Other clients change the key unseen, which allows these races:
  *
@@ -21,35 +21,35 @@
  *    after a failure the entry is read again.
  */
 
-import { isUsable, needsRefresh, statusOf } from '../../base/load-rules.js';
-import { CacheLoadError, CacheSerializationError } from '../../base/errors.js';
-import type { Loaded } from '../../base/load-types.js';
-import { lateLoad, reportBackground } from '../../base/single-flight.js';
-import type { Key } from '../../base/types.js';
-import { abortable, checkAborted, within } from '../../base/waiting.js';
-import { warnOnce } from '../../base/warning.js';
-import { READ_ONE, READ_QUORUM } from '../../wasm/numbers/client.js';
-import { POLL_MS_MAX } from '../../wasm/numbers/engines.js';
-import type { BatchLoader, Loader } from '../links/types.js';
-import type { Taken } from './backend.js';
-import { isUnavailable } from './breaker.js';
-import { quorumRead, type LoadParams } from './call-options.js';
+import { isUsable, needsRefresh, statusOf } from '../../../base/load-rules.js';
+import { CacheLoadError, CacheSerializationError } from '../../../base/errors.js';
+import type { Loaded } from '../../../base/load-types.js';
+import { lateLoad, reportBackground } from '../../../base/single-flight.js';
+import type { Key } from '../../../base/types.js';
+import { abortable, checkAborted, within } from '../../../base/waiting.js';
+import { warnOnce } from '../../../base/warning.js';
+import { READ_ONE, READ_QUORUM } from '../../../wasm/numbers/client.js';
+import { POLL_MS_MAX } from '../../../wasm/numbers/engines.js';
+import type { BatchLoader, Loader } from '../../links/types.js';
+import type { Taken } from '../backend.js';
+import { isUnavailable } from '../outage/breaker.js';
+import { quorumRead, type LoadParams } from '../call-options.js';
 import { Claims, isGranted } from './claims.js';
-import { SharedCalls } from './concurrency.js';
+import { SharedCalls } from '../concurrency.js';
 import { endsInTime, missedDeadline } from './deadline.js';
-import type { CheckedEntry, Entries } from './entries.js';
+import type { CheckedEntry, Entries } from '../entries/entries.js';
 import { LoadCall, type Attempt } from './load-call.js';
 import type { Claim, LoaderRun, LoaderRuns } from './loader-runs.js';
 import { runRounds } from './run-rounds.js';
-import type { Scope } from './scope.js';
+import type { Scope } from '../scope.js';
 import {
   FAILURE_NOTE,
   refreshKey,
   UNSTORED_NOTE,
   type NoteKind,
   type Settings,
-} from './settings.js';
-import { Wait } from './wait.js';
+} from '../settings.js';
+import { Wait } from '../entries/wait.js';
 
 /** How many conflicts (the key changed between read and claim) a call retries without a pause. */
 const QUICK_CONFLICTS = 2;

@@ -1,8 +1,8 @@
 /** The nodes of a cluster as the backend of a cache: a quorum of them answers each request. */
 
-import { VALUE_BYTES_MAX } from '../../wasm/numbers/wire.js';
-import { initSync } from '../../../../target/wasm/client/client.js';
-import type { Key } from '../../base/types.js';
+import { VALUE_BYTES_MAX } from '../../../wasm/numbers/wire.js';
+import { initSync } from '../../../../../target/wasm/client/client.js';
+import type { Key } from '../../../base/types.js';
 import {
   CHECK,
   CLAIM,
@@ -13,12 +13,12 @@ import {
   READ_QUORUM,
   RENEW,
   TOUCH,
-} from '../../wasm/numbers/client.js';
-import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
-import { wasmModule, type WasmModule } from '../../wasm/wasm-module.js';
-import { CacheQuorumError, closedError, errorOf, isFinal, markFinal } from '../links/errors.js';
-import type { DistributedStats, NodeHealth, Transport } from '../links/types.js';
-import { utf8 } from '../links/wire.js';
+} from '../../../wasm/numbers/client.js';
+import { LOAD_MS_MAX } from '../../../wasm/numbers/timing.js';
+import { wasmModule, type WasmModule } from '../../../wasm/wasm-module.js';
+import { CacheQuorumError, closedError, errorOf, isFinal, markFinal } from '../../links/errors.js';
+import type { DistributedStats, NodeHealth, Transport } from '../../links/types.js';
+import { utf8 } from '../../links/wire.js';
 import {
   isSameVersion,
   NodeEvents,
@@ -29,7 +29,7 @@ import {
   type EncodedKey,
   type FoundEntry,
   type Taken,
-} from './backend.js';
+} from '../backend.js';
 import { clientSource, openPool } from './client-source.js';
 import type { CoordinatorPool } from './coordinator-pool.js';
 import {
@@ -41,9 +41,9 @@ import {
   type Result,
   type WriteResult,
 } from './coordinator.js';
-import type { ClusterConfig, Membership, ReadParams, WriteParams } from './options.js';
-import { msOf, type StepTimeout } from './patience.js';
-import { bytesOf } from './settings.js';
+import type { ClusterConfig, Membership, ReadParams, WriteParams } from '../options.js';
+import { msOf, type StepTimeout } from '../patience.js';
+import { bytesOf } from '../settings.js';
 
 /** A lease and the coordinator that acquired it. Nodes identify the holder by its id. */
 interface HeldLease extends NodeLease {

@@ -1,5 +1,5 @@
-import { text } from '../../../../target/wasm/client/inline.js';
-import { readModuleText } from '../../wasm/module-text.js';
+import { text } from '../../../../../target/wasm/client/inline.js';
+import { readModuleText } from '../../../wasm/module-text.js';
 import type { openPool as OpenPool } from './coordinator-pool.js';
 
 /** In most runtimes one coordinator serves all calls. */

@@ -4,10 +4,10 @@
  * These names are stored formats; tests/golden/long-keys.json has examples.
  */
 
-import { hasLoneSurrogate } from '../../base/bytes-io.js';
-import { sha256 } from '../../base/sha256.js';
-import { KEY_BYTES_MAX } from '../../wasm/numbers/wire.js';
-import { NONCHARACTER } from '../links/noncharacter.js';
+import { hasLoneSurrogate } from '../../../base/bytes-io.js';
+import { sha256 } from '../../../base/sha256.js';
+import { KEY_BYTES_MAX } from '../../../wasm/numbers/wire.js';
+import { NONCHARACTER } from '../../links/noncharacter.js';
 import { TAG_BYTES_MAX } from './envelope.js';
 
 /** How much of a long key stays, so that the prefixes of listings and tokens still match. */

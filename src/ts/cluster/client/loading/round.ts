@@ -4,12 +4,12 @@
  * next round. A batch that times out while it takes its leases loads only the keys it has reached.
  */
 
-import { Batch } from '../../base/batch.js';
-import { KeyedQueue } from '../../base/single-flight.js';
-import { checkAborted } from '../../base/waiting.js';
-import type { LoaderContext } from '../links/types.js';
-import { isUnavailable } from './breaker.js';
-import { CALLS_MAX } from './concurrency.js';
+import { Batch } from '../../../base/batch.js';
+import { KeyedQueue } from '../../../base/single-flight.js';
+import { checkAborted } from '../../../base/waiting.js';
+import type { LoaderContext } from '../../links/types.js';
+import { isUnavailable } from '../outage/breaker.js';
+import { CALLS_MAX } from '../concurrency.js';
 
 /** One attempt to read or load some keys. */
 export class Round<V> extends Batch<V, LoaderContext<V>> {

@@ -1,11 +1,11 @@
 /** A *claim* asks the backend for the lease of a key, which is one client's right to load it. */
 
-import type { Lease, Taken } from './backend.js';
-import { SharedCalls } from './concurrency.js';
-import type { Entries } from './entries.js';
+import type { Lease, Taken } from '../backend.js';
+import { SharedCalls } from '../concurrency.js';
+import type { Entries } from '../entries/entries.js';
 import type { Claim, LoaderRuns } from './loader-runs.js';
-import { unlessBacklogged } from './patience.js';
-import { REFRESH_LEASE, refreshKey, type Settings } from './settings.js';
+import { unlessBacklogged } from '../patience.js';
+import { REFRESH_LEASE, refreshKey, type Settings } from '../settings.js';
 
 /** The lease is granted, or another client has it, or the key has changed since it was read. */
 export type ClaimResult<V> = Claim<V> | Taken | 'again';

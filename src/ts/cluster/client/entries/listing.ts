@@ -7,14 +7,14 @@
  * 940 bytes, with its namespace, does not match keys that `hashLongKeys` has shortened.
  */
 
-import { BatchSize } from '../../base/batch-size.js';
-import { CacheError, CacheSerializationError } from '../../base/errors.js';
-import type { Key } from '../../base/types.js';
-import { quorumRead } from './call-options.js';
+import { BatchSize } from '../../../base/batch-size.js';
+import { CacheError, CacheSerializationError } from '../../../base/errors.js';
+import type { Key } from '../../../base/types.js';
+import { quorumRead } from '../call-options.js';
 import { Target, type CheckedEntry, type Entries } from './entries.js';
-import { isSendable, startOf } from './generated-keys.js';
-import type { Scope } from './scope.js';
-import { RESERVED } from './settings.js';
+import { isSendable, startOf } from '../formats/generated-keys.js';
+import type { Scope } from '../scope.js';
+import { RESERVED } from '../settings.js';
 
 /** Yields each live key with a prefix once. It bypasses `whenUnavailable`, so an outage rejects. */
 export async function* liveKeys<V>(

@@ -7,13 +7,13 @@
  * cancelled before that, it is never reused.
  */
 
-import { WeakMembers } from '../../base/platform.js';
-import type { ClusterMember } from '../links/addresses.js';
-import { hasPushes } from '../links/session.js';
-import type { DistributedStats } from '../links/types.js';
-import type { StatesListener } from './backend.js';
+import { WeakMembers } from '../../../base/platform.js';
+import type { ClusterMember } from '../../links/addresses.js';
+import { hasPushes } from '../../links/session.js';
+import type { DistributedStats } from '../../links/types.js';
+import type { StatesListener } from '../backend.js';
 import type { Coordinator, Health, HeldEntry, ReplaceKind } from './coordinator.js';
-import type { Membership } from './options.js';
+import type { Membership } from '../options.js';
 
 /** Makes a coordinator that reports to `events` after each event. */
 type Open = (events: StatesListener) => Coordinator;

@@ -13,9 +13,9 @@
  * a table, and those of failed writes are paid last: their entries are often still right.
  */
 
-import type { Key } from '../../base/types.js';
-import { isFinal } from '../links/errors.js';
-import { CALLS_MAX } from './concurrency.js';
+import type { Key } from '../../../base/types.js';
+import { isFinal } from '../../links/errors.js';
+import { CALLS_MAX } from '../concurrency.js';
 
 /** The most debts. Beyond it there is room only for as many clears of namespaces. */
 export const DEBTS_MAX = 200_000;

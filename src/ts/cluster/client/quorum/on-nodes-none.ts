@@ -1,6 +1,6 @@
 /** Replaces `on-nodes.ts` in `tidecache/cluster/lite`. */
 
-import { CacheError } from '../../base/errors.js';
+import { CacheError } from '../../../base/errors.js';
 
 /** Throws: this entry has no client of nodes. */
 export function openNodes(): never {

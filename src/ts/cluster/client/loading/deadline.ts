@@ -6,8 +6,8 @@
  * its outcome, and a load that continues needs its lease. Only the caller leaves.
  */
 
-import { CacheLoadError, describe } from '../../base/errors.js';
-import { within } from '../../base/waiting.js';
+import { CacheLoadError, describe } from '../../../base/errors.js';
+import { within } from '../../../base/waiting.js';
 import type { LoadCall } from './load-call.js';
 
 /** The time after the deadline for checking that a stale entry has not been deleted meanwhile. */

@@ -1,12 +1,12 @@
 /** The local copies that answer reads of consistency `one`. The backend tracks which are valid. */
 
-import type { Freshness } from '../../base/load-rules.js';
-import { isObject } from '../../base/platform.js';
-import type { Key } from '../../base/types.js';
-import { warnOnce } from '../../base/warning.js';
-import type { NearStore } from '../links/types.js';
-import type { EncodedKey } from './backend.js';
-import type { UnwrappedEntry, Tokens } from './envelope.js';
+import type { Freshness } from '../../../base/load-rules.js';
+import { isObject } from '../../../base/platform.js';
+import type { Key } from '../../../base/types.js';
+import { warnOnce } from '../../../base/warning.js';
+import type { NearStore } from '../../links/types.js';
+import type { EncodedKey } from '../backend.js';
+import type { UnwrappedEntry, Tokens } from '../formats/envelope.js';
 
 /** The longest time for which a copy is used without asking, in milliseconds. */
 export const COPY_MS_MAX = 60_000;

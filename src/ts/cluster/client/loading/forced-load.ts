@@ -13,7 +13,7 @@
  * the old value back as stale. On engines, nothing is stored if the entry ends during the load.
  */
 
-import { isSameVersion, type FoundEntry } from './backend.js';
+import { isSameVersion, type FoundEntry } from '../backend.js';
 
 /** What a forced call has read of its key. */
 export class ForcedLoad {

@@ -8,23 +8,23 @@
  * has closed its client.
  */
 
-import { setIdleTimer } from '../../base/clock.js';
-import type { OutageHost } from '../../base/common-cache.js';
-import { CacheSerializationError } from '../../base/errors.js';
-import type { Key } from '../../base/types.js';
-import { abortable, checkAborted, within } from '../../base/waiting.js';
-import { warnOnce } from '../../base/warning.js';
-import { PROBE_MS } from '../../wasm/numbers/links.js';
-import { closedError, connectionError, isFinal } from '../links/errors.js';
-import { unlessTimeStops } from '../links/real-timers.js';
-import type { Backend, EncodedKey } from './backend.js';
+import { setIdleTimer } from '../../../base/clock.js';
+import type { OutageHost } from '../../../base/common-cache.js';
+import { CacheSerializationError } from '../../../base/errors.js';
+import type { Key } from '../../../base/types.js';
+import { abortable, checkAborted, within } from '../../../base/waiting.js';
+import { warnOnce } from '../../../base/warning.js';
+import { PROBE_MS } from '../../../wasm/numbers/links.js';
+import { closedError, connectionError, isFinal } from '../../links/errors.js';
+import { unlessTimeStops } from '../../links/real-timers.js';
+import type { Backend, EncodedKey } from '../backend.js';
 import { Breaker, isUnavailable, refusalOf } from './breaker.js';
-import { readCall, quorumRead, type CheckedCall } from './call-options.js';
+import { readCall, quorumRead, type CheckedCall } from '../call-options.js';
 import { Debts, DEBTS_MAX, EVERYTHING, keyOfDebt, type Removals } from './debts.js';
-import { msOf } from './patience.js';
+import { msOf } from '../patience.js';
 import { RetryTimeout } from './retry-timeout.js';
-import type { Scope } from './scope.js';
-import { encodedKey, type Settings } from './settings.js';
+import type { Scope } from '../scope.js';
+import { encodedKey, type Settings } from '../settings.js';
 
 /** How many keys `connect` reads if the first gets no answer: they lie on different servers. */
 const CHECKED_KEYS = 24;

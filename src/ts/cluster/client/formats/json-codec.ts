@@ -1,7 +1,7 @@
 /** Values as JSON in UTF-8, for entries that programs in other languages share. */
 
-import { reason } from '../../base/codec.js';
-import { CacheSerializationError, describe } from '../../base/errors.js';
+import { reason } from '../../../base/codec.js';
+import { CacheSerializationError, describe } from '../../../base/errors.js';
 
 /**
  * A `codec` that stores values as JSON in UTF-8, and reads the JSON that other applications stored.

@@ -14,40 +14,40 @@
  * the tokens before it calls the loader, so that an invalidation during the load is noticed.
  */
 
-import type { Encoded } from '../../base/codec.js';
-import type { InRequestContext } from '../../base/common-cache.js';
-import { CacheLoadError } from '../../base/errors.js';
-import type { Loaded } from '../../base/load-types.js';
-import { outsideRequest, WeakMembers } from '../../base/platform.js';
-import { after, Flight, lateLoad } from '../../base/single-flight.js';
-import type { Entry, Key } from '../../base/types.js';
-import { checkAborted, within } from '../../base/waiting.js';
-import { warnOfGenerator, warnOfLateValue } from '../../base/warning.js';
-import { READ_ONE } from '../../wasm/numbers/client.js';
+import type { Encoded } from '../../../base/codec.js';
+import type { InRequestContext } from '../../../base/common-cache.js';
+import { CacheLoadError } from '../../../base/errors.js';
+import type { Loaded } from '../../../base/load-types.js';
+import { outsideRequest, WeakMembers } from '../../../base/platform.js';
+import { after, Flight, lateLoad } from '../../../base/single-flight.js';
+import type { Entry, Key } from '../../../base/types.js';
+import { checkAborted, within } from '../../../base/waiting.js';
+import { warnOfGenerator, warnOfLateValue } from '../../../base/warning.js';
+import { READ_ONE } from '../../../wasm/numbers/client.js';
 import {
   ANY_TAG,
   NOTE_EMPTY,
   NOTE_LOST,
   NOTE_MS,
   NOTED_LOAD_MS_MIN,
-} from '../../wasm/numbers/envelope.js';
-import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
-import { CacheConnectionError } from '../links/errors.js';
-import type { LoaderContext } from '../links/types.js';
-import { isSameVersion, type FoundEntry, type Lease } from './backend.js';
-import { readLoaderOptions, quorumRead, ttlOfLoaded, type StoreParams } from './call-options.js';
-import type { CheckedEntry, Entries } from './entries.js';
-import { NO_TOKENS, wrap, type Tokens } from './envelope.js';
+} from '../../../wasm/numbers/envelope.js';
+import { LOAD_MS_MAX } from '../../../wasm/numbers/timing.js';
+import { CacheConnectionError } from '../../links/errors.js';
+import type { LoaderContext } from '../../links/types.js';
+import { isSameVersion, type FoundEntry, type Lease } from '../backend.js';
+import { readLoaderOptions, quorumRead, ttlOfLoaded, type StoreParams } from '../call-options.js';
+import type { CheckedEntry, Entries } from '../entries/entries.js';
+import { NO_TOKENS, wrap, type Tokens } from '../formats/envelope.js';
 import type { LoadCall } from './load-call.js';
-import { isEdge } from './isolates.js';
-import { VOID } from './markers.js';
+import { isEdge } from '../isolates.js';
+import { VOID } from '../entries/markers.js';
 import {
   FAILURE_NOTE,
   refreshKey,
   UNSTORED_NOTE,
   type NoteKind,
   type Settings,
-} from './settings.js';
+} from '../settings.js';
 
 /** For how many keys the tags and the times of loads that stored nothing are remembered. */
 const UNSTORED_MAX = 1024;

@@ -11,10 +11,10 @@
  * [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
  */
 
-import { unref } from '../../base/clock.js';
-import { nodeGlobals, outsideRequest } from '../../base/platform.js';
-import { warnOnce } from '../../base/warning.js';
-import { FAILED } from '../../wasm/numbers/client.js';
+import { unref } from '../../../base/clock.js';
+import { nodeGlobals, outsideRequest } from '../../../base/platform.js';
+import { warnOnce } from '../../../base/warning.js';
+import { FAILED } from '../../../wasm/numbers/client.js';
 import {
   CHECK_FETCH_MS,
   DIAL_MS,
@@ -22,10 +22,10 @@ import {
   PAUSE_MS_MAX,
   PAUSE_MS_MAX_KNOWN,
   PAUSE_MS_MIN,
-} from '../../wasm/numbers/timing.js';
-import type { ClusterMember, Endpoint } from '../links/addresses.js';
-import { NODES_DIFFER, ttlTooLong, type Failure } from '../links/errors.js';
-import { isLongPause, randomPauseMs } from '../links/idle.js';
+} from '../../../wasm/numbers/timing.js';
+import type { ClusterMember, Endpoint } from '../../links/addresses.js';
+import { NODES_DIFFER, ttlTooLong, type Failure } from '../../links/errors.js';
+import { isLongPause, randomPauseMs } from '../../links/idle.js';
 import {
   listenToPushes,
   maxTtlOf,
@@ -33,8 +33,8 @@ import {
   refusalOf,
   Session,
   type SessionListener,
-} from '../links/session.js';
-import { isBrowser, throttledPauseMs } from '../links/throttling.js';
+} from '../../links/session.js';
+import { isBrowser, throttledPauseMs } from '../../links/throttling.js';
 
 const PING_MS = 200;
 

@@ -1,21 +1,21 @@
 /** The state of one `getOrSet` for one key, from attempt to attempt. */
 
-import { IN_REQUEST } from '../../base/common-cache.js';
-import type { Loaded } from '../../base/load-types.js';
-import type { Key } from '../../base/types.js';
-import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
-import type { Loader } from '../links/types.js';
-import type { Backend } from './backend.js';
-import type { LoadParams, TimeoutScope } from './call-options.js';
-import { Target } from './entries.js';
-import type { UnwrappedEntry } from './envelope.js';
-import type { ReadParams } from './options.js';
-import { isHidden } from './outage.js';
-import { PATIENCE_MS, unlessBacklogged } from './patience.js';
-import { ForcedLoad } from './reload.js';
+import { IN_REQUEST } from '../../../base/common-cache.js';
+import type { Loaded } from '../../../base/load-types.js';
+import type { Key } from '../../../base/types.js';
+import { LOAD_MS_MAX } from '../../../wasm/numbers/timing.js';
+import type { Loader } from '../../links/types.js';
+import type { Backend } from '../backend.js';
+import type { LoadParams, TimeoutScope } from '../call-options.js';
+import { Target } from '../entries/entries.js';
+import type { UnwrappedEntry } from '../formats/envelope.js';
+import type { ReadParams } from '../options.js';
+import { isHidden } from '../outage/outage.js';
+import { PATIENCE_MS, unlessBacklogged } from '../patience.js';
+import { ForcedLoad } from './forced-load.js';
 import type { Round } from './round.js';
-import type { Scope } from './scope.js';
-import type { Wait } from './wait.js';
+import type { Scope } from '../scope.js';
+import type { Wait } from '../entries/wait.js';
 
 /**
  * The result of an attempt:

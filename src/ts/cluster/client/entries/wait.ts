@@ -10,11 +10,11 @@
  * A call waits for `maxLoadTime` in total, however many loads that covers.
  */
 
-import { pause, within } from '../../base/waiting.js';
-import { POLL_MS_MAX, POLL_MS_MIN } from '../../wasm/numbers/engines.js';
-import { NOTE_EMPTY } from '../../wasm/numbers/envelope.js';
-import type { FoundEntry, Taken } from './backend.js';
-import { FAILURE_NOTE, type NoteKind } from './settings.js';
+import { pause, within } from '../../../base/waiting.js';
+import { POLL_MS_MAX, POLL_MS_MIN } from '../../../wasm/numbers/engines.js';
+import { NOTE_EMPTY } from '../../../wasm/numbers/envelope.js';
+import type { FoundEntry, Taken } from '../backend.js';
+import { FAILURE_NOTE, type NoteKind } from '../settings.js';
 
 /** The shortest pause between two looks at a lease, which cost far less than an attempt. */
 const LOOK_MS_MIN = 3;
