@@ -12,6 +12,7 @@ import { TcpProxy } from '../lib/proxy.mjs';
 import { PATIENCE, of, startGateway } from '../lib/servers/gateway.mjs';
 import { withNative } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { LeaseTimer } from '../lib/time/leases.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 
@@ -110,14 +111,15 @@ test('a client of Redis and a page behind the gateway share one cache', async (t
   assert.equal(await cache.compareAndSet('shared', version, 'next'), true);
   assert.equal(await direct.get('shared'), 'next');
   assert.equal(await direct.compareAndSet('shared', version, 'late'), false);
-  let loads = 0;
+  const lease = new LeaseTimer();
   const load = async () => {
-    loads++;
+    lease.countLoad();
     await letOthersAsk([cache, direct], 'once');
     return 'loaded';
   };
   const both = await Promise.all([cache.getOrSet('once', load), direct.getOrSet('once', load)]);
-  assert.deepEqual([both, loads], [['loaded', 'loaded'], 1]);
+  assert.deepEqual(both, ['loaded', 'loaded']);
+  lease.assertOneLoad();
 });
 
 test('near copies are dropped when another client writes or the gateway stops', async (t) => {

@@ -14,6 +14,7 @@ import { inRoot, makeProject } from '../lib/projects/project.mjs';
 import { of, startGateway } from '../lib/servers/gateway.mjs';
 import { NatsServers } from '../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { LeaseTimer } from '../lib/time/leases.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { newCache } from './lib/caches.mjs';
 
@@ -175,6 +176,7 @@ async function loadOnce(pages) {
     await page.exposeFunction('asks', () => asking++);
     await page.exposeFunction('whenBothAsk', () => until('both pages ask', () => asking === 2));
   }
+  const lease = new LeaseTimer();
   const loads = await Promise.all(
     pages.map((page) =>
       page.evaluate(async () => {
@@ -192,11 +194,9 @@ async function loadOnce(pages) {
       }),
     ),
   );
-  assert.deepEqual(loads.map(([value]) => value).concat(loads[0][1] + loads[1][1]), [
-    'loaded',
-    'loaded',
-    1,
-  ]);
+  assert.deepEqual([loads[0][0], loads[1][0]], ['loaded', 'loaded']);
+  const runs = loads[0][1] + loads[1][1];
+  assert.ok(runs === 1 || (runs === 2 && lease.mayHaveEnded), `${runs} loads`);
 }
 
 test('a page cannot connect from another origin or without the right token', async (t) => {

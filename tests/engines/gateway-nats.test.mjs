@@ -9,6 +9,7 @@ import { natsEngine } from '../../pkg/nats.js';
 import { redisEngine } from '../../pkg/redis.js';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { NatsServers, oldProgram } from '../lib/servers/nats-servers.mjs';
+import { LeaseTimer } from '../lib/time/leases.mjs';
 import { until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached, wrapped } from './lib/gateway-client.mjs';
@@ -72,14 +73,15 @@ test('a program on the bucket and a page behind the gateway share one cache', as
     await reader.clear();
     assert.deepEqual([...(await writer.getMany(['', 'k'])).values()], [undefined, undefined]);
   }
-  let loads = 0;
+  const lease = new LeaseTimer();
   const load = async () => {
-    loads++;
+    lease.countLoad();
     await letOthersAsk([page, program], 'once');
     return 'loaded';
   };
   const both = await Promise.all([page.getOrSet('once', load), program.getOrSet('once', load)]);
-  assert.deepEqual([both, loads], [['loaded', 'loaded'], 1]);
+  assert.deepEqual(both, ['loaded', 'loaded']);
+  lease.assertOneLoad();
 });
 
 test('the standard commands, and HTTP, act on the bucket', async (t) => {

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { redisEngine } from '../../pkg/redis.js';
 import { LIBRARIES } from '../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { LeaseTimer, lengthenLeases } from '../lib/time/leases.mjs';
 import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../lib/wait.mjs';
 import { letOthersAsk, newCache } from './lib/caches.mjs';
 
@@ -42,14 +43,18 @@ test('a cluster behind one address refuses the script once, and loads go on in s
   for (const [at, cache] of caches.entries()) {
     const [key, other] = [`k${at}`, caches.at(at - 1)];
     let waiting;
-    const loader = (value) => async () => {
-      waiting = other.getOrSet(key, () => 'loaded twice', how);
-      await letOthersAsk([other], key);
-      return value;
+    const load = (value) => {
+      const lease = new LeaseTimer();
+      const loader = async () => {
+        waiting = other.getOrSet(key, lease.waiter(value), how);
+        await letOthersAsk([other], key);
+        return value;
+      };
+      return cache.getOrSet(key, loader, how);
     };
-    assert.deepEqual([await cache.getOrSet(key, loader(1), how), await waiting], [1, 1]);
+    assert.deepEqual([await load(1), await waiting], [1, 1]);
     await cache.expire(key);
-    assert.deepEqual([await cache.getOrSet(key, loader(2), how), await waiting], [2, 2]);
+    assert.deepEqual([await load(2), await waiting], [2, 2]);
     assert.equal(await cache.getOrSet('gone', () => other.delete('gone').then(() => 3)), 3);
     assert.equal(await other.has('gone'), false);
   }
@@ -92,8 +97,9 @@ test('hits go on while Redis pauses writes', async (t) => {
 test('a waiter asks only who holds the lease, between its attempts', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
-  const made = LIBRARIES.ioredis.single(redis.port);
-  const [loading, waiting] = [open(t, LIBRARIES.ioredis.single(redis.port)), open(t, made)];
+  const [holder, made] = [0, 1].map(() => LIBRARIES.ioredis.single(redis.port));
+  lengthenLeases(holder.client);
+  const [loading, waiting] = [open(t, holder), open(t, made)];
   const send = t.mock.method(made.client, 'sendCommand');
   const isLook = ({ name, args }) => name === 'get' && String(args[0]).endsWith('lease:k');
   let answer;

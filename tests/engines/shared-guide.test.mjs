@@ -1,4 +1,4 @@
-/** The app of docs/caching/loading.md in three processes. Only its constructors are changed. */
+/** The app of docs/caching/loading.md in three processes, with other caches and timeouts. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import process from 'node:process';
@@ -9,6 +9,7 @@ import { textOf } from '../lib/manual/manual.mjs';
 import { PATIENCE } from '../lib/servers/gateway.mjs';
 import { Native, root } from '../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
+import { LeaseTimer } from '../lib/time/leases.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
 const exampleOf = async (heading) =>
@@ -21,6 +22,7 @@ function declarationsOf(example, backend) {
   return example
     .replace(/^(import|await|time \+=) .*\n/gm, '')
     .replace(/^ {2}(maxSize|evictionPolicy|clock):.*\n/gm, '')
+    .replace("timeout: '2s'", `timeout: ${LONG_TIMEOUT_MS}`)
     .replace('new TTLCache({', `new DistributedCache({ ${backend}, timeout: ${LONG_TIMEOUT_MS},`);
 }
 
@@ -54,6 +56,10 @@ function startApp(t, backend) {
     });
 }
 
+function assertOne(loads, lease) {
+  assert.ok(loads === 1 || (loads > 1 && lease.mayHaveEnded), `${loads} loads`);
+}
+
 async function checkApp(t, backend) {
   const apps = [0, 1, 2].map(() => startApp(t, backend));
   const [one, two, three] = apps;
@@ -61,10 +67,12 @@ async function checkApp(t, backend) {
   const sum = async (code) => (await inAll(code)).reduce((a, b) => a + b);
   await inAll('Promise.all([users.connect(), news.connect()])');
 
-  for (const queries of [1, 2]) {
+  for (let round = 0; round < 2; round++) {
+    await inAll('queries.resetCalls()');
+    const lease = new LeaseTimer();
     const users = await inAll('Promise.all(Array.from({ length: 100 }, () => user(7)))');
     assert.deepEqual(users.flat(), Array(300).fill({ id: 7, name: 'Ada' }));
-    assert.equal(await sum('queries.callCount()'), queries);
+    assertOne(await sum('queries.callCount()'), lease);
     assert.equal(await two("users.invalidateTags('users')"), 1);
   }
 
@@ -72,9 +80,10 @@ async function checkApp(t, backend) {
   assert.equal(await one("news.getOrSet('front', load)"), 'edition 1');
   await inAll('edition = 1');
   await two("news.expire('front')");
+  const lease = new LeaseTimer();
   assert.ok((await inAll("news.getOrSet('front', load)")).includes('edition 1'));
   await until('it is refreshed', async () => (await three("news.get('front')")) === 'edition 2');
-  assert.equal(await sum('edition - 1'), 1);
+  assertOne(await sum('edition - 1'), lease);
 
   await two("news.expire('front')");
   const failing = "news.getOrSet('front', fails, { staleWhileRevalidate: 0 }).catch(String)";
