@@ -13,9 +13,11 @@ export function newCache(options) {
 /**
  * Resolves when a cache is connected, for a test that is not about connecting. On Redis,
  * `connect()` stops waiting after five seconds, whatever `timeout` is, while the attempt goes on.
+ * A gateway waits two seconds for its engine's answer.
  */
 export function connected(cache) {
-  const isLate = ({ message }) => /^no connection to Redis.*due to timeout/.test(message);
+  const isLate = ({ message }) =>
+    /^no connection to Redis.*due to timeout|^the gateway says: ENGINE no answer$/.test(message);
   return until('the cache is connected', () =>
     cache.connect().then(
       () => true,
