@@ -37,6 +37,25 @@ function counting(cache, options, ...earlier) {
   return async (url = '/', init) => (await app.request(url, init)).text();
 }
 
+test('Express: the numeric Content-Length 0 of serverless-http is no body', async (t) => {
+  let [runs, length] = [0, 0];
+  const app = express().get(
+    '/',
+    forExpress.routeCache(new TTLCache({ maxSize: 10 })),
+    (_, response) => {
+      response.set(PUBLIC).send(`${++runs}`);
+    },
+  );
+  const { port } = await listen(t, (request, response) => {
+    request.headers['content-length'] = length;
+    app(request, response);
+  });
+  const read = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
+  assert.deepEqual([await read(), await read()], ['1', '1']);
+  length = 5;
+  assert.equal(await read(), '2');
+});
+
 test('the example pages are written and read as the stored formats say', async (t) => {
   for (const { storedAt, url, request, headers, body, key, hex } of golden) {
     const now = t.mock.method(Date, 'now', () => storedAt);

@@ -147,7 +147,8 @@ export function isCacheable({ method, scheme, host, headers }: PageRequest): boo
     isHost(host) &&
     (rawHost === host || isHost(rawHost)) &&
     FOR_HANDLER.every((name) => headers[name] === undefined) &&
-    (headers['content-length'] ?? '0') === '0' &&
+    // serverless-http sets a number.
+    String(headers['content-length'] ?? 0) === '0' &&
     headers['accept']?.includes('text/event-stream') !== true
   );
 }
