@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { inRoot } from '../lib/projects/project.mjs';
+import { pauseBeforeFailure, recordFailedSockets } from './lib/failed-sockets.mjs';
 
 const AUTHORS = {
   rust: 'the Rust page',
@@ -27,6 +28,7 @@ after(async () => {
 const page = await browser.newPage();
 const thrown = [];
 page.on('pageerror', (error) => thrown.push(String(error)));
+await page.addInitScript(recordFailedSockets);
 await page.goto(/http:\/\/\S+/.exec(line)[0]);
 
 /** Waits until all three programs show this. */
@@ -75,6 +77,14 @@ test('the pages and the server go on when a node is killed', async () => {
   for (const name of Object.keys(AUTHORS)) {
     await page.frame(name).locator('#error:empty').waitFor({ state: 'attached' });
   }
+});
+
+test('the Rust page tries a dead node more and more rarely', async () => {
+  // A dead node issues no tickets, and without one the page would open no socket.
+  await page.route('**/tickets/b', (route) => route.fulfill({ json: 'ticket-of-before' }));
+  const ms = await pauseBeforeFailure(page.frame('rust'), 4);
+  await page.unrouteAll({ behavior: 'wait' });
+  assert.ok(ms >= 1_500, `${ms} ms`);
 });
 
 test('the board says why it fails without two nodes, and recovers with them', async () => {

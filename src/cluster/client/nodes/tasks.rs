@@ -8,6 +8,11 @@
 //! Each attempt may ask the application's server for a ticket. So after a dozen failures without a
 //! call, the backoff goes on doubling up to a minute. Any call ends that long pause.
 //!
+//! After about a dozen failed attempts within minutes, Chromium delays every new WebSocket of the
+//! tab by up to five seconds. So in a browser, the backoff after a socket that never opened grows
+//! fourfold up to a minute, and the jitter takes off at most half. A call that needs the node ends
+//! it, and so does a call that has timed out.
+//!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
 use core::future::poll_fn;
@@ -27,7 +32,7 @@ use crate::cluster::client::{ClientError, lock};
 
 use super::Nodes;
 use super::calls::{IDLE_FAILURES, store_waker};
-use super::state::{LinkStep, LinkTask, Plan, Readiness, State};
+use super::state::{Backoff, LinkStep, LinkTask, Plan, Readiness, State};
 use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Received, lost};
 use crate::cluster::coordinator::link::{FAILED, LATE};
 use crate::time::Instant;
@@ -101,19 +106,23 @@ struct Link {
 impl Link {
     /// Connects, and reconnects whenever the connection is lost.
     async fn keep(self, endpoint: Endpoint) {
-        let (mut attempt, mut has_warned) = (0, false);
+        let (mut attempt, mut unopened, mut has_warned) = (0, 0, false);
+        let is_browser_socket = matches!(endpoint, Endpoint::Socket(_)) && platform::is_browser();
         loop {
             let begun = platform::now().instant;
+            let mut progress = Progress::AsksForToken;
             let session = AssertUnwindSafe(async {
-                match self.open(&endpoint).await {
+                match self.open(&endpoint, &mut progress).await {
                     Ok(connection) => self.serve(connection).await,
                     Err(failure) => failure,
                 }
             });
             let panicked = |_| lost(PANICKED);
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
+            let is_throttled = is_browser_socket && progress == Progress::Connects;
+            let backoff = if is_throttled { Backoff::Throttled } else { Backoff::Usual };
             let (was_accepted, is_known, idle_failures) =
-                self.nodes.change(|state| state.link_down(self.task, failure));
+                self.nodes.change(|state| state.link_down(self.task, failure, backoff));
             let warning = lock(&self.nodes.state).warning(self.task);
             if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
                 platform::warn(&warning);
@@ -122,8 +131,17 @@ impl Link {
             if matches!(endpoint, Endpoint::Port(_)) {
                 return;
             }
-            let span_ms = longest_pause(attempt, is_known, idle_failures).as_millis() as u64;
-            let end = platform::now().instant + Duration::from_millis(platform::random() % span_ms);
+            if progress == Progress::HasOpened {
+                unopened = 0;
+            }
+            let pause = if is_throttled {
+                unopened = DOUBLINGS_MAX.min(unopened + 1);
+                let half = longest_throttled_pause(unopened) / 2;
+                half + random_part(half)
+            } else {
+                random_part(longest_pause(attempt, is_known, idle_failures))
+            };
+            let end = platform::now().instant + pause;
             let mut alarm = Alarm::default();
             poll_fn(|context| {
                 let end = if self.is_wanted(context) { end.min(begun + DIAL_EVERY) } else { end };
@@ -135,7 +153,8 @@ impl Link {
 
     /// Opens a second connection. If that is answered while the first is silent, the link restarts.
     async fn check(self, endpoint: Endpoint) {
-        let is_answered = async { ping(self.open(&endpoint).await?).await }.await;
+        let mut progress = Progress::AsksForToken;
+        let is_answered = async { ping(self.open(&endpoint, &mut progress).await?).await }.await;
         if matches!(is_answered, Ok(()) | Err(LinkFailure::Auth)) {
             self.nodes.change(|state| state.replace_if_silent(self.task));
         }
@@ -149,20 +168,29 @@ impl Link {
         })
     }
 
-    async fn open(&self, endpoint: &Endpoint) -> Result<Box<dyn Connection>, LinkFailure> {
+    /// Opens a connection, and notes in `progress` how far it has got.
+    async fn open(
+        &self,
+        endpoint: &Endpoint,
+        progress: &mut Progress,
+    ) -> Result<Box<dyn Connection>, LinkFailure> {
         let (mut alarm, end) = (Alarm::default(), platform::now().instant + HANDSHAKE);
         let mut opening = pin!(async {
             let is_port = matches!(endpoint, Endpoint::Port(_));
             let token =
                 if is_port { None } else { self.nodes.options.token.ask(&self.target).await? };
             let (connector, token) = (&self.nodes.connector, token.as_deref());
-            let first = match connector.open(endpoint, token).await {
-                Ok(connection) => return Ok(connection),
-                Err(failure) => failure,
+            *progress = Progress::Connects;
+            let connection = match connector.open(endpoint, token).await {
+                Ok(connection) => connection,
+                Err(first) => {
+                    let Some(other) = endpoint.without_slash() else { return Err(first) };
+                    let opened = connector.open(&other, token).await;
+                    opened.map_err(|it| if it == LinkFailure::Auth { it } else { first })?
+                }
             };
-            let Some(other) = endpoint.without_slash() else { return Err(first) };
-            let opened = connector.open(&other, token).await;
-            opened.map_err(|second| if second == LinkFailure::Auth { second } else { first })
+            *progress = Progress::HasOpened;
+            Ok(connection)
         });
         poll_fn(|context| match opening.as_mut().poll(context) {
             Poll::Pending => alarm.poll_until(end, context).map(|()| Err(lost(NO_HANDSHAKE))),
@@ -184,6 +212,24 @@ impl Link {
         })
         .await
     }
+}
+
+/// How far an attempt to connect has got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    AsksForToken,
+    Connects,
+    HasOpened,
+}
+
+/// Returns a random time below `span`.
+fn random_part(span: Duration) -> Duration {
+    Duration::from_millis(platform::random() % span.as_millis() as u64)
+}
+
+/// Returns a browser's backoff before its jitter, after so many sockets in a row have not opened.
+fn longest_throttled_pause(unopened: u32) -> Duration {
+    (PAUSE_MIN * 4_u32.pow(unopened)).min(PAUSE_MAX_IDLE)
 }
 
 /// Returns the backoff before its jitter.
@@ -293,7 +339,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);
 const DOUBLINGS_MAX: u32 = 7;
 
-/// The longest pause of a client that makes no calls.
+/// The longest pause of a client that makes no calls, and of a browser whose sockets do not open.
 const PAUSE_MAX_IDLE: Duration = Duration::from_secs(60);
 
 /// The shortest time between two attempts, however many calls need the node.
@@ -328,6 +374,13 @@ mod tests {
         assert_eq!(seconds(false), [5, 5, 10, 20, 60, 60]);
     }
 
+    #[test]
+    fn after_sockets_that_never_opened_the_pause_grows_fourfold_to_a_minute() {
+        let pauses = [1, 2, 3, 4, 5, 6, DOUBLINGS_MAX].map(longest_throttled_pause);
+        let expected = [200, 800, 3_200, 12_800, 51_200, 60_000, 60_000];
+        assert_eq!(pauses, expected.map(Duration::from_millis));
+    }
+
     #[derive(Default)]
     struct Wakes(AtomicU32);
 
@@ -350,7 +403,11 @@ mod tests {
             let plan = nodes.change(|state| state.plan(Waker::noop())).unwrap();
             let (task, target, ..) = plan.starts.into_iter().next().unwrap();
             let link = Link { nodes: Arc::clone(&nodes), task, target };
-            let fail = || nodes.change(|state| state.link_down(task, LinkFailure::Lost(None)).2);
+            let fail = || {
+                nodes.change(|state| {
+                    state.link_down(task, LinkFailure::Lost(None), Backoff::Usual).2
+                })
+            };
             assert!((1..=20).all(|failures| fail() == failures));
 
             let counter = Arc::<Wakes>::default();

@@ -7,6 +7,7 @@
 //! | `spawn(task) -> Result<(), ClientError>` | runs a future to its end; polls it later, not now |
 //! | `now() -> Now` | both clocks |
 //! | `random() -> u64` | bits that no other client has |
+//! | `is_browser() -> bool` | whether failed sockets may delay all other sockets of the program |
 //! | `warn(text)` | writes a line for the operator |
 //! | `Alarm` | `Default`; `poll_until(end, context)` is ready from `end` on, by the clock |
 //! | `Port` | a port of the application: `Clone`, `Debug`, `PartialEq`, `Send` and `Sync` |

@@ -63,6 +63,11 @@ pub(in crate::cluster::client) fn random() -> u64 {
     getrandom::u64().unwrap_or_else(|_| RandomState::new().hash_one(SystemTime::now()))
 }
 
+/// Whether this is a page or one of its workers.
+pub(in crate::cluster::client) const fn is_browser() -> bool {
+    false
+}
+
 /// Writes a line to the standard error, if that is open.
 pub(in crate::cluster::client) fn warn(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");

@@ -76,6 +76,12 @@ pub(in crate::cluster::client) fn now() -> Now {
     Now { instant: instant(), wall_ms: Date::now() as u64 }
 }
 
+/// Whether this is a page or one of its workers. The workers of Deno have a `location`, too.
+pub(in crate::cluster::client) fn is_browser() -> bool {
+    let has = |name| !property(&js_sys::global(), name).is_undefined();
+    !has("Deno") && has("location")
+}
+
 /// Returns random bits: those of `crypto`, or of `Math.random` in a runtime without it.
 pub(in crate::cluster::client) fn random() -> u64 {
     let words = Uint32Array::new_with_length(2);
