@@ -73,7 +73,7 @@ export class CacheFirst extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'CacheFirst');
+  static override readonly name = /* @__PURE__ */ className(CacheFirst, 'CacheFirst');
 }
 
 /** Serves the stored response, even if stale, else answers 504. */
@@ -83,17 +83,20 @@ export class CacheOnly extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'CacheOnly');
+  static override readonly name = /* @__PURE__ */ className(CacheOnly, 'CacheOnly');
 }
 
-/** Follows the headers of the responses, by RFC 9111. The default strategy. */
+/**
+ * Follows the headers of the responses, by RFC 9111. The default strategy. A 404 or 410 removes a
+ * stale response, except in a shared cache if it is `private` or its request has `Authorization`.
+ */
 export class HttpSemantics extends Strategy {
   constructor(options: HttpSemanticsOptions = {}) {
     super('HttpSemantics', options);
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'HttpSemantics');
+  static override readonly name = /* @__PURE__ */ className(HttpSemantics, 'HttpSemantics');
 }
 
 /**
@@ -106,7 +109,7 @@ export class NetworkFirst extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'NetworkFirst');
+  static override readonly name = /* @__PURE__ */ className(NetworkFirst, 'NetworkFirst');
 }
 
 /** Always asks the network and stores nothing. */
@@ -116,7 +119,7 @@ export class NetworkOnly extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'NetworkOnly');
+  static override readonly name = /* @__PURE__ */ className(NetworkOnly, 'NetworkOnly');
 }
 
 /**
@@ -128,5 +131,8 @@ export class StaleWhileRevalidate extends Strategy {
   }
 
   /** Name of the class, which the build would shorten otherwise. */
-  static override readonly name = /* @__PURE__ */ className(this, 'StaleWhileRevalidate');
+  static override readonly name = /* @__PURE__ */ className(
+    StaleWhileRevalidate,
+    'StaleWhileRevalidate',
+  );
 }

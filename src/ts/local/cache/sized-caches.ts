@@ -14,7 +14,7 @@ export type SizedOptions<V> = Omit<CacheOptions<V>, 'evictionPolicy'> &
 /** A {@link TTLCache} that evicts the least recently used entry. A `set` is a use. */
 export class TTLLRUCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name = /* @__PURE__ */ className(this, 'TTLLRUCache');
+  static override readonly name = /* @__PURE__ */ className(TTLLRUCache, 'TTLLRUCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
@@ -25,7 +25,7 @@ export class TTLLRUCache<V = unknown> extends TTLCache<V> {
 /** A {@link TTLCache} that evicts the least often used entry, among equals the least recent. */
 export class TTLLFUCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name = /* @__PURE__ */ className(this, 'TTLLFUCache');
+  static override readonly name = /* @__PURE__ */ className(TTLLFUCache, 'TTLLFUCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
@@ -36,7 +36,7 @@ export class TTLLFUCache<V = unknown> extends TTLCache<V> {
 /** A {@link TTLCache} that evicts the oldest entry. */
 export class TTLFIFOCache<V = unknown> extends TTLCache<V> {
   /** The name of the class, also in a bundle that shortens names. */
-  static override readonly name = /* @__PURE__ */ className(this, 'TTLFIFOCache');
+  static override readonly name = /* @__PURE__ */ className(TTLFIFOCache, 'TTLFIFOCache');
 
   /** @throws {TypeError} as `TTLCache` does, and without `maxSize` and `maxWeight`. */
   constructor(options: SizedOptions<V>) {
