@@ -70,11 +70,15 @@ virtualTest('a shared statement is not sent if all its callers have timed out', 
 });
 
 virtualTest("with 'load', most of a burst of 200 tagged misses is stored", async () => {
-  const { cache, other } = await setUp(() => 10, { whenUnavailable: 'load' });
-  const keys = keysOf(200);
-  await Promise.all(keys.map((key) => cache.getOrSet(key, () => 1, { tags: ['t'] })));
-  const stored = [...(await other.getMany(keys)).values()].filter(Boolean).length;
-  assert.ok(stored >= 150, `${stored} are stored`);
+  const countStored = async (engineOf) => {
+    const { cache, other } = await setUp(() => 10, { whenUnavailable: 'load' }, engineOf);
+    const keys = keysOf(200);
+    const loader = () => elapse(50).then(() => 1);
+    await Promise.all(keys.map((key) => cache.getOrSet(key, loader, { tags: ['t'] })));
+    return [...(await other.getMany(keys)).values()].filter(Boolean).length;
+  };
+  const [today, released] = [await countStored(), await countStored(RELEASED)];
+  assert.ok(today >= 150 && released < 50, `${today} are stored, and ${released} in 0.7.0`);
 });
 
 /** Lets the next `count` connections hang while they open. */
