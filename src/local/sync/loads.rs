@@ -113,7 +113,7 @@ pub(crate) struct Ticket<V> {
     pub(super) hash: u64,
     id: u32,
     pub(super) kind: LoadKind,
-    /// The count of tag invalidations when the load began.
+    /// The epoch of tag invalidations when the load began.
     pub(super) epoch: u64,
     pub(super) is_registered: bool,
     /// The waiters to wake, once the load is unregistered.
@@ -366,7 +366,8 @@ impl<V> Loaded<V> {
     }
 
     /// Adds tags, by which [`Cache::invalidate_tag`](super::Cache::invalidate_tag) finds the entry.
-    /// If one of them is invalidated during the load, the value is returned, not stored.
+    /// If one of them is invalidated during the load, the value is returned, not stored. That
+    /// method states a limit for caches that invalidate many tags.
     pub fn tags<T: Into<Box<str>>>(mut self, tags: impl IntoIterator<Item = T>) -> Self {
         self.tags.extend(tags.into_iter().map(Into::into));
         self

@@ -5,8 +5,9 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::hash::BuildHasher;
 use std::collections::{HashMap, HashSet};
+
+use crate::local::invalidations::InvalidationLog;
 
 use super::primitives::atomic::AtomicU64;
 use super::primitives::atomic::Ordering::{Acquire, Release};
@@ -16,7 +17,7 @@ use super::primitives::{Mutex, MutexGuard, lock};
 #[derive(Debug, Default)]
 pub(super) struct Tags {
     index: Mutex<Index>,
-    /// How many tags were invalidated.
+    /// The epoch of [`Index::invalidations`], which a load reads without the lock.
     epoch: AtomicU64,
 }
 
@@ -26,16 +27,11 @@ pub(super) struct Index {
     tags: HashMap<u64, Vec<Box<str>>>,
     /// The number of keys above which the index is pruned.
     limit: usize,
-    /// The epoch of each tag's last invalidation, by the hash of the tag. A collision only keeps a
-    /// load from being stored.
-    epochs: Vec<u64>,
+    invalidations: InvalidationLog,
 }
 
 /// An index with at most this many keys is not pruned.
 const PRUNE_MIN: usize = 1024;
-
-/// The length of [`Index::epochs`].
-const EPOCHS: usize = 1024;
 
 impl Tags {
     /// Locks the index. The caller must hold no set.
@@ -52,9 +48,8 @@ impl Tags {
     /// Removes a tag and returns the hashes of the keys that had it. Loads that are running now
     /// cannot store an entry with it.
     pub(super) fn invalidate(&self, index: &mut Index, tag: &str) -> Vec<u64> {
-        let epoch_index = index.epoch_index(tag);
-        index.epochs.resize(EPOCHS, 0);
-        index.epochs[epoch_index] = self.epoch.fetch_add(1, Release) + 1;
+        index.invalidations.record(tag);
+        self.epoch.store(index.invalidations.epoch(), Release);
         let hashes: Vec<u64> = index.hashes.get(tag).into_iter().flatten().copied().collect();
         for &hash in &hashes {
             index.forget(hash);
@@ -80,14 +75,9 @@ impl Index {
         self.tags.entry(hash).or_default().extend(tags.iter().map(|&tag| Box::from(tag)));
     }
 
-    /// Whether none of `tags` was invalidated after `epoch`.
+    /// Whether certainly none of `tags` was invalidated after `epoch`.
     pub(super) fn is_unchanged_since(&self, epoch: u64, tags: &[&str]) -> bool {
-        let last = |tag: &&str| self.epochs.get(self.epoch_index(tag)).copied().unwrap_or(0);
-        tags.iter().all(|tag| last(tag) <= epoch)
-    }
-
-    fn epoch_index(&self, tag: &str) -> usize {
-        self.hashes.hasher().hash_one(tag) as usize % EPOCHS
+        tags.iter().all(|tag| self.invalidations.is_unchanged_since(epoch, tag))
     }
 
     fn forget(&mut self, hash: u64) {

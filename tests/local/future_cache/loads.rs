@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
+use std::ops::Range;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Barrier, Mutex};
@@ -73,6 +74,37 @@ fn a_load_is_not_stored_if_its_tag_is_invalidated_while_it_runs() {
     assert_eq!((load(2, "pages"), cache.get(&2)), (2, Some(2)));
     assert_eq!(cache.get_or_load_entry(&1, || Loaded::new(5).tags(["users"])), 5);
     assert_eq!((cache.get(&1), cache.invalidate_tag("users")), (Some(5), 1));
+}
+
+#[test]
+fn a_load_is_stored_if_only_other_tags_are_invalidated_while_it_runs() {
+    let cache = future::Cache::<u32, u32>::new(10);
+    let same = cache.clone();
+    let load = move || {
+        (0..5_000).for_each(|cart| _ = same.invalidate_tag(&format!("cart:{cart}")));
+        Loaded::new(7).tags((0..50).map(|product| format!("product:{product}")))
+    };
+    Cache::get_or_load_entry(&cache, &1, &load);
+    block_on(cache.get_or_load_entry(&2, async move { load() }));
+    assert_eq!([cache.get(&1), cache.get(&2)], [Some(7); 2]);
+}
+
+#[test]
+fn tagged_loads_are_not_stored_if_they_run_while_10_000_invalidated_tags_are_forgotten() {
+    let (cache, _) = timed();
+    let is_stored = |key, tags: &[&str], carts: Range<u32>| {
+        cache.get_or_load_entry(&key, || {
+            carts.for_each(|cart| _ = cache.invalidate_tag(&format!("cart:{cart}")));
+            Loaded::new(key).tags(tags.iter().copied())
+        });
+        cache.contains(&key)
+    };
+    assert!(is_stored(1, &["users"], 0..10_000));
+    assert!(!is_stored(2, &["users"], 10_000..10_001), "the stated limit");
+    assert!(is_stored(2, &["users", "cart:0"], 10_001..10_002), "the next load is stored");
+    assert!(!is_stored(3, &["cart:0"], 0..10_000), "a forgotten tag counts as invalidated");
+    assert!(is_stored(4, &[], 20_000..30_000), "a load without tags is not affected");
+    assert!(cache.contains(&1), "nor is an entry");
 }
 
 #[test]
