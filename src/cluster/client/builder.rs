@@ -150,6 +150,8 @@ impl ClientBuilder {
     ///
     /// Only reads of [`Consistency::One`] use them, since a copy is stale until the write is
     /// reported. Set that with [`consistency`](Self::consistency) or [`Client::with_consistency`].
+    ///
+    /// On an engine, the client also remembers up to 10,000 changed keys, in at most 280 kB.
     pub const fn near_cache(mut self, entries: u32) -> Self {
         self.0.near = entries;
         self

@@ -285,7 +285,7 @@ impl EngineBackend {
         key: &str,
         limit: Duration,
     ) -> Result<Option<Stored>, ClientError> {
-        let Some(read) = near.begin_read(key) else { return self.read(key, limit).await };
+        let Some(read) = near.begin_read() else { return self.read(key, limit).await };
         Ok(self.find(key, limit).await?.inspect(|found| {
             let left_ms = found.deadline_ms.saturating_sub(self.now_ms());
             near.keep(&read, key, found, Duration::from_millis(left_ms));

@@ -5,10 +5,9 @@
 //! 2. another client writes version 2, and the report arrives over another connection;
 //! 3. the answer arrives, and version 1 would be kept as a stale copy.
 //!
-//! So changes are counted per key hash, and a read keeps a copy only if its counter is unchanged.
-//! Keys may share a counter; the only cost is that a valid copy is sometimes not kept.
+//! So changes are logged, and a read keeps a copy only if its key has not changed since it began.
+//! When the log forgets its keys, the reads that are running keep no copy.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,6 +15,7 @@ use crate::cluster::client::ClientError;
 use crate::cluster::client::backend::Stored;
 use crate::cluster::engine::Shared;
 use crate::cluster::engine::changes::{ChangeFeed, OnChange};
+use crate::local::invalidations::InvalidationLog;
 use crate::local::native::Cache;
 
 /// The near cache of one client.
@@ -26,15 +26,12 @@ pub(super) struct NearCopies {
 
 struct NearState {
     copies: Cache<String, Arc<Stored>>,
-    hasher: RandomState,
-    /// Change counters: one per hash bucket of keys, and one for changes to all keys.
-    key_changes: Box<[u64]>,
-    all_changes: u64,
+    invalidations: InvalidationLog,
 }
 
 /// A read that may leave a copy.
 pub(super) struct WatchedRead {
-    changes: u64,
+    epoch: u64,
     start: Instant,
 }
 
@@ -49,9 +46,7 @@ impl NearCopies {
         let copies = Cache::builder().max_entries(entries as usize).build();
         let state = Arc::new(Shared::new(NearState {
             copies: copies.map_err(|error| ClientError::invalid(format!("near_cache: {error}")))?,
-            hasher: RandomState::new(),
-            key_changes: vec![0; COUNTS].into(),
-            all_changes: 0,
+            invalidations: InvalidationLog::default(),
         }));
         let changed = Arc::clone(&state);
         let on_change = move |key: Option<&[u8]>| {
@@ -69,10 +64,10 @@ impl NearCopies {
     }
 
     /// Notes the start of a read; `None` while changes may be missed.
-    pub(super) fn begin_read(&self, key: &str) -> Option<WatchedRead> {
-        // Reads the counter first: if the feed becomes incomplete later, the counter changes.
-        let changes = self.state.lock().changes_of(key);
-        self.changes.is_complete().then(|| WatchedRead { changes, start: Instant::now() })
+    pub(super) fn begin_read(&self) -> Option<WatchedRead> {
+        // Reads the epoch first: if the feed becomes incomplete later, that counts as a change.
+        let epoch = self.state.lock().invalidations.epoch();
+        self.changes.is_complete().then(|| WatchedRead { epoch, start: Instant::now() })
     }
 
     /// Keeps a read's value for `ttl` at most, unless the key has changed.
@@ -80,7 +75,7 @@ impl NearCopies {
         let (key, copy) = (key.to_owned(), Arc::new(value.clone()));
         let mut state = self.state.lock();
         let ttl = ttl.min(COPY_TTL_MAX.saturating_sub(read.start.elapsed()));
-        if state.changes_of(&key) == read.changes && !ttl.is_zero() {
+        if state.invalidations.is_unchanged_since(read.epoch, &key) && !ttl.is_zero() {
             state.copies.insert_with_ttl(key, copy, ttl);
         }
     }
@@ -89,20 +84,12 @@ impl NearCopies {
 impl NearState {
     fn change(&mut self, key: Option<&str>) {
         if let Some(key) = key {
-            self.key_changes[self.place_of(key)] += 1;
+            self.invalidations.record(key);
             self.copies.remove(key);
         } else {
-            self.all_changes += 1;
+            self.invalidations.record_all();
             self.copies.clear();
         }
-    }
-
-    fn changes_of(&self, key: &str) -> u64 {
-        self.all_changes + self.key_changes[self.place_of(key)]
-    }
-
-    fn place_of(&self, key: &str) -> usize {
-        self.hasher.hash_one(key) as usize % COUNTS
     }
 }
 
@@ -112,8 +99,6 @@ impl Drop for DropCopy<'_> {
     }
 }
 
-/// The number of change counters.
-const COUNTS: usize = 1024;
 /// The longest TTL of a copy. It limits staleness if a change report is lost unnoticed.
 const COPY_TTL_MAX: Duration = Duration::from_secs(60);
 
@@ -126,9 +111,9 @@ mod tests {
     /// Whether a read leaves a copy if `meanwhile` happens during it.
     fn leaves_a_copy(meanwhile: impl Fn(&NearCopies)) -> bool {
         let near = NearCopies::new(2).expect("a capacity");
-        assert!(near.begin_read("k").is_none(), "changes are not reported yet");
+        assert!(near.begin_read().is_none(), "changes are not reported yet");
         near.changes.set_complete();
-        let read = near.begin_read("k").expect("changes are reported");
+        let read = near.begin_read().expect("changes are reported");
         meanwhile(&near);
         let value = Encoded { bytes: vec![1], flags: 0 };
         let stored = Stored { value, version: Version::ZERO, deadline_ms: u64::MAX, is_old: false };
@@ -143,5 +128,14 @@ mod tests {
         assert!(!leaves_a_copy(|near| near.changes.publish(None)));
         assert!(!leaves_a_copy(|near| near.changes.set_incomplete()));
         assert!(!leaves_a_copy(|near| drop(DropCopy { near, key: Some("k") })));
+    }
+
+    #[test]
+    fn a_read_leaves_a_copy_while_up_to_10_000_other_keys_change() {
+        let change = |near: &NearCopies, keys: u32| {
+            (0..keys).for_each(|key| near.changes.publish(Some(key.to_string().as_bytes())));
+        };
+        assert!(leaves_a_copy(|near| change(near, 10_000)));
+        assert!(!leaves_a_copy(|near| change(near, 10_001)));
     }
 }
