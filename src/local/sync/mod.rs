@@ -21,6 +21,7 @@ mod blocking;
 mod builder;
 mod cache;
 mod clock;
+mod eviction;
 mod inner;
 mod limits;
 mod loads;
