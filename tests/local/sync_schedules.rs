@@ -5,6 +5,8 @@
 //! it, with each call between its beginning and its end: the cache is linearisable (Herlihy and
 //! Wing, 1990).
 
+#[path = "sync_schedules/eviction.rs"]
+mod eviction;
 #[path = "sync_schedules/tasks.rs"]
 mod tasks;
 

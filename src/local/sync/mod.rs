@@ -6,8 +6,8 @@
 //
 // `Inner` is the state that all handles share (`inner`). Its limits hold at every moment, because
 // an insert reserves its room first (`limits`). The victim is chosen within a set, by hit rates
-// that the whole cache learns (`ranks`). Expired entries are removed on access and by an
-// incremental sweep (`sweeper`).
+// that the whole cache learns (`ranks`), or at the weight limit from a sample of sets (`eviction`).
+// Expired entries are removed on access and by an incremental sweep (`sweeper`).
 //
 // Each set also lists its loads in flight (`loads`), so a miss and the start of its load take one
 // lock. Threads wait for a load in `blocking`; the async cache joins loads through `tasks`.

@@ -34,6 +34,29 @@ fn of_entries_that_are_used_equally_often_the_heavy_ones_are_evicted() {
 }
 
 #[test]
+fn an_entry_that_has_become_heavy_is_the_next_victim() {
+    const HEAVY: u64 = 1 << 40;
+    type Write = fn(&Cache<u64, u64>, u64);
+    let writes: [Write; 3] = [
+        |cache, key| _ = cache.insert(key, HEAVY),
+        |cache, key| _ = cache.update(&key, |weight| *weight = HEAVY),
+        |cache, key| _ = (cache.remove(&key), cache.insert(key, HEAVY)),
+    ];
+    for (at, write) in writes.iter().enumerate() {
+        // So few entries that each search for a victim covers them all.
+        let cache = weighed(2 * HEAVY).build().unwrap();
+        (0..40).for_each(|key| _ = cache.insert(key, 1));
+        for key in 0..20 {
+            write(&cache, key);
+            cache.insert(100, HEAVY);
+            cache.remove(&100);
+            assert!(!cache.contains(&key), "write {at}, key {key}");
+            assert_eq!(cache.weight(), 39 - key, "write {at}: no light entry is evicted");
+        }
+    }
+}
+
+#[test]
 fn a_size_or_a_lifetime_of_zero_holds_nothing() {
     let build = |builder: CacheBuilder<u64, u64>| builder.build().unwrap();
     let resized = |resize: fn(&Cache<u64, u64>)| {
