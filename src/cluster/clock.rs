@@ -217,7 +217,7 @@ impl HybridClock {
     }
 
     /// Records that corrected time may be wrong, so that the next request asks for it.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn request_resync(&mut self) {
         self.is_doubted = true;
     }
 

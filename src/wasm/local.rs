@@ -117,7 +117,7 @@ impl LocalCore {
             log: alloc::vec![0; log].into_boxed_slice(),
             scale,
         };
-        core.post();
+        core.update_board();
         core
     }
 
@@ -143,7 +143,7 @@ impl LocalCore {
         if self.log.is_empty() && !self.slots.removals().is_empty() {
             self.slots.refill_candidates();
         }
-        self.post();
+        self.update_board();
         slot.unwrap_or(NO_SLOT)
     }
 
@@ -169,7 +169,7 @@ impl LocalCore {
         self.begin();
         let weight = self.scaled(weight);
         let kept = self.slots.replace(slot, stamp, Millis(now), Millis(deadline), weight);
-        self.post();
+        self.update_board();
         kept
     }
 
@@ -193,7 +193,7 @@ impl LocalCore {
             EVICT => self.slots.evict_victim(slot, moment),
             _ => {}
         }
-        self.post();
+        self.update_board();
         f64::from(answer)
     }
 }
@@ -221,7 +221,7 @@ impl LocalCore {
 
     /// Updates the board.
     #[inline(never)]
-    fn post(&mut self) {
+    fn update_board(&mut self) {
         #[cfg(target_arch = "wasm32")]
         grow_ahead();
         let removals = self.slots.removals();

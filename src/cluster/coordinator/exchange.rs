@@ -279,7 +279,7 @@ impl Exchange {
             | Reply::Gone { version, .. }
             | Reply::Superseded { version } => {
                 if self.is_ahead(version) {
-                    self.clock.doubt();
+                    self.clock.request_resync();
                 } else {
                     self.clock.observe(version);
                 }

@@ -47,7 +47,7 @@ impl Exchange {
             }
             if fault.is_some() && self.nodes[at].is_connected() {
                 // Requests keep asking for the time, so that a correction is noticed.
-                self.clock.doubt();
+                self.clock.request_resync();
             }
         }
     }

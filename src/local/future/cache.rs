@@ -283,10 +283,11 @@ where
     {
         let is_due = |aged: &AgedValue<V>| self.options.is_due(aged);
         let inner = &self.entries.0;
-        let Some(aged) = inner.aged(key, self.options.while_revalidate, Some(&is_due)) else {
+        let Some(aged) = inner.get_with_age(key, self.options.while_revalidate, Some(&is_due))
+        else {
             return self.join_unless(load_id, key, || self.peek(key));
         };
-        let renewed = || inner.aged(key, Duration::ZERO, None).filter(|aged| !is_due(aged));
+        let renewed = || inner.get_with_age(key, Duration::ZERO, None).filter(|aged| !is_due(aged));
         if is_due(&aged)
             && let Err(mut caller) = self.join_unless(load_id, key, || Some(renewed()?.value))
             && caller.ticket().is_some()
@@ -350,7 +351,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.entries.0.aged(key, Duration::MAX, None).map(|aged| aged.value)
+        self.entries.0.get_with_age(key, Duration::MAX, None).map(|aged| aged.value)
     }
 
     /// Returns the stale value that may be served if a load fails.
@@ -359,7 +360,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Cache<K, V, S> {
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
     {
-        self.entries.0.aged(key, self.options.if_error, None).map(|aged| aged.value)
+        self.entries.0.get_with_age(key, self.options.if_error, None).map(|aged| aged.value)
     }
 }
 

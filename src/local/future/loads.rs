@@ -23,7 +23,7 @@ use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use crate::local::sync::primitives::{Mutex, lock, thread_local};
-use crate::local::sync::{Inner, Joined, LoadKind, Loaded, Ticket, Waiters};
+use crate::local::sync::{Inner, Joined, LoadKind, Loaded, TaskWaiters, Ticket};
 
 use super::platform::{AnyError, BoxFuture, MaybeSend, Shared};
 
@@ -117,12 +117,12 @@ impl<'a, K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Caller<'a
             Err(outcome) => return Poll::Ready(Step::End(outcome.filter(|_| *is_same_key))),
         };
         let is_same_key = *is_same_key;
-        let is_void = !is_queue && self.cache.is_void(&ticket);
+        let is_invalidated = !is_queue && self.cache.is_invalidated(&ticket);
         self.role = Role::Leader(ticket);
         self.load = load.filter(|_| inherits);
         self.is_inherited = self.load.is_some();
-        // A ticket for another key is useless, and so is a voided ticket for a new load.
-        if is_same_key && (self.is_inherited || !is_void) {
+        // A ticket for another key is useless, and so is an invalidated ticket for a new load.
+        if is_same_key && (self.is_inherited || !is_invalidated) {
             return Poll::Ready(Step::Run);
         }
         self.end(None);
@@ -262,11 +262,11 @@ impl<V> Default for Flight<V> {
 }
 
 impl<V: Clone + MaybeSend + 'static> Flight<V> {
-    fn create() -> Waiters {
+    fn create() -> TaskWaiters {
         Arc::new(Shared::<Self>::default())
     }
 
-    fn of(waiters: &Waiters) -> Arc<Self> {
+    fn of(waiters: &TaskWaiters) -> Arc<Self> {
         let flight = waiters.downcast_ref().map(Shared::<Self>::get);
         flight.unwrap_or_else(|| unreachable!("only tasks join the loads of tasks"))
     }

@@ -1,8 +1,8 @@
 //! The loads in flight of one set, guarded by the set's lock.
 //!
-//! A write to a key *voids* its loads: callers that are already waiting get the loaded value, but
-//! it is not stored, and later callers start a new load. So a value that was read from the source
-//! before a write never overwrites it.
+//! A write to a key *invalidates* its loads: callers that are already waiting get the loaded value,
+//! but it is not stored, and later callers start a new load. So a value that was read from the
+//! source before a write never overwrites it.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -38,7 +38,7 @@ impl LoadKind {
 }
 
 /// The state that the tasks waiting for a load share. Only the async cache knows its type.
-pub(crate) type Waiters = Arc<dyn Any + Send + Sync>;
+pub(crate) type TaskWaiters = Arc<dyn Any + Send + Sync>;
 
 /// The state that the threads waiting for a load share. It is not a `OnceLock`, because the shuttle
 /// test scheduler cannot control a wait on that type.
@@ -50,11 +50,11 @@ pub(super) struct Signal<V> {
 impl<V> Signal<V> {
     /// Returns the signal of a load, which the first waiter makes.
     #[cold]
-    pub(super) fn of(waiting: &mut Option<Waiting<V>>) -> Arc<Self> {
+    pub(super) fn of(waiting: &mut Option<Waiters<V>>) -> Arc<Self> {
         let new = || Self { outcome: Mutex::new(Outcome::Pending), ended: Condvar::new() };
-        match waiting.get_or_insert_with(|| Waiting::Threads(Arc::new(new()))) {
-            Waiting::Threads(signal) => signal.clone(),
-            Waiting::Tasks(_) => unreachable!("threads join threads"),
+        match waiting.get_or_insert_with(|| Waiters::Threads(Arc::new(new()))) {
+            Waiters::Threads(signal) => signal.clone(),
+            Waiters::Tasks(_) => unreachable!("threads join threads"),
         }
     }
 
@@ -88,9 +88,9 @@ pub(super) enum Outcome<V> {
 }
 
 /// The waiters of a load. The first waiter allocates this.
-pub(super) enum Waiting<V> {
+pub(super) enum Waiters<V> {
     Threads(Arc<Signal<V>>),
-    Tasks(Waiters),
+    Tasks(TaskWaiters),
 }
 
 /// One load or compute.
@@ -99,13 +99,13 @@ pub(super) struct Load<K, V> {
     /// Distinguishes loads with the same hash.
     id: u32,
     pub(super) kind: LoadKind,
-    pub(super) is_void: bool,
+    pub(super) is_invalidated: bool,
     /// From then on callers begin another load, because this one may hang.
     pub(super) overdue_at: Instant,
     thread: usize,
     /// `None` while the value is being stored.
     pub(super) key: Option<K>,
-    pub(super) waiting: Option<Waiting<V>>,
+    pub(super) waiting: Option<Waiters<V>>,
 }
 
 /// The handle by which the *leader*, the caller that runs a load, refers to it.
@@ -117,7 +117,7 @@ pub(crate) struct Ticket<V> {
     pub(super) epoch: u64,
     pub(super) is_registered: bool,
     /// The waiters to wake, once the load is unregistered.
-    pub(super) waiting: Option<Waiting<V>>,
+    pub(super) waiting: Option<Waiters<V>>,
 }
 
 /// The loads of a set. Most sets have none, and nearly all others have one.
@@ -159,7 +159,8 @@ impl<K, V> Loads<K, V> {
                     cfg!(not(target_arch = "wasm32")) || load.thread == thread
                 }
             };
-            let is_open = !load.is_void || matches!(kind, LoadKind::Compute | LoadKind::AsyncQueue);
+            let is_open =
+                !load.is_invalidated || matches!(kind, LoadKind::Compute | LoadKind::AsyncQueue);
             load.kind == kind
                 && can_wait
                 && is_open
@@ -172,8 +173,16 @@ impl<K, V> Loads<K, V> {
     #[inline]
     pub(super) fn begin(&mut self, hash: u64, key: K, kind: LoadKind, epoch: u64) -> Ticket<V> {
         let (overdue_at, thread, key) = (Instant::NEVER, current_thread(), Some(key));
-        let load =
-            || Load { hash, id: 0, kind, is_void: false, overdue_at, thread, key, waiting: None };
+        let load = || Load {
+            hash,
+            id: 0,
+            kind,
+            is_invalidated: false,
+            overdue_at,
+            thread,
+            key,
+            waiting: None,
+        };
         let id = if self.0.is_none() {
             // Allocated first, so that the list is written in place.
             let empty = Box::new_uninit();
@@ -221,7 +230,7 @@ impl<K, V> Loads<K, V> {
     #[inline]
     pub(super) fn is_valid(&mut self, ticket: &Ticket<V>) -> bool {
         let is_alone = self.0.as_ref().is_none_or(|list| list.others.is_empty());
-        self.get(ticket).is_some_and(|load| !load.is_void)
+        self.get(ticket).is_some_and(|load| !load.is_invalidated)
             && (is_alone || ticket.kind.is_compute() || !self.has_compute(ticket.hash))
     }
 
@@ -256,35 +265,35 @@ impl<K, V> Loads<K, V> {
         load.key
     }
 
-    /// Voids the loads of a key that is written now.
+    /// Invalidates the loads of a key that is written now.
     #[inline]
-    pub(super) fn void(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
+    pub(super) fn invalidate(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
         if self.0.is_some() {
             for load in self.with_hash(hash) {
                 if load.key.as_ref().is_none_or(&is_key) {
-                    load.void();
+                    load.invalidate();
                 }
             }
         }
     }
 
-    /// Voids the other async loads of a key when one is stored. Otherwise an overdue load could
-    /// overwrite the value of its successor.
+    /// Invalidates the other async loads of a key when one is stored. Otherwise an overdue load
+    /// could overwrite the value of its successor.
     #[inline]
-    pub(super) fn void_async_loads(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
+    pub(super) fn invalidate_async_loads(&mut self, hash: u64, is_key: impl Fn(&K) -> bool) {
         if self.0.is_some() {
             for load in self.with_hash(hash).filter(|load| load.kind == LoadKind::AsyncLoad) {
-                load.is_void |= load.key.as_ref().is_none_or(&is_key);
+                load.is_invalidated |= load.key.as_ref().is_none_or(&is_key);
             }
         }
     }
 
-    /// Voids all loads, and the computes whose entries were removed.
-    pub(super) fn void_all(&mut self, is_removed: impl Fn(Option<&K>) -> bool) {
+    /// Invalidates all loads, and the computes whose entries were removed.
+    pub(super) fn invalidate_all(&mut self, is_removed: impl Fn(Option<&K>) -> bool) {
         let Some(list) = &mut self.0 else { return };
         for load in list.first.iter_mut().chain(&mut list.others) {
             if !load.kind.is_compute() || is_removed(load.key.as_ref()) {
-                load.void();
+                load.invalidate();
             }
         }
     }
@@ -299,10 +308,10 @@ impl<K, V> Loads<K, V> {
 }
 
 impl<K, V> Load<K, V> {
-    /// A compute is not voided by its own writes to its key, or it would retry forever.
+    /// A compute is not invalidated by its own writes to its key, or it would retry forever.
     #[cold]
-    fn void(&mut self) {
-        self.is_void |= self.kind != LoadKind::Compute || self.thread != current_thread();
+    fn invalidate(&mut self) {
+        self.is_invalidated |= self.kind != LoadKind::Compute || self.thread != current_thread();
     }
 }
 

@@ -40,5 +40,5 @@ pub use builder::CacheBuilder;
 pub use cache::{Cache, Iter};
 pub(crate) use inner::{Inner, Joined};
 pub use loads::Loaded;
-pub(crate) use loads::{LoadKind, Ticket, Waiters};
+pub(crate) use loads::{LoadKind, TaskWaiters, Ticket};
 pub(crate) use tasks::AgedValue;

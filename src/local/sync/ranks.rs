@@ -46,8 +46,8 @@ const FIRST_EPOCH: u32 = 32;
 const EPOCH: RangeInclusive<u32> = 2_048..=1 << 20;
 /// All inserts are sampled until there were this many plus one per entry; after that one in 16.
 const WARMUP_INSERTS: u32 = 20_000;
-/// The penalty of the newest entry halves once this fraction of the entries is lost: such keys get
-/// no second chance.
+/// The penalty of the newest entry halves once this fraction of the entries was evicted, missed and
+/// never reinserted: such keys get no second chance.
 const PENALTY_HALVED_BY_LOST: f32 = 0.002;
 /// A victim with at least this rank is compared with that of a second set.
 pub(super) const VALUABLE_RANK: u16 = 120 << 8;

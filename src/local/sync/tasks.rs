@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::clock::FOREVER;
 use super::inner::{Inner, Joined, fingerprint};
-use super::loads::{LoadKind, Ticket, Waiters, Waiting};
+use super::loads::{LoadKind, TaskWaiters, Ticket, Waiters};
 
 /// A value with its remaining and total TTL.
 pub(crate) struct AgedValue<V> {
@@ -24,7 +24,7 @@ type IsDue<'a, V> = &'a dyn Fn(&AgedValue<V>) -> bool;
 impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     /// Returns the value of `key`, also if it has been stale for less than `window`. With `is_due`
     /// this counts as a `get`; without it, as a `peek`.
-    pub(crate) fn aged<Q>(
+    pub(crate) fn get_with_age<Q>(
         &self,
         key: &Q,
         window: Duration,
@@ -35,7 +35,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         Q: Hash + Eq + ?Sized,
     {
         if is_due.is_some() {
-            self.tick();
+            self.coarse_now_and_sweep();
         }
         let (hash, now) = (self.hash(key), self.time.now());
         let mut set = self.lock(hash);
@@ -72,7 +72,7 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
         (hash, key): (u64, &'a Q),
         kind: LoadKind,
         reads_first: bool,
-        new_waiters: impl FnOnce() -> Waiters,
+        new_waiters: impl FnOnce() -> TaskWaiters,
     ) -> Result<V, Joined<V, &'a Q>>
     where
         K: Borrow<Q>,
@@ -84,7 +84,11 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Returns the state that the waiters of a registered load share.
-    pub(crate) fn waiters(&self, ticket: &Ticket<V>, new: impl FnOnce() -> Waiters) -> Waiters {
+    pub(crate) fn waiters(
+        &self,
+        ticket: &Ticket<V>,
+        new: impl FnOnce() -> TaskWaiters,
+    ) -> TaskWaiters {
         match self.lock(ticket.hash).loads.get(ticket) {
             Some(load) => tasks(&mut load.waiting, new),
             None => unreachable!("the load is registered"),
@@ -92,8 +96,8 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
     }
 
     /// Whether the key of a load was written since it began.
-    pub(crate) fn is_void(&self, ticket: &Ticket<V>) -> bool {
-        self.lock(ticket.hash).loads.get(ticket).is_none_or(|load| load.is_void)
+    pub(crate) fn is_invalidated(&self, ticket: &Ticket<V>) -> bool {
+        self.lock(ticket.hash).loads.get(ticket).is_none_or(|load| load.is_invalidated)
     }
 
     /// Lets callers join a load for at most `limit` from now.
@@ -106,20 +110,20 @@ impl<K: Hash + Eq, V: Clone, S: BuildHasher> Inner<K, V, S> {
 
     /// Ends a load. The first call returns the state of its waiters, if it has any.
     #[inline]
-    pub(crate) fn end_async(&self, ticket: &mut Ticket<V>) -> Option<Waiters> {
+    pub(crate) fn end_async(&self, ticket: &mut Ticket<V>) -> Option<TaskWaiters> {
         self.unregister(ticket);
         match ticket.waiting.take()? {
-            Waiting::Tasks(waiters) => Some(waiters),
-            Waiting::Threads(_) => None,
+            Waiters::Tasks(waiters) => Some(waiters),
+            Waiters::Threads(_) => None,
         }
     }
 }
 
 /// Returns the state that the waiters of a load share; the first waiter creates it.
 #[cold]
-fn tasks<V>(waiting: &mut Option<Waiting<V>>, new: impl FnOnce() -> Waiters) -> Waiters {
-    match waiting.get_or_insert_with(|| Waiting::Tasks(new())) {
-        Waiting::Tasks(waiters) => waiters.clone(),
-        Waiting::Threads(_) => unreachable!("tasks join tasks"),
+fn tasks<V>(waiting: &mut Option<Waiters<V>>, new: impl FnOnce() -> TaskWaiters) -> TaskWaiters {
+    match waiting.get_or_insert_with(|| Waiters::Tasks(new())) {
+        Waiters::Tasks(waiters) => waiters.clone(),
+        Waiters::Threads(_) => unreachable!("tasks join tasks"),
     }
 }

@@ -62,7 +62,7 @@ pub struct Adaptive {
     hand: Hand,
     capacity: Capacity,
     /// The number of entries at the last eviction; 0 before the first.
-    full_at: u32,
+    len_when_full: u32,
     /// The estimated number of entries in the full cache, as of the last tick or step.
     entries: u32,
     /// Whether weights affect the ranks.
@@ -70,7 +70,7 @@ pub struct Adaptive {
     /// The resident with the lowest rank that the hand has seen, or [`NO_SLOT`].
     candidate: u32,
     /// Its rank when the hand last moved, or [`NO_RANK`].
-    least: i32,
+    candidate_rank: i32,
     /// Roughly the lowest rank of recent candidates. It drifts up unless such ranks recur.
     floor: i32,
     evictions: u32,
@@ -97,11 +97,11 @@ impl Adaptive {
             newcomers: Newcomers::default(),
             hand: Hand::default(),
             capacity,
-            full_at: 0,
+            len_when_full: 0,
             entries: 0,
             is_weighed: false,
             candidate: NO_SLOT,
-            least: NO_RANK,
+            candidate_rank: NO_RANK,
             floor: 0,
             evictions: 0,
             incoming: 0,
@@ -116,7 +116,7 @@ impl Adaptive {
             self.learner.forget();
             self.hand.start_again();
         }
-        (self.capacity.entries, self.full_at) = (entries, 0);
+        (self.capacity.entries, self.len_when_full) = (entries, 0);
     }
 
     /// Equivalent to [`Policy::on_hit`] for each slot of `used`, batched by tick.
@@ -163,15 +163,18 @@ impl Adaptive {
     /// Estimates the size of the full cache, and runs the learner's tick or step.
     #[inline(never)]
     fn advance<T: Moment>(&mut self, slots: &Slab<T>) {
-        if slots.len() / 2 > self.full_at {
+        if slots.len() / 2 > self.len_when_full {
             // The cache was not full at the last eviction, or holds lighter entries now.
-            self.full_at = 0;
+            self.len_when_full = 0;
         }
         let Capacity { entries: limit, weight } = self.capacity;
         let (len, held) = (slots.len() as f32, slots.weight_held() as u64 as f32);
         let fitting = if held > 0.0 { len * (weight as f32 / held) + 0.5 } else { f32::MAX };
-        let entries =
-            if self.full_at == 0 { min(fitting, limit as f32) as u32 } else { self.full_at };
+        let entries = if self.len_when_full == 0 {
+            min(fitting, limit as f32) as u32
+        } else {
+            self.len_when_full
+        };
         self.entries = if entries < ENTRIES_MAX { entries } else { slots.len() }.max(1);
         self.is_weighed = weight != u64::MAX && self.entries < limit;
         self.learner.advance(slots, self.entries);
@@ -204,7 +207,7 @@ impl Adaptive {
             }
             (slot, left) = (self.hand.next(slots), left - 1);
         }
-        (self.candidate, self.least) = (candidate, least);
+        (self.candidate, self.candidate_rank) = (candidate, least);
     }
 
     /// Returns the victim: either `newcomer`, whose rank is `rank`, or the candidate.
@@ -216,17 +219,17 @@ impl Adaptive {
         newcomer: u32,
         rank: i32,
     ) -> u32 {
-        let is_behind = rank < self.least;
+        let is_behind = rank < self.candidate_rank;
         self.floor += i32::from(is_behind);
         self.search(slots, except, if is_behind { SEARCH } else { 0 });
         while newcomer == NO_SLOT && self.candidate == NO_SLOT {
             self.search(slots, except, SEARCH);
         }
         let loser = self.candidate;
-        if rank < self.least {
+        if rank < self.candidate_rank {
             return newcomer;
         }
-        (self.floor, self.candidate) = (self.floor.min(self.least) + 1, NO_SLOT);
+        (self.floor, self.candidate) = (self.floor.min(self.candidate_rank) + 1, NO_SLOT);
         self.search(slots, loser, SEARCH);
         loser
     }
@@ -259,7 +262,7 @@ impl Adaptive {
         self.search(slots, NO_SLOT, SEARCH);
         let rank = self.rank(mark, || weight) - displaced / WEIGHT_ROOT;
         let is_proven = count(mark) == COUNT_MAX || count(mark).cast_signed() >= displaced / 16;
-        let is_worth = is_proven && (self.candidate == NO_SLOT || rank > self.least);
+        let is_worth = is_proven && (self.candidate == NO_SLOT || rank > self.candidate_rank);
         if !is_worth {
             // Counts this request, so that the key has a better chance next time.
             self.add_ghost(hash, mark, slots.len());
@@ -309,10 +312,10 @@ impl<T: Moment> Policy<T> for Adaptive {
         if slots.len() <= u32::from(except != NO_SLOT) {
             return None;
         }
-        if self.full_at == 0 {
+        if self.len_when_full == 0 {
             self.learner.start_ranking();
         }
-        self.full_at = slots.len();
+        self.len_when_full = slots.len();
         self.evictions = self.evictions.wrapping_add(1);
         if self.evictions.is_multiple_of(EVICTIONS_PER_MOVE) {
             self.search(slots, except, 2);
@@ -322,13 +325,13 @@ impl<T: Moment> Policy<T> for Adaptive {
         if newcomer != NO_SLOT {
             rank = self.rank(slots.mark(newcomer), || slots.weight(newcomer)) - self.learner.margin;
         }
-        let has_chance = rank >= self.floor.min(self.least);
+        let has_chance = rank >= self.floor.min(self.candidate_rank);
         let victim =
             if has_chance { self.choose_victim(slots, except, newcomer, rank) } else { newcomer };
         if newcomer != NO_SLOT {
             slots.set_mark(newcomer, slots.mark(newcomer) & !NEW);
         }
-        self.add_ghost(slots.hash(victim), slots.mark(victim), self.full_at);
+        self.add_ghost(slots.hash(victim), slots.mark(victim), self.len_when_full);
         Some(victim)
     }
 

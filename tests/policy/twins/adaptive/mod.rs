@@ -56,7 +56,7 @@ pub(crate) struct AdaptiveTwin {
     worth: Worth,
     margin: i32,
     /// The entries at the last eviction.
-    full_at: Option<usize>,
+    len_when_full: Option<usize>,
     /// The entries of the full cache.
     entries: usize,
     is_weighed: bool,
@@ -83,7 +83,7 @@ impl AdaptiveTwin {
             ghosts: Ghosts::default(),
             worth: Worth::default(),
             margin: 0,
-            full_at: None,
+            len_when_full: None,
             entries: 0,
             is_weighed: false,
             candidate: None,
@@ -98,8 +98,8 @@ impl AdaptiveTwin {
     fn count_request(&mut self) {
         if self.clock.before_tick == 0 || self.clock.before_step == 0 {
             let Capacity { entries, weight } = self.held.capacity;
-            self.full_at = self.full_at.filter(|&full| self.slot_of.len() / 2 <= full);
-            let full = self.full_at.or_else(|| self.estimate_entries());
+            self.len_when_full = self.len_when_full.filter(|&full| self.slot_of.len() / 2 <= full);
+            let full = self.len_when_full.or_else(|| self.estimate_entries());
             self.entries = full.unwrap_or(self.slot_of.len()).max(1);
             self.is_weighed = limit(weight).is_some() && self.entries < entries as usize;
             let span = ((self.entries + 16) / 32).max(1);
@@ -209,7 +209,7 @@ impl AdaptiveTwin {
     /// Evicts the oldest newcomer or the candidate, and returns its key.
     fn evict(&mut self, except: Option<usize>) -> u16 {
         self.start_ranking();
-        self.full_at = Some(self.slot_of.len());
+        self.len_when_full = Some(self.slot_of.len());
         self.evictions += 1;
         if self.evictions.is_multiple_of(4) {
             self.search(except, 2);
