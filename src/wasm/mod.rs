@@ -19,14 +19,14 @@
 
 #[cfg(all(feature = "bare", target_arch = "wasm32"))]
 mod bare;
-#[cfg(feature = "js-slots")]
-mod bytes;
 #[cfg(feature = "js-client")]
 mod cluster;
 #[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
 mod digits;
 #[cfg(feature = "js-http")]
 mod http;
+#[cfg(feature = "js-slots")]
+mod http_slots;
 #[cfg(feature = "js-core")]
 mod local;
 #[cfg(any(feature = "js-core", feature = "js-slots"))]
@@ -38,14 +38,14 @@ mod pairs;
 #[cfg(feature = "js-client")]
 mod turn_writer;
 
-#[cfg(feature = "js-slots")]
-pub use bytes::ByteSlots;
 #[cfg(feature = "js-client")]
 pub use cluster::ClientCore;
 #[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
 pub use digits::read;
 #[cfg(feature = "js-http")]
 pub use http::HttpRules;
+#[cfg(feature = "js-slots")]
+pub use http_slots::ByteSlots;
 #[cfg(feature = "js-core")]
 pub use local::LocalCore;
 #[cfg(any(feature = "js-core", feature = "js-slots"))]

@@ -1,6 +1,6 @@
 /**
  * The policies of `TTLCache` for responses. They are in a WebAssembly module that only entries for
- * servers contain; `src/wasm/bytes.rs` is its interface.
+ * servers contain; `src/wasm/http_slots.rs` is its interface.
  *
  * Policies recognise ids by their hashes. Each index has its own seed, so that no client can choose
  * URLs with equal hashes.
@@ -10,7 +10,7 @@ import { text } from '../../../../target/wasm/slots/inline.js';
 import { ByteSlots, initSync } from '../../../../target/wasm/slots/slots.js';
 import { hashOf } from '../../base/hash.js';
 import { readModuleText } from '../../wasm/module-text.js';
-import { BYTES, NO_SLOT, REMOVE, RESIZE, TOUCH, VICTIM } from '../../wasm/numbers/bytes.js';
+import { BYTES, NO_SLOT, REMOVE, RESIZE, TOUCH, VICTIM } from '../../wasm/numbers/http-slots.js';
 import { POLICIES } from '../../wasm/numbers/policies.js';
 import { wasmModule } from '../../wasm/wasm-module.js';
 import type { ByteIndex, IndexLimits } from './ranked-index.js';

@@ -1,6 +1,6 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
-// src/wasm/bytes.rs.
+// src/wasm/http_slots.rs.
 
 /** No slot: marks the end of a list or an absent result. */
 export const NO_SLOT = 4294967295;
