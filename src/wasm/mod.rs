@@ -19,6 +19,8 @@
 
 #[cfg(all(feature = "bare", target_arch = "wasm32"))]
 mod bare;
+#[cfg(feature = "js-bytes")]
+mod bytes;
 #[cfg(feature = "js-client")]
 mod cluster;
 #[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
@@ -33,11 +35,11 @@ mod local;
 mod millis;
 #[cfg(feature = "js-node")]
 mod node;
-#[cfg(feature = "js-bytes")]
-mod pairs;
 #[cfg(feature = "js-client")]
 mod turn_writer;
 
+#[cfg(feature = "js-bytes")]
+pub use bytes::ByteCore;
 #[cfg(feature = "js-client")]
 pub use cluster::ClientCore;
 #[cfg(all(feature = "js-digits", target_arch = "wasm32"))]
@@ -52,5 +54,3 @@ pub use local::LocalCore;
 pub use millis::Millis;
 #[cfg(feature = "js-node")]
 pub use node::NodeCore;
-#[cfg(feature = "js-bytes")]
-pub use pairs::ByteCore;

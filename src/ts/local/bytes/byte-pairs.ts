@@ -1,5 +1,5 @@
 /**
- * Keys and values in WebAssembly memory, through the interface of `src/wasm/pairs.rs`.
+ * Keys and values in WebAssembly memory, through the interface of `src/wasm/bytes.rs`.
  *
  * A pair that fits into the stage, a buffer in that memory, is stored with one call. A larger value
  * is copied piece by piece to its place. After each call the views are refreshed, because the
@@ -27,7 +27,7 @@ import {
   STAGE_BYTES,
   TAG,
   VALUE_LENGTH,
-} from '../../wasm/numbers/pairs.js';
+} from '../../wasm/numbers/bytes.js';
 import { wasmModule } from '../../wasm/wasm-module.js';
 import { bytesOfText, readText, writeText } from './text.js';
 

@@ -1,7 +1,7 @@
 // Written by `cargo xtask numbers`.
 // Change src/index/slab.rs,
 // src/local/bytes/chunks.rs,
-// src/wasm/pairs.rs.
+// src/wasm/bytes.rs.
 
 /** No slot: marks the end of a list or an absent result. */
 export const NO_SLOT = 4294967295;
