@@ -2,11 +2,12 @@
 //! from this checkout's sources, and else on the development bundle.
 
 use crate::build::{self, Flavour};
+use crate::failure::Failure;
 use crate::progress::part;
 use crate::project::Project;
 use crate::release;
 use crate::setup::{self, Need, Packages};
-use crate::shell::{Failure, Tool, last_lines};
+use crate::shell::{Tool, last_lines};
 use crate::stamp::Stamp;
 
 /// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until

@@ -6,6 +6,7 @@
 mod build;
 mod cpu;
 mod demo;
+mod failure;
 mod hit_ratio;
 mod modules;
 mod numbers;
@@ -23,9 +24,10 @@ use std::env;
 use std::process::ExitCode;
 
 use crate::build::Flavour;
+use crate::failure::Failure;
 use crate::project::Project;
 use crate::setup::{Need, Packages};
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();

@@ -10,8 +10,8 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::Failure;
 
 /// Runs a part of the set-up or the build, and prints its name, its result and its seconds.
 ///

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::{env, io};
 
-use crate::shell::Failure;
+use crate::failure::Failure;
 
 /// The checkout this xtask works on.
 pub(crate) struct Project {

@@ -9,10 +9,11 @@
 use std::fs;
 
 use crate::build::{self, Flavour};
+use crate::failure::Failure;
 use crate::progress::part;
 use crate::project::Project;
 use crate::setup::Packages;
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 use crate::stamp::Stamp;
 
 /// Builds the package, and does with it what `arguments` ask for.

@@ -6,10 +6,11 @@
 //! state of its model.
 
 use crate::build::{self, Flavour};
+use crate::failure::Failure;
 use crate::progress::at_once;
 use crate::project::Project;
 use crate::setup::{self, Need, Packages};
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 
 /// An option and its default. `--kills 7` reaches the tests as the variable `KILLS=7`.
 type Setting = (&'static str, &'static str);

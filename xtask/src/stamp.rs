@@ -9,8 +9,8 @@ use std::fs;
 use std::hash::{Hash, Hasher};
 use std::path::{Path, PathBuf};
 
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::Failure;
 
 /// The record of what one part was made from.
 pub(crate) struct Stamp {

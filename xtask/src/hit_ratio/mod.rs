@@ -7,9 +7,10 @@
 use std::process::ExitCode;
 
 use crate::build::{self, Flavour};
+use crate::failure::Failure;
 use crate::project::Project;
 use crate::setup::{self, Packages};
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 
 /// Runs the replay with `arguments` as they are and returns its exit code: 0, 1 if a policy that
 /// must equal the reference does not, 2 if it was asked for what it cannot do.

@@ -13,10 +13,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::wasm_target::{has_std, target_folder};
+use super::sysroot::{has_std, target_folder};
 use super::{apt_install, link};
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::{Failure, Tool, find};
+use crate::shell::{Tool, find};
 
 /// The name by which rustup knows Debian's compiler.
 pub(super) const TOOLCHAIN: &str = "web";

@@ -10,8 +10,9 @@ use std::fs;
 use std::path::Path;
 
 use super::{apt_install, conda, link, node, system_programs};
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::{Failure, Tool, find};
+use crate::shell::{Tool, find};
 use crate::stamp::Stamp;
 
 /// Brings all of them, each in a folder of its own.

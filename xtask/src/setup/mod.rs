@@ -10,6 +10,7 @@ mod conda;
 mod debian;
 mod engines;
 mod node;
+mod sysroot;
 mod tools;
 mod wasm_target;
 
@@ -17,9 +18,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
 
+use crate::failure::Failure;
 use crate::progress::{at_once, part, say};
 use crate::project::Project;
-use crate::shell::{Failure, Tool, find, is_root, require_unix};
+use crate::shell::{Tool, find, is_root, require_unix};
 
 pub(crate) use browsers::environment as browser_environment;
 pub(crate) use node::Packages;

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io, thread};
 
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 use crate::stamp::{Stamp, fingerprint};
 
 /// Which packages of npm a command needs.

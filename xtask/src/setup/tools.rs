@@ -6,8 +6,9 @@ use std::env::{self, consts::EXE_EXTENSION};
 use std::path::PathBuf;
 
 use super::{conda, link};
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::{Failure, Tool, find};
+use crate::shell::{Tool, find};
 use crate::stamp::{Stamp, fingerprint};
 
 /// Compiles `bind`, which makes the glue of a module, or `with_runner` wasm-bindgen's programs.

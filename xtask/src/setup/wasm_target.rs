@@ -11,9 +11,11 @@ use std::env;
 use std::path::Path;
 
 use super::debian;
+use super::sysroot::has_std;
+use crate::failure::Failure;
 use crate::progress::say;
 use crate::project::Project;
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 
 /// The compiler that builds for wasm32. Native work is always the pinned one's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,19 +89,6 @@ pub(super) fn ensure(
 fn pinned_has_target(project: &Project) -> Result<bool, Failure> {
     let sysroot = Tool::new(project, "rustc").args(["--print", "sysroot"]).output()?;
     Ok(has_std(Path::new(&sysroot)))
-}
-
-/// Returns whether `sysroot` holds a std for wasm32.
-pub(super) fn has_std(sysroot: &Path) -> bool {
-    let is_std = |name: &str| name.starts_with("libstd-");
-    std::fs::read_dir(target_folder(sysroot).join("lib")).is_ok_and(|mut entries| {
-        entries.any(|entry| entry.is_ok_and(|file| is_std(&file.file_name().to_string_lossy())))
-    })
-}
-
-/// Returns the folder of the wasm32 target in `sysroot`.
-pub(super) fn target_folder(sysroot: &Path) -> std::path::PathBuf {
-    sysroot.join("lib/rustlib/wasm32-unknown-unknown")
 }
 
 /// Asks rustup for the target. It gives up by itself on a server that is out of reach.

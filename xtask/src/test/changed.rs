@@ -3,8 +3,9 @@
 use super::sources::SHARED;
 use super::step::Step;
 use super::steps::STEPS;
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 use crate::stamp::fingerprint;
 
 /// Returns the steps that can break by what has changed since `base`: a commit, or what git takes

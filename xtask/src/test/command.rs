@@ -19,9 +19,10 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use super::steps::{LONG_FILES, SHORTHANDS};
+use crate::failure::Failure;
 use crate::project::Project;
 use crate::setup::{WasmCompiler, browser_environment};
-use crate::shell::{Failure, Tool};
+use crate::shell::Tool;
 use crate::stamp::files_below;
 
 /// A command with everything replaced.

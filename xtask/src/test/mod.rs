@@ -29,11 +29,12 @@ use self::step::{Step, Tier, Wait};
 use self::steps::{PROGRAMS, STEPS};
 use crate::build::{self, Flavour};
 use crate::cpu;
+use crate::failure::Failure;
 use crate::progress::{running, say};
 use crate::project::Project;
 use crate::release::TESTS_LOCK;
 use crate::setup::{self, Packages};
-use crate::shell::{Failure, Printed, require_unix};
+use crate::shell::{Printed, require_unix};
 use crate::stamp::Stamp;
 
 /// Runs the steps that `arguments` choose, with what they need, and fails unless all pass.

@@ -6,8 +6,8 @@ use super::changed;
 use super::command::{for_file, is_packed};
 use super::step::{Step, Tier, Wait};
 use super::steps::STEPS;
+use crate::failure::Failure;
 use crate::project::Project;
-use crate::shell::Failure;
 
 /// What a run does.
 pub(super) struct Request {
