@@ -9,9 +9,9 @@ use std::{fs, thread};
 
 use tidecache::{CacheBuilder, ManualClock, PolicyKind};
 
+use crate::json::json_string;
 use crate::options::{Options, Size};
 use crate::reference::Reference;
-use crate::table::json_string;
 use crate::trace::{Trace, root};
 
 /// The sizes of a trace that reference.csv does not have, per cent.

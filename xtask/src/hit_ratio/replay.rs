@@ -4,6 +4,7 @@
 //! options    the command line              trace, generate  requests, read or generated
 //! measure    the replays, on every core    belady           the optimal hit ratio
 //! reference  hit ratios of other caches    table, curve     the output
+//! selection  the traces to replay          json             strings in JSON
 //! ```
 //!
 //! A request is a read; a miss is followed by an insert of the key. The first requests count,
@@ -17,9 +18,11 @@
 mod belady;
 mod curve;
 mod generate;
+mod json;
 mod measure;
 mod options;
 mod reference;
+mod selection;
 mod table;
 mod trace;
 #[path = "../../../tests/policy/uses.rs"]
@@ -54,7 +57,7 @@ fn run(arguments: &[String]) -> Result<bool, String> {
     if options.uses {
         return print_uses(&options).map(|()| true);
     }
-    let (traces, reference) = trace::load(&options)?;
+    let (traces, reference) = selection::load(&options)?;
     let by_trace = traces.iter().map(|trace| measure::rows(&options, trace, &reference));
     let by_trace = by_trace.collect::<Result<Vec<_>, _>>()?;
     let shown: Vec<_> = by_trace.iter().flatten().filter(|row| row.is_in_table).collect();

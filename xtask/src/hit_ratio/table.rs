@@ -1,10 +1,9 @@
 //! Prints the results beside those of other caches, and writes them as JSON.
 
-use std::fmt::Write;
-
 use tidecache::PolicyKind::{self, Fifo, Lru, Sieve};
 
 use crate::belady;
+use crate::json::json_string;
 use crate::measure::{Cell, Job, Row, replay};
 use crate::reference::Reference;
 
@@ -146,25 +145,4 @@ pub(crate) fn json(rows: &[&Row<'_>]) -> String {
         }
     }
     format!("{{\"cells\":[\n{}\n]}}\n", lines.join(",\n"))
-}
-
-/// Returns `text` as a string of JSON; no other JSON here needs a library.
-pub(crate) fn json_string(text: &str) -> String {
-    let mut quoted = String::from("\"");
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => quoted.extend(['\\', character]),
-            control if control < ' ' => {
-                let _ = write!(quoted, "\\u{:04x}", u32::from(control));
-            }
-            other => quoted.push(other),
-        }
-    }
-    quoted.push('"');
-    quoted
-}
-
-#[test]
-fn quotes_and_control_characters_are_escaped() {
-    assert_eq!(json_string("a\"b\\c\n"), "\"a\\\"b\\\\c\\u000a\"");
 }

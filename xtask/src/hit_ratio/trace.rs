@@ -9,9 +9,6 @@ use std::{env, fs, mem};
 
 use ruzstd::decoding::StreamingDecoder;
 
-use crate::options::Options;
-use crate::reference::Reference;
-
 /// Requests, by keys numbered in the order in which they appear.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Trace {
@@ -62,33 +59,8 @@ impl Trace {
     }
 }
 
-/// Returns the traces that `options` name, and their reference.csv.
-pub(crate) fn load(options: &Options) -> Result<(Vec<Trace>, Reference), String> {
-    let Some(folder) = &options.traces else {
-        let traces = options.generators.iter().map(|generator| generator.trace()).collect();
-        return Ok((traces, Reference::default()));
-    };
-    let mut files = if folder.is_file() {
-        let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let bare = name_of(name).or_else(|| log_name_of(name)).unwrap_or(name);
-        vec![(bare.to_string(), folder.clone())]
-    } else {
-        files(folder)?
-    };
-    let known: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
-    if let Some(name) = options.only.iter().find(|name| !known.contains(&name.as_str())) {
-        return Err(format!("no trace `{name}`; {} has {}", folder.display(), known.join(",")));
-    }
-    files.retain(|(name, _)| options.only.is_empty() || options.only.contains(name));
-    let traces = files.iter().map(|(name, path)| {
-        let trace = read(name, path, options.key.as_deref());
-        trace.map_err(|what| format!("{}: {what}", path.display()))
-    });
-    Ok((traces.collect::<Result<_, _>>()?, Reference::read(&folder.join("reference.csv"))?))
-}
-
 /// Returns the traces of `folder` by name.
-fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, String> {
+pub(crate) fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, String> {
     let shown = folder.display();
     let listed = fs::read_dir(folder).map_err(|error| {
         let advice = "pass a folder of traces to --traces, or --generate all to do without";
@@ -113,19 +85,19 @@ fn files(folder: &Path) -> Result<Vec<(String, PathBuf)>, String> {
 }
 
 /// Returns the name of the trace in a file that is called so.
-fn name_of(file: &str) -> Option<&str> {
+pub(crate) fn name_of(file: &str) -> Option<&str> {
     let name = ENDINGS.iter().find_map(|ending| file.strip_suffix(ending));
     name.filter(|_| file != "reference.csv")
 }
 
 /// Returns the name of the log in a file that is called so.
-fn log_name_of(file: &str) -> Option<&str> {
+pub(crate) fn log_name_of(file: &str) -> Option<&str> {
     let bare = [".gz", ".zst"].iter().find_map(|ending| file.strip_suffix(ending)).unwrap_or(file);
     let (name, ending) = bare.rsplit_once('.')?;
     LOG_ENDINGS.iter().any(|known| known.eq_ignore_ascii_case(ending)).then_some(name)
 }
 
-fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, String> {
+pub(crate) fn read(name: &str, path: &Path, key: Option<&str>) -> Result<Trace, String> {
     if key.is_some() || !ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending)) {
         return read_log(name, path, key);
     }
