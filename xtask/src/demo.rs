@@ -3,10 +3,10 @@
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
-use crate::progress::part;
+use crate::progress::run_step;
 use crate::project::Project;
 use crate::release;
-use crate::setup::{self, Need, Packages};
+use crate::setup::{self, Packages, Prerequisite};
 use crate::shell::{Tool, last_lines};
 use crate::stamp::Stamp;
 
@@ -30,7 +30,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
         return board(project, options.once);
     }
     if let Some(script) = options.engine {
-        Need::Engines.bring(project)?;
+        Prerequisite::Engines.install(project)?;
         let once = options.once.then_some("--once");
         return Tool::new(project, "node").arg(script).args(once).inherited();
     }
@@ -45,7 +45,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
 
 /// Builds the playground on the unpacked package.
 fn playground(project: &Project) -> Result<(), Failure> {
-    part(project, "build: playground", || {
+    run_step(project, "build: playground", || {
         // What is built here must not pass for the playground of a build of the sources.
         Stamp::of(project, "playground").write("")?;
         let printed = Tool::new(project, "node").arg("xtask/js/www.mjs").logged(project, "www")?;
@@ -62,7 +62,7 @@ fn page(project: &Project, once: bool) -> Result<(), Failure> {
 
 /// Compiles the servers and the page of examples/board, and serves them unless `once`.
 fn board(project: &Project, once: bool) -> Result<(), Failure> {
-    part(project, "build: server", || {
+    run_step(project, "build: server", || {
         let cargo = Tool::new(project, "cargo").args(["build", "--package=tidecache-board"]);
         let cargo = cargo.args(["--package=tidecache", "--features=tidecache/node"]);
         cargo.logged(project, "board-server").map(|_| "compiled".into())
@@ -74,9 +74,9 @@ fn board(project: &Project, once: bool) -> Result<(), Failure> {
 
 /// Compiles the package `tidecache-NAME` for browsers, to `NAME.js` and its module in `folder`.
 fn compile_page(project: &Project, name: &str, folder: &str) -> Result<(), Failure> {
-    Need::Runner.bring(project)?;
+    Prerequisite::Runner.install(project)?;
     let cargo = setup::wasm_compiler(project, true)?.cargo(project);
-    part(project, "build: page", || {
+    run_step(project, "build: page", || {
         let package = format!("--package=tidecache-{name}");
         cargo.args(["build", &package, "--target=wasm32-unknown-unknown"]).logged(project, name)?;
         Tool::new(project, "wasm-bindgen")

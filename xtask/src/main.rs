@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use crate::build::Flavour;
 use crate::failure::Failure;
 use crate::project::Project;
-use crate::setup::{Need, Packages};
+use crate::setup::{Packages, Prerequisite};
 use crate::shell::Tool;
 
 fn main() -> ExitCode {
@@ -57,7 +57,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
         "demo" => demo::run(&project, arguments)?,
         "bench" => on_release(&project, "benches/js/main.mjs", arguments)?,
         "docs" => {
-            Need::Site.bring(&project)?;
+            Prerequisite::Site.install(&project)?;
             on_release(&project, "xtask/docs/build.mjs", arguments)?;
         }
         "release" => release::run(&project, arguments)?,

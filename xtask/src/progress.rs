@@ -16,7 +16,7 @@ use crate::project::Project;
 /// Runs a part of the set-up or the build, and prints its name, its result and its seconds.
 ///
 /// A part runs once at a time in a checkout, also across processes: two would write the same files.
-pub(crate) fn part(
+pub(crate) fn run_step(
     project: &Project,
     name: &str,
     work: impl FnOnce() -> Result<String, Failure>,
@@ -29,8 +29,8 @@ pub(crate) fn part(
     outcome.map(drop)
 }
 
-/// Runs `work` for each of `items` at once, and returns the first failure once all have ended.
-pub(crate) fn at_once<T: Sync>(
+/// Runs `work` for all `items` in parallel, and returns the first failure once all have ended.
+pub(crate) fn in_parallel<T: Sync>(
     items: &[T],
     work: impl Fn(&T) -> Result<(), Failure> + Sync,
 ) -> Result<(), Failure> {

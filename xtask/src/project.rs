@@ -45,13 +45,13 @@ impl Project {
     }
 
     /// Returns the folder of everything xtask keeps for itself: stamps, logs, tools.
-    pub(crate) fn own(&self, relative: &str) -> PathBuf {
+    pub(crate) fn work_dir(&self, relative: &str) -> PathBuf {
         self.path(&format!("target/xtask/{relative}"))
     }
 
     /// Returns the log called `name`.
     pub(crate) fn log(&self, name: &str) -> PathBuf {
-        self.own("logs").join(format!("{name}.log"))
+        self.work_dir("logs").join(format!("{name}.log"))
     }
 
     /// Waits for the lock called `name`. It is held until the file is dropped or the process ends.
@@ -74,10 +74,10 @@ impl Project {
         name: &str,
         lock: impl FnOnce(File) -> io::Result<T>,
     ) -> Result<T, Failure> {
-        let path = self.own("locks").join(name.replace([':', ' '], "-"));
+        let path = self.work_dir("locks").join(name.replace([':', ' '], "-"));
         let open =
             || File::options().read(true).write(true).create(true).truncate(false).open(&path);
-        let file = fs::create_dir_all(self.own("locks")).and_then(|()| open());
+        let file = fs::create_dir_all(self.work_dir("locks")).and_then(|()| open());
         file.and_then(lock).map_err(|error| Failure::writing(&path, &error))
     }
 

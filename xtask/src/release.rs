@@ -10,7 +10,7 @@ use std::fs;
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
-use crate::progress::part;
+use crate::progress::run_step;
 use crate::project::Project;
 use crate::setup::Packages;
 use crate::shell::Tool;
@@ -47,7 +47,7 @@ pub(crate) fn unpack_if_current(project: &Project) -> Result<bool, Failure> {
         return Ok(false);
     }
     let Some(_no_tests) = project.try_lock(TESTS_LOCK)? else { return Ok(false) };
-    part(project, "build: package", || {
+    run_step(project, "build: package", || {
         // No build has this stamp, so the next one replaces the package.
         Stamp::of(project, "package").write("unpacked")?;
         let folder = project.path("pkg");
@@ -159,8 +159,8 @@ impl<'a> Kept<'a> {
         let mut files: Vec<&str> = listed.lines().filter(is_input).collect();
         files.sort_unstable();
         let hashes = git().arg("hash-object").args(&files).output()?;
-        let list = self.project.own("inputs.txt");
-        fs::create_dir_all(self.project.own(""))
+        let list = self.project.work_dir("inputs.txt");
+        fs::create_dir_all(self.project.work_dir(""))
             .and_then(|()| fs::write(&list, format!("{}\n{hashes}\n", files.join("\n"))))
             .map_err(|error| Failure::writing(&list, &error))?;
         git().arg("hash-object").arg(list).output()

@@ -160,7 +160,7 @@ pub(crate) fn is_root(project: &Project) -> bool {
 
 /// Returns the folders in which programs are looked up, as a PATH.
 fn search_path(project: &Project) -> std::ffi::OsString {
-    let own = [project.path("node_modules/.bin"), project.own("tools/bin")];
+    let own = [project.path("node_modules/.bin"), project.work_dir("tools/bin")];
     let machine = env::var_os("PATH").unwrap_or_default();
     // wasm-pack looks for the drivers by name.
     let given = ["CHROMEDRIVER", "GECKODRIVER"].into_iter().filter_map(env::var_os);

@@ -7,9 +7,9 @@
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
-use crate::progress::at_once;
+use crate::progress::in_parallel;
 use crate::project::Project;
-use crate::setup::{self, Need, Packages};
+use crate::setup::{self, Packages, Prerequisite};
 use crate::shell::Tool;
 
 /// An option and its default. `--kills 7` reaches the tests as the variable `KILLS=7`.
@@ -129,7 +129,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
         return Err(Failure::new(format!("say what to soak: {all}, coverage, seeds, matrix")));
     };
     let variables = variables(&arguments[1..], &[soak.length, SEED])?;
-    at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
+    in_parallel(&[Prerequisite::Npm, Prerequisite::Browsers, Prerequisite::Engines], |need| {
+        need.install(project)
+    })?;
     if soak.has_package {
         build::package(project, Flavour::Release, Packages::All)?;
     }
@@ -147,7 +149,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
 /// Reports the branches of `src/ts` that the tests in Node reach.
 fn coverage(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let variables = variables(arguments, &[("--only", ".")])?;
-    at_once(&[Need::Npm, Need::Browsers, Need::Engines], |need| need.bring(project))?;
+    in_parallel(&[Prerequisite::Npm, Prerequisite::Browsers, Prerequisite::Engines], |need| {
+        need.install(project)
+    })?;
     build::package(project, Flavour::Development, Packages::All)?;
     Tool::new(project, "node")
         .arg("xtask/js/coverage.mjs")

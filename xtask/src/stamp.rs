@@ -20,7 +20,7 @@ pub(crate) struct Stamp {
 impl Stamp {
     /// Returns the stamp called `name`, whether it exists or not.
     pub(crate) fn of(project: &Project, name: &str) -> Self {
-        Self { file: project.own("stamps").join(name) }
+        Self { file: project.work_dir("stamps").join(name) }
     }
 
     /// Returns what was last written, without the final line break.

@@ -49,8 +49,8 @@ pub(super) fn install(project: &Project) -> Result<(), Failure> {
     }
     let libraries = build_std(project)?;
     let commit = field(&version, "commit-hash").unwrap_or_default();
-    put_into_sysroot(&libraries, commit).map_err(|error| said("the sysroot", &error))?;
-    let folder = project.own("debian-toolchain");
+    put_into_sysroot(&libraries, commit).map_err(|error| write_error("the sysroot", &error))?;
+    let folder = project.work_dir("debian-toolchain");
     link_programs(&folder)?;
     Tool::new(project, "rustup")
         .args(["toolchain", "link", TOOLCHAIN])
@@ -68,7 +68,7 @@ fn missing(project: &Project, packages: &[&str]) -> bool {
 
 /// Builds an empty crate and all of std with it, and returns the folder of the libraries.
 fn build_std(project: &Project) -> Result<PathBuf, Failure> {
-    let folder = project.own("debian-std");
+    let folder = project.work_dir("debian-std");
     let write = || -> io::Result<()> {
         // What an older compiler left there would be copied too.
         if folder.exists() {
@@ -79,7 +79,7 @@ fn build_std(project: &Project) -> Result<PathBuf, Failure> {
         fs::write(folder.join("lib.rs"), "#![no_std]\n")?;
         fs::write(folder.join(".cargo/config.toml"), VENDORED)
     };
-    write().map_err(|error| said("the empty crate", &error))?;
+    write().map_err(|error| write_error("the empty crate", &error))?;
     debian_tool(project, "/usr/bin/cargo")
         .args(["build", "--offline", "--release", "--target", "wasm32-unknown-unknown"])
         .arg("-Zbuild-std=std,panic_abort,panic_unwind,proc_macro,test")
@@ -137,7 +137,7 @@ fn commit_file() -> PathBuf {
     target_folder(Path::new(SYSROOT)).join("tidecache-commit-hash")
 }
 
-fn said(what: &str, error: &io::Error) -> Failure {
+fn write_error(what: &str, error: &io::Error) -> Failure {
     Failure::new(format!("cannot write {what}: {error}"))
 }
 

@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
 
 use crate::failure::Failure;
-use crate::progress::{at_once, part, say};
+use crate::progress::{in_parallel, run_step, say};
 use crate::project::Project;
 use crate::shell::{Tool, find, is_root, require_unix};
 
@@ -29,7 +29,7 @@ pub(crate) use wasm_target::WasmCompiler;
 
 /// What only the wider tests need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum Prerequisite {
     /// All packages of npm.
     Npm,
     /// The frameworks that the adapters are tested in.
@@ -50,7 +50,7 @@ pub(crate) enum Need {
     PgBouncer,
 }
 
-impl Need {
+impl Prerequisite {
     const ALL: [Self; 7] = [
         Self::Npm,
         Self::Frameworks,
@@ -61,25 +61,33 @@ impl Need {
         Self::Engines,
     ];
 
-    /// Brings it, and prints one line.
-    pub(crate) fn bring(self, project: &Project) -> Result<(), Failure> {
+    /// Installs it, and prints one line.
+    pub(crate) fn install(self, project: &Project) -> Result<(), Failure> {
         if matches!(self, Self::Tools | Self::Browsers | Self::Engines) {
             require_unix()?;
         }
         match self {
             Self::Npm => node_packages(project, Packages::All),
-            Self::Frameworks => part(project, "setup: frameworks", || {
+            Self::Frameworks => run_step(project, "setup: frameworks", || {
                 node::install_apart(project, "tests/adapters/apps", "adapters")
             }),
-            Self::Site => part(project, "setup: VitePress", || {
+            Self::Site => run_step(project, "setup: VitePress", || {
                 node::install_apart(project, "xtask/docs", "docs-site")
             }),
-            Self::Runner => part(project, "setup: test runner", || tools::bindgen(project, true)),
-            Self::Tools => part(project, "setup: tools", || tools::ensure(project)),
-            Self::Browsers => part(project, "setup: browsers", || Ok(browsers::ensure(project))),
-            Self::Engines => part(project, "setup: engines", || Ok(engines::ensure(project))),
-            Self::Actionlint => part(project, "setup: actionlint", || tools::actionlint(project)),
-            Self::PgBouncer => part(project, "setup: PgBouncer", || Ok(engines::pooler(project))),
+            Self::Runner => {
+                run_step(project, "setup: test runner", || tools::bindgen(project, true))
+            }
+            Self::Tools => run_step(project, "setup: tools", || tools::ensure(project)),
+            Self::Browsers => {
+                run_step(project, "setup: browsers", || Ok(browsers::ensure(project)))
+            }
+            Self::Engines => run_step(project, "setup: engines", || Ok(engines::ensure(project))),
+            Self::Actionlint => {
+                run_step(project, "setup: actionlint", || tools::actionlint(project))
+            }
+            Self::PgBouncer => {
+                run_step(project, "setup: PgBouncer", || Ok(engines::pooler(project)))
+            }
         }
     }
 }
@@ -88,19 +96,19 @@ impl Need {
 pub(crate) fn everything(project: &Project) -> Result<(), Failure> {
     require_unix()?;
     wasm_compiler(project, true)?;
-    at_once(&Need::ALL, |need| need.bring(project))?;
+    in_parallel(&Prerequisite::ALL, |need| need.install(project))?;
     bind(project)?;
-    part(project, "setup: PATH", || tools::put_in_path(project))
+    run_step(project, "setup: PATH", || tools::put_in_path(project))
 }
 
 /// Brings packages of npm.
 pub(crate) fn node_packages(project: &Project, packages: Packages) -> Result<(), Failure> {
-    part(project, "setup: Node packages", || node::ensure(project, packages))
+    run_step(project, "setup: Node packages", || node::ensure(project, packages))
 }
 
 /// Brings `bind`, the part of wasm-bindgen that the build needs.
 pub(crate) fn bind(project: &Project) -> Result<(), Failure> {
-    part(project, "setup: wasm-bindgen", || tools::bindgen(project, false))
+    run_step(project, "setup: wasm-bindgen", || tools::bindgen(project, false))
 }
 
 /// Returns the compiler that has the wasm32 target; the first call brings the target. Debian's
@@ -109,7 +117,7 @@ pub(crate) fn wasm_compiler(project: &Project, may_install: bool) -> Result<Wasm
     static FOUND: Mutex<Option<WasmCompiler>> = Mutex::new(None);
     let mut found = FOUND.lock().unwrap_or_else(PoisonError::into_inner);
     if found.is_none() {
-        part(project, "setup: wasm32 target", || {
+        run_step(project, "setup: wasm32 target", || {
             let (compiler, how) = wasm_target::ensure(project, may_install)?;
             *found = Some(compiler);
             Ok(how)

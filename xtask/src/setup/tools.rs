@@ -24,7 +24,7 @@ pub(super) fn bindgen(project: &Project, with_runner: bool) -> Result<String, Fa
     let installed: Vec<PathBuf> = programs.iter().map(|name| bin(project, name)).collect();
     let wanted = fingerprint(project, &["xtask/bindgen/Cargo.lock", "xtask/bindgen/src"], &[]);
     Stamp::of(project, programs[0]).make(&wanted, &installed, || {
-        let compiled = project.own("bindgen");
+        let compiled = project.work_dir("bindgen");
         Tool::new(project, "cargo")
             .args(["build", "--locked", "--manifest-path=xtask/bindgen/Cargo.toml"])
             .args(with_runner.then_some("--features=runner"))
@@ -54,7 +54,7 @@ pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
     let packages = PROGRAMS.map(|(name, version)| format!("{name}={version}"));
     let installed: Vec<PathBuf> = needed.iter().map(|(name, _)| bin(project, name)).collect();
     Stamp::of(project, "tools").make(&packages.join(" "), &installed, || {
-        let folder = project.own("tools-built");
+        let folder = project.work_dir("tools-built");
         if !conda::install(project, &folder, &packages.each_ref().map(String::as_str), "tools") {
             for (name, version) in &needed {
                 Tool::new(project, "cargo")
@@ -76,7 +76,7 @@ pub(super) fn actionlint(project: &Project) -> Result<String, Failure> {
     if find(project, "actionlint").is_some() {
         return Ok("is there".into());
     }
-    let folder = project.own("actionlint");
+    let folder = project.work_dir("actionlint");
     if !conda::install(project, &folder, &[PACKAGE], "actionlint") {
         return Err(Failure::new(
             "actionlint is missing: install micromamba, or actionlint itself",
@@ -107,5 +107,5 @@ pub(super) fn put_in_path(project: &Project) -> Result<String, Failure> {
 }
 
 fn bin(project: &Project, name: &str) -> PathBuf {
-    project.own("tools/bin").join(name).with_extension(EXE_EXTENSION)
+    project.work_dir("tools/bin").join(name).with_extension(EXE_EXTENSION)
 }

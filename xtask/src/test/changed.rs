@@ -43,8 +43,8 @@ fn can_break(file: &str, step: &Step) -> bool {
         }
     };
     // `npm test` has no files of its own: it stands for other steps.
-    !step.from.is_empty()
-        && step.from.iter().chain([&SHARED]).any(|group| {
+    !step.affected_by.is_empty()
+        && step.affected_by.iter().chain([&SHARED]).any(|group| {
             let last = group.iter().rfind(|path| fits(path.trim_start_matches('!')));
             last.is_some_and(|path| !path.starts_with('!'))
         })

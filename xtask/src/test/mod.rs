@@ -108,7 +108,7 @@ impl Run<'_> {
         let brought = match wait {
             Wait::Cargo => Ok(()),
             Wait::Programs => return self.commands(&PROGRAMS, PROGRAMS.commands).failed == 0,
-            Wait::Setup(need) => need.bring(self.project),
+            Wait::Setup(need) => need.install(self.project),
             Wait::Package => self.build(),
         };
         brought.inspect_err(|failure| self.fail(&failure.to_string())).is_ok()
@@ -118,7 +118,7 @@ impl Run<'_> {
         let mut needs = self.request.steps.iter().flat_map(|step| step.needs);
         if self.request.needs_release() {
             build::with_playground(self.project, Flavour::Release, Packages::All)?;
-        } else if needs.any(|need| *need == Wait::Setup(setup::Need::Npm)) {
+        } else if needs.any(|need| *need == Wait::Setup(setup::Prerequisite::Npm)) {
             // Installing them later would take node_modules from under the tests.
             build::package(self.project, Flavour::Development, Packages::All)?;
         } else {

@@ -65,7 +65,7 @@ impl Request {
     /// Returns a fingerprint of what `step` runs on, if `--all` may rely on its result.
     pub(super) fn state(&self, project: &Project, step: &Step) -> Option<String> {
         let is_remembered =
-            !step.tier.is_thorough() && !step.from.is_empty() && self.files.is_empty();
+            !step.tier.is_thorough() && !step.affected_by.is_empty() && self.files.is_empty();
         is_remembered.then(|| changed::state(project, step, &self.commands(project, step)))?
     }
 

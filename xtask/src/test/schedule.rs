@@ -109,7 +109,15 @@ mod tests {
     use super::{Queue, Step, Wait, run};
 
     const fn step(name: &'static str, needs: &'static [Wait]) -> Step {
-        Step { name, about: "", tier: Wide, counting: ExitCode, needs, from: &[], commands: &[] }
+        Step {
+            name,
+            about: "",
+            tier: Wide,
+            counting: ExitCode,
+            needs,
+            affected_by: &[],
+            commands: &[],
+        }
     }
 
     static STEPS: [Step; 5] = [

@@ -1,7 +1,7 @@
 //! What a line of the table of test steps holds.
 
 use super::count::Counting;
-use crate::setup::Need;
+use crate::setup::Prerequisite;
 
 /// One line of the table.
 pub(super) struct Step {
@@ -17,7 +17,7 @@ pub(super) struct Step {
     pub(super) needs: &'static [Wait],
     /// Which files can break it: groups of paths, of which the last that fits decides; `!` says no,
     /// `*` stands for any beginning.
-    pub(super) from: &'static [&'static [&'static str]],
+    pub(super) affected_by: &'static [&'static [&'static str]],
     /// Its commands, all of which run.
     pub(super) commands: &'static [&'static str],
 }
@@ -54,5 +54,5 @@ pub(super) enum Wait {
     /// Its turn with cargo, which compiles one thing at a time.
     Cargo,
     /// A part of the set-up.
-    Setup(Need),
+    Setup(Prerequisite),
 }

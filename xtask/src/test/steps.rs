@@ -6,13 +6,15 @@ use super::sources::{INSTALL, JS_TESTS, PACKAGE, RUST};
 use super::step::Step;
 use super::step::Tier::{Matrix, Npm, Quick, Wide};
 use super::step::Wait::{self, Cargo, Package, Programs};
-use crate::setup::Need;
+use crate::setup::Prerequisite;
 
-const BROWSERS: Wait = Wait::Setup(Need::Browsers);
-const ENGINES: Wait = Wait::Setup(Need::Engines);
-const NPM: Wait = Wait::Setup(Need::Npm);
-const RUNNER: Wait = Wait::Setup(Need::Runner);
-const TOOLS: Wait = Wait::Setup(Need::Tools);
+const BROWSERS: Wait = Wait::Setup(Prerequisite::Browsers);
+const ENGINES: Wait = Wait::Setup(Prerequisite::Engines);
+const FRAMEWORKS: Wait = Wait::Setup(Prerequisite::Frameworks);
+const NPM: Wait = Wait::Setup(Prerequisite::Npm);
+const RUNNER: Wait = Wait::Setup(Prerequisite::Runner);
+const SITE: Wait = Wait::Setup(Prerequisite::Site);
+const TOOLS: Wait = Wait::Setup(Prerequisite::Tools);
 
 /// Every step, in the order in which they start where there is room: those that take turns with
 /// cargo first, then the longest, so that none is alone at the end.
@@ -25,19 +27,19 @@ pub(super) const STEPS: &[Step] = &[
         name: "rust", about: "the native tests and the doc examples",
         tier: Quick, counting: Libtest, needs: &[Cargo],
         // tests/tidy reads the sources of every language.
-        from: &[&["*"]],
+        affected_by: &[&["*"]],
         commands: &["{linted-in-ci} cargo test"],
     },
     Step {
         name: "npm", about: "`npm test`: the steps that are marked so",
         tier: Quick, counting: Xtask, needs: &[Package],
-        from: &[],
+        affected_by: &[],
         commands: &["npm test"],
     },
     Step {
         name: "clippy", about: "clippy is silent about what no other step compiles",
         tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
-        from: &[RUST, &["*.rs"]],
+        affected_by: &[RUST, &["*.rs"]],
         commands: &[
             // It is also the compiler of `rust`, `rust-features` and the native programs.
             "{linted} cargo build --quiet {programs} --test client --bench *",
@@ -46,7 +48,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "rust-features", about: "the Rust tests that features change; xtask, axum, fuzz/",
         tier: Wide, counting: Libtest, needs: &[Programs, Cargo],
-        from: &[
+        affected_by: &[
             RUST, &["*.rs", "tests/golden", "tests/released"],
             &["docs/rust.md", "docs/rust-cluster.md", "docs/from-moka.md"],
         ],
@@ -63,13 +65,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{linted} wasm-pack test --headless --chrome {runner-by-name}"],
     },
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["*.rs"]],
+        affected_by: &[RUST, &["*.rs"]],
         commands: &[
             "cargo clippy --quiet --lib --no-default-features -- -D warnings",
             "{linted} cargo build --quiet {wasm} --lib --test wasm --test wasm_page \
@@ -81,13 +83,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "wasm-network", about: "the Rust client in a Chromium page, with real nodes",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
+        affected_by: &[PACKAGE, RUST, &["tests/wasm_network.rs", "tests/wasm_network"]],
         commands: &["WASM_BINDGEN_USE_BROWSER=1 {chromium} {network}"],
     },
     Step {
         name: "board", about: "a Rust page, a JavaScript page and axum share a cluster; clippy",
         tier: Wide, counting: ExitCode, needs: &[Package, Programs, Cargo, RUNNER, BROWSERS],
-        from: &[PACKAGE, RUST, &["examples", "tests/browser"]],
+        affected_by: &[PACKAGE, RUST, &["examples", "tests/browser"]],
         commands: &[
             "{linted} cargo build --quiet {pages} --all-targets",
             "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
@@ -97,14 +99,18 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "docs", about: "the site of the documentation builds, links and reads well",
-        tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js", "packaging"]],
+        tier: Wide, counting: NodeTest, needs: &[Package, Cargo, BROWSERS, SITE],
+        affected_by: &[
+            PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js", "packaging"],
+        ],
         commands: &["{node-test} {tests:tests/docs} {tests:benches/js/tests}"],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
         tier: Wide, counting: ExitCode, needs: &[Package, Cargo],
-        from: &[PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js", "xtask/src/release.rs"]],
+        affected_by: &[
+            PACKAGE, RUST, &["packaging", "CHANGELOG.md", "xtask/js", "xtask/src/release.rs"],
+        ],
         commands: &[
             "cargo xtask release --dry-run",
             "cargo package --quiet --offline --allow-dirty --package tidecache",
@@ -113,13 +119,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
         tier: Wide, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["xtask/no-std"]],
+        affected_by: &[RUST, &["xtask/no-std"]],
         commands: &[
             "cargo build --quiet --manifest-path xtask/no-std/Cargo.toml --target-dir target \
              --target wasm32-unknown-unknown",
@@ -128,7 +134,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "package", about: "the packed package in each runtime and bundler",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
+        affected_by: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
         commands: &[
             "{node-test} --test-concurrency=2 {tests:tests/package!git-features,install-others}",
         ],
@@ -136,7 +142,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "engines", about: "engines behind the cache: real servers, ended by kill -9",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
+        affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/engines!gateway,pgbouncer}",
@@ -145,13 +151,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "node", about: "tidecache-node: real clients, strangers, threads",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/node"]],
+        affected_by: &[PACKAGE, RUST, &["tests/node"]],
         commands: &["{node-test} --test-force-exit --test-concurrency=3 {tests:tests/node}"],
     },
     Step {
         name: "gateways", about: "clients of tidecache-node before real engines",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/engines", "examples"]],
+        affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/engines/gateway}",
@@ -160,65 +166,65 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
-        from: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/cluster"]],
+        affected_by: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/cluster"]],
         commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
     },
     Step {
         name: "browser", about: "the packed package in Chromium and Firefox",
         tier: Wide, counting: NodeTest,
-        needs: &[Package, Programs, BROWSERS, ENGINES, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, &["tests/browser", "examples", "docs/http/browser-cache.md"]],
+        needs: &[Package, Programs, BROWSERS, ENGINES, FRAMEWORKS],
+        affected_by: &[PACKAGE, &["tests/browser", "examples", "docs/http/browser-cache.md"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: each panel opens, also offline",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
+        affected_by: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
         commands: &[
             "{node-test} --test-concurrency=2 {tests:tests/www/shell} {tests:tests/www/offline}",
         ],
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package, ENGINES, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, &["tests/adapters"]],
+        tier: Wide, counting: NodeTest, needs: &[Package, ENGINES, FRAMEWORKS],
+        affected_by: &[PACKAGE, &["tests/adapters"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
         tier: Wide, counting: NodeTest,
-        needs: &[Package, Programs, ENGINES, BROWSERS, Wait::Setup(Need::Frameworks)],
-        from: &[PACKAGE, RUST, &["tests/released", "tests/golden", "packaging/releases"]],
+        needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
+        affected_by: &[PACKAGE, RUST, &["tests/released", "tests/golden", "packaging/releases"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
-        from: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
+        affected_by: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
         commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
         name: "browser-http", about: "the response cache in Chromium and Firefox",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/browser", "examples"]],
+        affected_by: &[PACKAGE, &["tests/browser", "examples"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
         tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
+        affected_by: &[PACKAGE, &["*.mjs", "*.ts", "*.js"]],
         commands: &["eslint --max-warnings 0 ."],
     },
     Step {
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch and proxy",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
+        affected_by: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
         name: "webkit", about: "the packed package in WebKit; real navigations, also in Chromium",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[PACKAGE, &["tests/webkit"]],
+        affected_by: &[PACKAGE, &["tests/webkit"]],
         commands: &[if cfg!(target_os = "linux") {
             "{node-test} --test-concurrency=2 {tests:tests/webkit}"
         } else {
@@ -228,7 +234,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js", about: "the JavaScript API in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, JS_TESTS],
+        affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/local/slots} \
@@ -239,7 +245,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js-twins", about: "random operations on the JavaScript API and its models",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, JS_TESTS],
+        affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
             "{node-test} --test-concurrency=3 \
              {tests:tests/js/local/model} {tests:tests/js/local/bytes} \
@@ -249,7 +255,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "types", about: "the published types under each module resolution; the playground's",
         tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["tests/package", "www"]],
+        affected_by: &[PACKAGE, &["tests/package", "www"]],
         commands: &[
             "node tests/package/types.mjs",
             "node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
@@ -258,13 +264,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "js-http", about: "the response cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, JS_TESTS],
+        affected_by: &[PACKAGE, JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
         name: "js-cluster", about: "the distributed cache in Node; the model of `routeCache`",
         tier: Npm, counting: NodeTest, needs: &[Package],
-        from: &[PACKAGE, JS_TESTS],
+        affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
             "{node-test} --test-concurrency=3 {tests:tests/js/cluster} {tests:tests/js/adapters}",
         ],
@@ -272,31 +278,31 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "tsc", about: "src/ts has no type error",
         tier: Npm, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE],
+        affected_by: &[PACKAGE],
         commands: &["node node_modules/typescript-next/bin/tsc --project tsconfig.json"],
     },
     Step {
         name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
         tier: Npm, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["examples"]],
+        affected_by: &[PACKAGE, &["examples"]],
         commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
     },
     Step {
         name: "examples", about: "the example in Rust runs to its end",
         tier: Wide, counting: ExitCode, needs: &[Programs],
-        from: &[RUST, &["examples"]],
+        affected_by: &[RUST, &["examples"]],
         commands: &["{built:examples/native}"],
     },
     Step {
         name: "readme", about: "the README's examples run",
         tier: Wide, counting: ExitCode, needs: &[Package],
-        from: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
+        affected_by: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
         commands: &["node tests/package/readme.mjs"],
     },
     Step {
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
         tier: Wide, counting: ExitCode, needs: &[NPM],
-        from: &[&["*.rs", "*.mjs", "*.ts", "*.js", "*.cjs", "*.json", "rustfmt.toml"]],
+        affected_by: &[&["*.rs", "*.mjs", "*.ts", "*.js", "*.cjs", "*.json", "rustfmt.toml"]],
         commands: &[
             "cargo fmt --all --check",
             "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
@@ -307,62 +313,62 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "deny", about: "what the crate stands on has licences that go with ours",
         tier: Wide, counting: ExitCode, needs: &[TOOLS],
-        from: &[&["*Cargo.lock", "deny.toml"]],
+        affected_by: &[&["*Cargo.lock", "deny.toml"]],
         commands: &["cargo deny --locked --workspace check licenses bans sources"],
     },
     Step {
         name: "searches", about: "the simulator, the cluster's model and hit ratios with all seeds",
         tier: Matrix, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{optimised-test} --test sim --test cluster_model --test policies_adaptive"],
     },
     Step {
         name: "schedules", about: "threads share a Rust cache under many schedules",
         tier: Matrix, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["tests/local"]],
+        affected_by: &[RUST, &["tests/local"]],
         commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {
         name: "rustdoc", about: "the crate's documentation alone; `docs` builds it, too",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST],
+        affected_by: &[RUST],
         commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features client"],
     },
     Step {
         name: "offline-site", about: "a VitePress site works offline by the guide",
-        tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, Wait::Setup(Need::Site)],
-        from: &[&["tests/frameworks", "docs/http"]],
+        tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, SITE],
+        affected_by: &[&["tests/frameworks", "docs/http"]],
         commands: &["{node-test} {tests:tests/frameworks!newest}"],
     },
     Step {
         name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
         tier: Matrix, counting: NodeTest,
-        needs: &[Package, BROWSERS, Wait::Setup(Need::Frameworks)],
-        from: &[&["tests/browser", "docs/http/browser-cache.md"]],
+        needs: &[Package, BROWSERS, FRAMEWORKS],
+        affected_by: &[&["tests/browser", "docs/http/browser-cache.md"]],
         commands: &["{node-test} {tests:tests/browser/more-}"],
     },
     Step {
         name: "size", about: "the limits of size alone; `release` checks them, too",
         tier: Matrix, counting: ExitCode, needs: &[Package],
-        from: &[&["xtask/js/size.mjs"]],
+        affected_by: &[&["xtask/js/size.mjs"]],
         commands: &["node xtask/js/size.mjs"],
     },
     Step {
         name: "www-more", about: "each panel of the playground: its figures, keyboard and colours",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
-        from: &[RUST, &["tests/www", "www", "xtask/js"]],
+        affected_by: &[RUST, &["tests/www", "www", "xtask/js"]],
         commands: &["{node-test} --test-concurrency=2 {tests:tests/www!shell,offline}"],
     },
     Step {
         name: "js-release", about: "the files of `npm test` that have no seeds, on the release",
         tier: Matrix, counting: NodeTest, needs: &[Package],
-        from: &[JS_TESTS],
+        affected_by: &[JS_TESTS],
         commands: &["{node-test} --test-concurrency=3 {plain-tests:tests/js}"],
     },
     Step {
         name: "node-threads", about: "tests of `node` once more, with three threads",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
-        from: &[RUST, &["tests/node"]],
+        affected_by: &[RUST, &["tests/node"]],
         commands: &[
             "TIDECACHE_THREADS=3 {node-test} --test-force-exit --test-concurrency=3 \
              tests/node/clients.test.mjs tests/node/cluster.test.mjs \
@@ -372,14 +378,14 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "pgbouncer", about: "the engine for PostgreSQL behind PgBouncer in transaction mode",
         tier: Matrix, counting: NodeTest,
-        needs: &[Package, Programs, ENGINES, Wait::Setup(Need::PgBouncer)],
-        from: &[&["tests/engines"]],
+        needs: &[Package, Programs, ENGINES, Wait::Setup(Prerequisite::PgBouncer)],
+        affected_by: &[&["tests/engines"]],
         commands: &["{node-test} {tests:tests/engines/pgbouncer}"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",
         tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
-        from: &[RUST, &["examples"]],
+        affected_by: &[RUST, &["examples"]],
         commands: &[
             "node examples/demo.mjs",
             "node examples/nats/main.mjs --once",
@@ -389,13 +395,13 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "clippy-features", about: "clippy is silent about all targets with all features",
         tier: Matrix, counting: ExitCode, needs: &[Programs, Cargo],
-        from: &[RUST, &["*.rs"]],
+        affected_by: &[RUST, &["*.rs"]],
         commands: &["{linted} cargo build --quiet {programs} --all-targets"],
     },
     Step {
         name: "searches-more", about: "the other random tests of Rust with all seeds",
         tier: Matrix, counting: Libtest, needs: &[Cargo],
-        from: &[RUST, &["*.rs", "tests/golden", "docs/from-moka.md"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden", "docs/from-moka.md"]],
         commands: &[
             "{optimised-test} --test cluster --test wire --test store --test policies_twins \
              --test http_oracle --test from_moka",
@@ -406,7 +412,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: Libtest,
         needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
         // `--changed` must not run it beside `wasm-network`, whose files it uses.
-        from: &[],
+        affected_by: &[],
         commands: &[
             "WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {network}",
             "WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {network} -- --skip nodes_in_workers",
@@ -416,31 +422,31 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "sim-wasm", about: "the simulator's traces in WebAssembly are the native ones",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{test-wasm} --test sim_traces"],
     },
     Step {
         name: "wasm-chrome-service-worker", about: "tests/wasm.rs in a Chromium service worker",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
     },
     Step {
         name: "wasm-node", about: "tests/wasm.rs in Node",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["{test-wasm} --test wasm"],
     },
     Step {
         name: "wasm-chrome-worker", about: "tests/wasm.rs in a Chromium worker",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
-        from: &[RUST, &["*.rs", "tests/golden"]],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {test-wasm} --test wasm"],
     },
     Step {
         name: "rust-examples", about: "the page in Rust, in Chromium and Firefox; clippy",
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        from: &[RUST, &["examples"]],
+        affected_by: &[RUST, &["examples"]],
         commands: &[
             "{chromium} {test-pages}",
             "{firefox} {test-pages}",
@@ -449,7 +455,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "client-size", about: "a page with the Rust client is within its limit",
         tier: Matrix, counting: ExitCode, needs: &[Cargo, RUNNER, NPM],
-        from: &[RUST, &["xtask/client-size"]],
+        affected_by: &[RUST, &["xtask/client-size"]],
         commands: &[
             "cargo build --quiet --package tidecache-client-size --profile page {wasm}",
             "node xtask/client-size/measure.mjs",
@@ -458,7 +464,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "publint", about: "publint and attw alone; `release` runs them, too",
         tier: Matrix, counting: ExitCode, needs: &[Package],
-        from: &[&["pkg.json"]],
+        affected_by: &[&["pkg.json"]],
         commands: &[
             "publint --strict target/package/tidecache.tgz",
             "attw target/package/tidecache.tgz --profile node16 \
@@ -468,7 +474,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "features", about: "each engine compiles without the other, and without the server",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST],
+        affected_by: &[RUST],
         commands: &[
             "cargo clippy --quiet --lib --features redis -- -D warnings",
             "cargo clippy --quiet --lib --features nats -- -D warnings",
@@ -477,7 +483,7 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "systems", about: "xtask and the crate type-check for Windows and macOS",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
-        from: &[RUST, &["*.rs"]],
+        affected_by: &[RUST, &["*.rs"]],
         commands: &[
             "rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin",
             // The setting replaces ring's build script, which needs that system's C compiler.
@@ -492,32 +498,32 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "git-features", about: "from git: the crate with each set of features; the server",
         tier: Matrix, counting: NodeTest, needs: &[Package, Programs],
-        from: &[RUST, &["tests/package", "README.md"]],
+        affected_by: &[RUST, &["tests/package", "README.md"]],
         commands: &["{node-test} {tests:tests/package/git-features}"],
     },
     Step {
         name: "installs", about: "the README's install by pnpm, Yarn and Bun, without Rust",
         tier: Matrix, counting: NodeTest, needs: &[NPM],
-        from: &[INSTALL, &["tests/package/install-others.test.mjs", "tests/package/lib"]],
+        affected_by: &[INSTALL, &["tests/package/install-others.test.mjs", "tests/package/lib"]],
         commands: &["{node-test} {tests:tests/package/install-others}"],
     },
     Step {
         name: "workflows", about: "actionlint is silent about the workflows of GitHub",
-        tier: Matrix, counting: ExitCode, needs: &[Wait::Setup(Need::Actionlint)],
-        from: &[&[".github"]],
+        tier: Matrix, counting: ExitCode, needs: &[Wait::Setup(Prerequisite::Actionlint)],
+        affected_by: &[&[".github"]],
         commands: &["actionlint"],
     },
     Step {
         name: "offline-sites", about: "the newest Astro, Nuxt, React Router and SvelteKit offline",
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS],
-        from: &[],
+        affected_by: &[],
         commands: &["{node-test} {tests:tests/frameworks/newest}"],
     },
     Step {
         name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
-        tier: Matrix, counting: NodeTest, needs: &[Package, ENGINES, Wait::Setup(Need::Frameworks)],
+        tier: Matrix, counting: NodeTest, needs: &[Package, ENGINES, FRAMEWORKS],
         // `--changed` must not run it beside `adapters`, whose folder it uses.
-        from: &[],
+        affected_by: &[],
         commands: &["{node-test} {tests:tests/adapters/next-webpack}"],
     },
 ];
@@ -560,7 +566,7 @@ pub(super) static PROGRAMS: Step = Step {
     tier: Wide,
     counting: ExitCode,
     needs: &[],
-    from: &[],
+    affected_by: &[],
     commands: &["{linted} cargo build --quiet {programs} --bins --examples --test history"],
 };
 
