@@ -55,7 +55,9 @@ fn comments_name_files_that_are_there() {
 
 #[test]
 fn files_of_a_rust_module_do_not_import_one_another_in_a_circle() {
-    let complaints = circles::circles(&read(Path::new("src")));
+    let mut sources = read(Path::new("src"));
+    sources.extend(read(Path::new("xtask/src")));
+    let complaints = circles::circles(&sources);
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 

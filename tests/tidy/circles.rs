@@ -10,10 +10,15 @@ use super::source::{Language, Source};
 
 /// Returns the files that are in a circle, each with the files of its circles that it imports.
 pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
+    imports::CRATES.into_iter().flat_map(|folder| circles_in(folder, sources)).collect()
+}
+
+/// Like [`circles`], for the crate in this folder.
+fn circles_in(folder: &str, sources: &[Source]) -> Vec<String> {
     let mut files = BTreeMap::new();
     for source in sources {
-        if source.path.starts_with("src/") && source.language == Language::Rust {
-            files.insert(module_of(&source.path), source);
+        if imports::crate_of(&source.path) == Some(folder) && source.language == Language::Rust {
+            files.insert(imports::module(&source.path).join("::"), source);
         }
     }
     let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -47,12 +52,6 @@ pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
         format!("{}: in a circle with {}", files[module].path, others.join(", "))
     };
     imports.into_iter().map(complaint).collect()
-}
-
-/// Returns the module of a file below `src/`, such as `local::store::slots`.
-fn module_of(path: &str) -> String {
-    let path = path.trim_start_matches("src/").trim_end_matches(".rs").trim_end_matches("/mod");
-    path.replace('/', "::")
 }
 
 /// Whether a module is `outer` or one of the modules in it.
@@ -93,4 +92,11 @@ fn circular_imports_are_caught() {
     let parent = ("src/local/store/mod.rs", "mod a;\npub use a::A;");
     let child = ("src/local/store/a.rs", "use super::Store;");
     assert_eq!(complaints(&[parent, child]), [""; 0], "a module and what is in it");
+    for folder in ["xtask/src", "xtask/src/hit_ratio"] {
+        let [a, b] = ["a", "b"].map(|name| format!("{folder}/{name}.rs"));
+        let circle = [(&*a, "use crate::b::B;"), (&*b, "use crate::a::A;")];
+        assert_eq!(complaints(&circle).len(), 2, "{folder}");
+        let other_crate = ("src/b.rs", "use crate::a::A;");
+        assert_eq!(complaints(&[circle[0], other_crate]), [""; 0], "{folder}");
+    }
 }

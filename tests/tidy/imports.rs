@@ -5,6 +5,16 @@ use super::source::{Language, Source};
 /// A path from the crate's root, such as `["node", "net", "tcp"]`.
 type Path = Vec<String>;
 
+/// The folders of the crates whose imports are checked. The replay is a program of its own.
+pub(crate) const CRATES: [&str; 3] = ["src/", "xtask/src/", "xtask/src/hit_ratio/"];
+
+/// Returns the folder of the crate that a file belongs to. A `mod.rs` is no crate's root, so it
+/// belongs to the crate around its folder.
+pub(crate) fn crate_of(file: &str) -> Option<&'static str> {
+    let is_in = |folder: &&str| file.strip_prefix(*folder).is_some_and(|rest| rest != "mod.rs");
+    CRATES.into_iter().rfind(is_in)
+}
+
 /// Returns the paths that a file names outside its tests, each with its line.
 pub(crate) fn named(source: &Source) -> Vec<(usize, Path)> {
     if source.language != Language::Rust {
@@ -64,8 +74,8 @@ fn is_word(char: char) -> bool {
 }
 
 /// Returns the path of the module that a file is.
-fn module(file: &str) -> Path {
-    let file = file.trim_start_matches("src/").trim_end_matches(".rs");
+pub(crate) fn module(file: &str) -> Path {
+    let file = file[crate_of(file).map_or(0, str::len)..].trim_end_matches(".rs");
     let names = file.split('/').filter(|name| !matches!(*name, "mod" | "lib"));
     names.map(str::to_owned).collect()
 }
