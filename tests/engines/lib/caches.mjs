@@ -17,7 +17,9 @@ export function newCache(options) {
  */
 export function connected(cache) {
   const isLate = ({ message }) =>
-    /^no connection to Redis.*due to timeout|^the gateway says: ENGINE no answer$/.test(message);
+    /^no connection to Redis.*due to timeout|^the gateway says: ENGINE (no answer|timed out)$/.test(
+      message,
+    );
   return until('the cache is connected', () =>
     cache.connect().then(
       () => true,
