@@ -339,7 +339,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);
 const DOUBLINGS_MAX: u32 = 7;
 
-/// The longest pause of a client that makes no calls, and of a browser whose sockets do not open.
+/// The longest pause of an idle client, and of a browser whose sockets do not open.
 const PAUSE_MAX_IDLE: Duration = Duration::from_secs(60);
 
 /// The shortest time between two attempts, however many calls need the node.

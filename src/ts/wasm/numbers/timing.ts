@@ -8,7 +8,7 @@
 export const PAUSE_MS_MIN = 50;
 export const PAUSE_MS_MAX = 5000;
 export const PAUSE_MS_MAX_KNOWN = 1000;
-/** The longest pause of a client that makes no calls, and of a browser whose sockets do not open. */
+/** The longest pause of an idle client, and of a browser whose sockets do not open. */
 export const PAUSE_MS_MAX_IDLE = 60000;
 /** The shortest time between two attempts, however many calls need the node. */
 export const DIAL_MS = 100;
