@@ -75,7 +75,10 @@ const SOAKS: &[Soak] = &[
         what: "shared",
         length: ("--seeds", "40"),
         has_package: true,
-        files: &["tests/engines/shared-answers.test.mjs", "tests/engines/shared-model.test.mjs"],
+        files: &[
+            "tests/engines/all-backends/shared-answers.test.mjs",
+            "tests/engines/all-backends/shared-model.test.mjs",
+        ],
     },
     // Pauses, kills and restarts the Redis of an application on PostgreSQL.
     Soak {

@@ -1,6 +1,6 @@
 //! What the client guarantees on every backend (docs/distributed/overview.md), beside a client of
 //! the npm package, which reaches an engine directly or through a gateway.
-//! tests/engines/guarantees.test.mjs has the rules for JavaScript.
+//! tests/engines/all-backends/guarantees.test.mjs has the rules for JavaScript.
 
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};

@@ -1,4 +1,4 @@
-/** The files of tests/engines whose tests all come from backends.mjs. */
+/** The files whose tests all come from backends.mjs, as paths from tests/engines/sql. */
 export const SUITES = ['guarantees', 'shared-answers', 'shared-model', 'request-context'].map(
-  (name) => `${name}.test.mjs`,
+  (name) => `../all-backends/${name}.test.mjs`,
 );

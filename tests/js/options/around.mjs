@@ -205,7 +205,7 @@ const NEXT = {
   },
 };
 
-const ON_SOCKETS = 'tests/adapters/routes.test.mjs gives it to each framework';
+const ON_SOCKETS = 'tests/adapters/route-cache/routes.test.mjs gives it to each framework';
 const ROUTES = {
   routeCache: { tags: ON_SOCKETS, ttl: ON_SOCKETS, isAnonymous: ON_SOCKETS, varyBy: ON_SOCKETS },
 };

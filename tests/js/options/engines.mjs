@@ -211,7 +211,7 @@ const ENGINE = {
     },
   },
   checkDriver: {
-    disconnect: 'it adds a check: tests/engines/check-driver.test.mjs',
+    disconnect: 'it adds a check: tests/js/cluster/drivers/check-driver.test.mjs',
   },
   'CheckDriverOptions.disconnect': {
     name: 'it is what the program gives',

@@ -2,7 +2,7 @@
 //! to three nodes' modules and back, in the test's own time. In Node, pages and workers.
 //!
 //! The driver around the client's door is TypeScript, and tested with real channels, sockets and
-//! servers in tests/js/cluster/driver.test.mjs and tests/js/cluster/links.test.mjs.
+//! servers in tests/js/cluster/quorum/driver.test.mjs and tests/js/cluster/quorum/links.test.mjs.
 
 mod doors;
 

@@ -380,7 +380,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, Wait::Setup(Prerequisite::PgBouncer)],
         affected_by: &[&["tests/engines"]],
-        commands: &["{node-test} {tests:tests/engines/pgbouncer}"],
+        commands: &["{node-test} {tests:tests/engines/sql/pgbouncer}"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",
@@ -524,20 +524,21 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[Package, ENGINES, FRAMEWORKS],
         // `--changed` must not run it beside `adapters`, whose folder it uses.
         affected_by: &[],
-        commands: &["{node-test} {tests:tests/adapters/next-webpack}"],
+        commands: &["{node-test} {tests:tests/adapters/stores/next-webpack}"],
     },
 ];
 
 /// Long searches, and tests of load, memory and kills, below tests/js. Like the files
 /// `*-packed.test.mjs` they run only on a release, unless they are named.
 pub(super) const LONG_FILES: &[&str] = &[
-    "cluster/balancers",
-    "cluster/bursts",
-    "cluster/debts-model",
-    "cluster/edge",
-    "cluster/long-loads",
-    "cluster/node-sockets",
-    "cluster/outages",
+    "cluster/loading/long-loads",
+    "cluster/node/node-sockets",
+    "cluster/outage/debts-model",
+    "cluster/quorum/balancers",
+    "cluster/quorum/bursts",
+    "cluster/quorum/edge",
+    "cluster/quorum/outages",
+    "cluster/quorum/transports",
     "http/crashes",
     "http/deaths",
     "http/eviction",
@@ -550,6 +551,7 @@ pub(super) const LONG_FILES: &[&str] = &[
     "local/extend/persist-intact",
     "local/extend/persist-kills",
     "local/extend/persist-writes",
+    "local/extend/what-if",
     "local/lru/model",
     "local/model/grown-memory",
     "local/model/platform",

@@ -1,0 +1,438 @@
+/** What a Fastify app says of its clients holds behind the response cache, too. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import http, { ServerResponse } from 'node:http';
+import net from 'node:net';
+import { PassThrough, Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { after, test } from 'node:test';
+
+import { write } from '../../lib/projects/project.mjs';
+import { until } from '../../lib/wait.mjs';
+import { load, project } from '../lib/apps.mjs';
+
+await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
+const { createCache } = await load('tidecache/http');
+const { responseCache } = await load('tidecache/fastify');
+const { fastify } = await load('./fastify.mjs');
+
+const apps = [];
+after(() => Promise.all(apps.map((app) => app.close())));
+
+/** An app behind the cache with the routes that `add` gives it, listening; and how to ask it. */
+async function setUp(add, { before, ...options } = {}) {
+  let now = Date.now();
+  const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
+  const app = fastify(options);
+  apps.push(app);
+  await before?.(app);
+  await app.register(responseCache, { cache });
+  await add(app);
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const { port } = new URL(url);
+  /** Resolves with status, body and fields; `from` is the client's address. */
+  const ask = async (path, { from = '127.0.0.1', ...options } = {}) => {
+    const request = http.request({ host: '127.0.0.1', port, path, localAddress: from, ...options });
+    const [response] = await once(request.end(), 'response');
+    const { statusCode: status, headers } = response;
+    return { status, headers, body: await text(response) };
+  };
+  return { app, ask, cache, port, advance: (ms) => void (now += ms) };
+}
+
+/** Returns a handler that counts its calls and may be kept for a minute. */
+function counting(control = 'max-age=60') {
+  const handler = (_, reply) => {
+    handler.calls += 1;
+    reply.header('cache-control', `${control}, stale-while-revalidate=600`);
+    return `call ${handler.calls}`;
+  };
+  return Object.assign(handler, { calls: 0 });
+}
+
+test('a route knows the address of its client, whether its response is stored or not', async () => {
+  const handler = counting();
+  const onRequest = async (request, reply) => {
+    if (request.ip !== '127.0.0.1') return reply.code(403).send('no');
+  };
+  const { ask } = await setUp((app) => app.get('/secret', { onRequest }, handler));
+  assert.equal((await ask('/secret', { from: '127.0.0.2' })).status, 403);
+  assert.equal((await ask('/secret')).body, 'call 1');
+  assert.equal((await ask('/secret')).body, 'call 1');
+  assert.deepEqual((await ask('/secret', { from: '127.0.0.2' })).body, 'no');
+});
+
+test('every hook before the handler runs once for each request', async () => {
+  const seen = [];
+  const hook = (name) => async () => void seen.push(name);
+  const { ask } = await setUp((app) => {
+    app.addHook('onRequest', hook('onRequest'));
+    app.get('/', { preHandler: hook('preHandler') }, counting());
+  });
+  for (let time = 0; time < 2; time++) assert.equal((await ask('/')).body, 'call 1');
+  assert.deepEqual(seen, ['onRequest', 'preHandler', 'onRequest', 'preHandler']);
+});
+
+test('a successful write invalidates the stored response', async () => {
+  const handler = counting();
+  const { ask } = await setUp((app) => {
+    app.get('/price', handler);
+    app.put('/price', () => 'written');
+    app.delete('/price', (_, reply) => reply.code(500).send('not written'));
+  });
+  assert.equal((await ask('/price')).body, 'call 1');
+  assert.equal((await ask('/price', { method: 'DELETE' })).status, 500);
+  assert.equal((await ask('/price')).body, 'call 1');
+  for (const [at, path] of ['/price', '/price?'].entries()) {
+    assert.equal((await ask(path, { method: 'PUT' })).body, 'written');
+    assert.equal((await ask('/price')).body, `call ${at + 2}`);
+  }
+});
+
+test('an upgrade is left to the app', async () => {
+  const { port } = await setUp((app) => {
+    // As @fastify/websocket does.
+    app.server.on('upgrade', (request, socket) => {
+      const response = new ServerResponse(request);
+      response.assignSocket(socket);
+      app.routing(request, response);
+    });
+    app.get('/socket', (request, reply) => {
+      reply.hijack();
+      request.socket.end('HTTP/1.1 101 Switching Protocols\r\n\r\nhello');
+    });
+  });
+  const socket = net.connect(port, '127.0.0.1');
+  socket.write('GET /socket HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n');
+  assert.match(await text(socket), /101[^]*hello$/);
+});
+
+test('odd paths and Host headers do not get the response of another URL', async () => {
+  const { ask, port } = await setUp((app) => {
+    app.get('/open/*', counting());
+    app.get('/price', (_, reply) => reply.header('cache-control', 'max-age=60').send('price'));
+  });
+  const socket = net.connect(port, '127.0.0.1');
+  socket.write('GET /price HTTP/1.0\r\n\r\n');
+  assert.match(await text(socket), / 200 [^]*price$/);
+  assert.equal((await ask('/price')).body, 'price');
+  const strange = ['/open/../price', '/open/%2e%2e/price'];
+  for (const path of strange) assert.match((await ask(path)).body, /^call/);
+  for (const host of ['x/price?', 'x@y', 'x#']) {
+    assert.equal((await ask('/price', { headers: { host } })).headers['cache-status'], undefined);
+  }
+});
+
+test('a background refresh has the IP and protocol of the client that caused it', async () => {
+  const seen = [];
+  const { ask, cache, advance } = await setUp((app) => {
+    app.server.on('connection', (socket) => void (socket.encrypted = true));
+    app.get('/', (request, reply) => {
+      seen.push([request.ip, request.protocol]);
+      return counting()(request, reply);
+    });
+  });
+  await ask('/', { from: '127.0.0.3' });
+  advance(100_000);
+  assert.match((await ask('/', { from: '127.0.0.4' })).headers['cache-status'], /hit;ttl=-/);
+  await cache.settled();
+  assert.deepEqual(seen, [
+    ['127.0.0.3', 'https'],
+    ['127.0.0.4', 'https'],
+  ]);
+});
+
+test("a hook's own reply to a background refresh is not stored", async () => {
+  let turns = 0;
+  const preHandler = async (_, reply) => {
+    turns += 1;
+    // The third is the cache's own, to renew what the second was served.
+    if (turns === 3) return reply.header('cache-control', 'max-age=60').send('too many requests');
+  };
+  const { ask, cache, advance } = await setUp((app) => {
+    app.get('/', { preHandler }, counting());
+  });
+  await ask('/');
+  advance(100_000);
+  assert.equal((await ask('/')).body, 'call 1');
+  await cache.settled();
+  assert.equal(turns, 3);
+  assert.equal((await ask('/')).body, 'call 1');
+});
+
+test('a stream is sent as it comes, and stored', async () => {
+  let goOn;
+  const awaited = new Promise((resolve) => (goOn = resolve));
+  const { port, ask } = await setUp((app) => {
+    app.get('/stream', (_, reply) => {
+      const chunks = async function* () {
+        yield 'first';
+        await awaited;
+        yield Buffer.from(' last');
+      };
+      reply.header('cache-control', 'max-age=60').send(Readable.from(chunks()));
+    });
+  });
+  const [response] = await once(http.get({ host: '127.0.0.1', port, path: '/stream' }), 'response');
+  const [first] = await once(response, 'data');
+  assert.equal(String(first), 'first');
+  goOn();
+  assert.equal(await text(response), ' last');
+  const stored = await ask('/stream');
+  assert.equal(stored.body, 'first last');
+  assert.match(stored.headers['cache-status'], /hit/);
+});
+
+test('a disconnect or a hijacked reply leaves no other request waiting', async () => {
+  const replies = [];
+  const { ask, port } = await setUp((app) => {
+    app.get('/slow', (_, reply) => void replies.push(reply));
+    app.get('/raw', (_, reply) => {
+      reply.hijack();
+      reply.raw.end('raw');
+    });
+  });
+  const gone = http.get({ host: '127.0.0.1', port, path: '/slow' }).on('error', () => undefined);
+  await until('the handler runs', () => replies.length === 1);
+  const waiting = ask('/slow');
+  gone.destroy();
+  await until('the handler runs again', () => replies.length === 2);
+  replies[1].header('cache-control', 'max-age=60').send('here');
+  assert.equal((await waiting).body, 'here');
+  for (let time = 0; time < 2; time++) assert.equal((await ask('/raw')).body, 'raw');
+});
+
+test('a stale response is validated by the request itself', async () => {
+  const asked = [];
+  const { ask, advance } = await setUp((app) => {
+    app.addHook('onSend', async (request) => void asked.push(request.headers['if-none-match']));
+    app.get('/', (request, reply) => {
+      const condition = request.headers['if-none-match'];
+      asked.push(condition);
+      reply.header('cache-control', 'max-age=60').header('etag', '"1"');
+      return condition === '"1"' ? reply.code(304).send() : 'body';
+    });
+  });
+  assert.equal((await ask('/')).body, 'body');
+  advance(100_000);
+  const valid = await ask('/');
+  assert.deepEqual([valid.status, valid.body], [200, 'body']);
+  assert.equal(valid.headers['content-length'], '4');
+  assert.match(valid.headers['cache-status'], /fwd=stale;fwd-status=304/);
+  // Hooks that see the reply see what the client has asked.
+  assert.deepEqual(asked, [undefined, undefined, '"1"', undefined]);
+});
+
+test('headers that hooks set for one request are not stored with the response', async () => {
+  const handler = counting('public, max-age=60');
+  const { ask, advance } = await setUp((app) => {
+    app.addHook('onRequest', async (request, reply) => {
+      const { user } = request.headers;
+      reply.header('set-cookie', `session=${user}`).header('x-request-id', user);
+      reply.header('access-control-allow-origin', `https://${user}.example`);
+    });
+    app.addHook('onSend', async (request, reply) => {
+      reply.header('x-left', request.headers.user);
+    });
+    app.get('/', handler);
+    app.get('/login', (_, reply) => {
+      reply.header('set-cookie', 'b=2').header('cache-control', 'max-age=60').send('welcome');
+    });
+  });
+  const ownOf = async (user, path = '/') => {
+    const { headers, body } = await ask(path, { headers: { user } });
+    assert.equal(headers['x-request-id'], user);
+    assert.equal(headers['x-left'], user);
+    assert.equal(headers['access-control-allow-origin'], `https://${user}.example`);
+    return [...headers['set-cookie'], body];
+  };
+  for (const user of ['ada', 'bob', 'eve']) {
+    assert.deepEqual(await ownOf(user), [`session=${user}`, 'call 1']);
+    if (user === 'bob') advance(100_000);
+  }
+  for (const user of ['ada', 'bob']) {
+    assert.deepEqual(await ownOf(user, '/login'), [`session=${user}`, 'b=2', 'welcome']);
+  }
+});
+
+test('a hook that refuses without `return reply` stops the request', async () => {
+  const handler = counting();
+  const preHandler = async (_, reply) => void reply.redirect('/sign-in');
+  const { ask } = await setUp((app) => app.all('/', { preHandler }, handler));
+  for (const method of ['GET', 'POST']) assert.equal((await ask('/', { method })).status, 302);
+  assert.equal(handler.calls, 0);
+});
+
+test('an async handler that sends without `return reply` is answered once', async () => {
+  const sent = [];
+  const { ask } = await setUp((app) => {
+    app.addHook('onSend', (_, __, payload, done) => (sent.push(payload), done()));
+    app.all('/', async (_, reply) => void reply.send('once'));
+  });
+  for (const method of ['GET', 'POST']) assert.equal((await ask('/', { method })).body, 'once');
+  assert.deepEqual(sent, ['once', 'once']);
+});
+
+test('an earlier `onSend` hook changes each reply once, for its own client', async () => {
+  const handler = counting();
+  const before = (app) =>
+    app.addHook('onSend', async ({ headers }, _, payload) => payload.concat(' for ', headers.user));
+  const { ask } = await setUp((app) => app.get('/', handler), { before });
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, `call 1 for ${user}`);
+  }
+});
+
+test('Cache-Control, Vary and cookies apply however late they are set', async () => {
+  const late = {
+    '/private': (reply) => reply.header('cache-control', 'private'),
+    '/vary': (reply) => reply.header('vary', 'user'),
+    // As middleware of Express does.
+    '/cookie': ({ raw }) => {
+      const { writeHead } = Object.getPrototypeOf(raw);
+      const setting = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
+      raw.writeHead = setting;
+    },
+  };
+  const { ask } = await setUp((app) => {
+    const page = (request, reply) =>
+      reply.header('cache-control', 'max-age=60').send(request.headers.user);
+    for (const [path, change] of Object.entries(late)) {
+      const hook = path === '/cookie' ? 'onRequest' : 'onSend';
+      app.get(path, { [hook]: async (_, reply) => void change(reply) }, page);
+    }
+  });
+  for (const path of Object.keys(late)) {
+    for (const user of ['ada', 'bob']) {
+      assert.equal((await ask(path, { headers: { user } })).body, user);
+    }
+  }
+});
+
+test('a stale response replaces an error of the handler, and keeps its cookie', async () => {
+  let isBroken = false;
+  const { ask, advance } = await setUp((app) => {
+    app.get('/', async (_, reply) => {
+      if (!isBroken)
+        return reply.header('cache-control', 'max-age=1, stale-if-error=600').send('a');
+      reply.header('set-cookie', 'tried=1');
+      throw new Error('broken');
+    });
+  });
+  await ask('/');
+  isBroken = true;
+  advance(100_000);
+  const { status, body, headers } = await ask('/');
+  assert.deepEqual([status, body, headers['set-cookie']], [200, 'a', ['tried=1']]);
+  assert.match(headers['content-type'], /^text/);
+});
+
+test('a POST with a hijacked reply invalidates the stored response', async () => {
+  const { ask } = await setUp((app) => {
+    app.get('/', counting());
+    app.post('/', (_, reply) => void reply.hijack().raw.end('written'));
+  });
+  await ask('/');
+  await ask('/', { method: 'POST' });
+  assert.equal((await ask('/')).body, 'call 2');
+});
+
+test('an open stream on reply.raw makes no other request wait', async () => {
+  const { port, cache } = await setUp((app) => {
+    app.get('/events', (_, reply) => void reply.raw.write('data: 1\n\n'));
+  });
+  const open = () => http.get({ host: '127.0.0.1', port, path: '/events' });
+  const first = open();
+  await once(first, 'response');
+  const second = open();
+  await once(second, 'response');
+  assert.equal(cache.stats().coalesced, 0);
+  for (const request of [first, second]) request.destroy();
+});
+
+test('a stream that fails is not stored', async () => {
+  let calls = 0;
+  const { ask } = await setUp((app) => {
+    app.get('/', (_, reply) => {
+      const chunks = async function* () {
+        if (++calls === 1) throw new Error('broken');
+        yield 'whole';
+      };
+      reply.header('cache-control', 'max-age=60').send(Readable.from(chunks()));
+    });
+  });
+  assert.equal((await ask('/')).status, 500);
+  assert.equal((await ask('/')).body, 'whole');
+});
+
+test('URLs that `rewriteUrl` maps to one route are stored apart', async () => {
+  const page = (request, reply) =>
+    reply.header('cache-control', 'max-age=60').send(request.originalUrl);
+  const { ask } = await setUp((app) => app.get('/', page), { rewriteUrl: () => '/' });
+  for (const path of ['/en', '/fr']) assert.equal((await ask(path)).body, path);
+});
+
+test('the fields of a 304 reach only its own client', async () => {
+  const { ask, advance } = await setUp((app) => {
+    app.addHook('onSend', async ({ headers }, reply) => {
+      if (headers.user) reply.header('set-cookie', 'session=1');
+    });
+    app.get('/', ({ headers }, reply) => {
+      reply.header('cache-control', 'max-age=60').header('etag', '"1"');
+      if (headers.user) reply.header('x-token', headers.user);
+      return headers['if-none-match'] === '"1"' ? reply.code(304).send() : 'page';
+    });
+  });
+  await ask('/');
+  advance(100_000);
+  const own = await ask('/', { headers: { user: 'ada' } });
+  assert.deepEqual([own.body, own.headers['x-token']], ['page', 'ada']);
+  const { headers } = await ask('/');
+  assert.match(headers['cache-status'], /;hit/);
+  assert.equal(headers['x-token'], undefined);
+});
+
+test('a page that shows a short cookie of a hook is not shared', async () => {
+  const onRequest = async ({ headers }, reply) =>
+    void reply.header('set-cookie', `id=${headers.id}`);
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(`cart ${headers.id}`);
+  const { ask } = await setUp((app) => app.get('/', { onRequest }, page));
+  for (const id of [7, 8]) assert.equal((await ask('/', { headers: { id } })).body, `cart ${id}`);
+});
+
+test('`private` prevents sharing even if middleware sets it in writeHead', async () => {
+  // As `on-headers` does it.
+  const onRequest = async (_, { raw }) => {
+    const { writeHead } = raw;
+    raw.writeHead = (status, fields) => {
+      for (const [name, value] of Object.entries(fields)) raw.setHeader(name, value);
+      return writeHead.call(raw.setHeader('cache-control', 'private'), status);
+    };
+  };
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(headers.user);
+  const { ask } = await setUp((app) => app.get('/', { onRequest }, page));
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, user);
+  }
+});
+
+test('a stream that ends before its head is written is stored only after that', async () => {
+  const onRequest = async (_, { raw }) => {
+    const { writeHead } = raw;
+    raw.writeHead = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
+  };
+  // As compression does, this takes the whole of a short stream before it gives anything.
+  const onSend = async (_, __, payload) => {
+    const later = new PassThrough();
+    void text(payload).then((whole) => later.end(whole));
+    return later;
+  };
+  const page = ({ headers }, reply) =>
+    reply.header('cache-control', 'max-age=60').send(Readable.from([headers.user]));
+  const { ask } = await setUp((app) => app.get('/', { onRequest, onSend }, page));
+  for (const user of ['ada', 'bob']) {
+    assert.equal((await ask('/', { headers: { user } })).body, user);
+  }
+});

@@ -1,0 +1,173 @@
+/** Hono behind our caches in workerd, which cancels a request's work when it ends. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { get } from 'node:http';
+import path from 'node:path';
+import { after, test } from 'node:test';
+
+import { build } from 'esbuild';
+import { Miniflare } from 'miniflare';
+
+import { write } from '../../lib/projects/project.mjs';
+import { TODAY } from '../../lib/projects/workerd.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { project } from '../lib/apps.mjs';
+
+/**
+ * Each call of `/page` sends its head and then its body when `/release` has allowed one more step.
+ * It waits by timers of its own request, so it stops for good if workerd cancels that request.
+ */
+const WORKER = `
+import { Hono } from 'hono';
+import { TTLCache } from 'tidecache';
+import { responseCache, routeCache } from 'tidecache/hono';
+import { CacheFirst, createCache } from 'tidecache/http';
+
+const state = { calls: 0, steps: 0, stored: 0, waits: 0, downloads: 0, warnings: [] };
+const on = ({ type }) => void (type === 'stored' && state.stored++);
+const step = async () => {
+  while (state.steps === 0) await scheduler.wait(5);
+  state.steps--;
+};
+const app = new Hono();
+app.get('/state', (context) => context.json(state));
+app.get('/release', (context) => context.json(state.steps++));
+
+// The field x-wait replaces the ten seconds for which a request waits for another.
+let waitMs;
+const setRealTimeout = setTimeout;
+globalThis.setTimeout = (callback, ms) => {
+  if (waitMs === undefined || ms <= 5_000 || ms > 10_000) return setRealTimeout(callback, ms);
+  state.waits++;
+  return setRealTimeout(callback, Number(waitMs));
+};
+console.warn = (message) => state.warnings.push(message);
+app.use((context, next) => {
+  waitMs = context.req.header('x-wait');
+  return next();
+});
+app.get('/route/:id', routeCache(new TTLCache(), { ttl: '1h' }), async (context) => {
+  const name = context.req.header('x-name');
+  state.calls++;
+  if (name === 'slow') await step();
+  return context.text(name, name === 'failing' ? 503 : 200);
+});
+
+const proxy = createCache({ shared: true, on });
+app.get('/latest', (context) => context.redirect('/download'));
+app.get('/download', (context) => context.json(++state.downloads));
+app.get('/proxy', ({ req, executionCtx }) => {
+  const network = () => fetch(new URL('/latest', req.url));
+  return proxy.fetch(network, new CacheFirst())(req.raw, undefined, executionCtx);
+});
+
+app.use(async (context, next) => {
+  await next();
+  context.header('x-outer', 'yes');
+});
+app.use(responseCache(app, createCache({ shared: true, storage: 'memory', on })));
+app.get('/page', async (context) => {
+  const text = new TextEncoder().encode('call ' + ++state.calls);
+  await step();
+  const start = async (controller) => {
+    await step();
+    controller.enqueue(text);
+    controller.close();
+  };
+  const headers = { 'cache-control': context.req.query('control') };
+  return new Response(new ReadableStream({ start }), { headers });
+});
+export default app;
+`;
+
+await write(project, { 'hono-workerd/app.js': WORKER });
+const scriptPath = path.join(project, 'hono-workerd/bundled/app.js');
+await build({
+  bundle: true,
+  conditions: ['workerd', 'worker', 'browser'],
+  entryPoints: [path.join(project, 'hono-workerd/app.js')],
+  format: 'esm',
+  loader: { '.wasm': 'copy' },
+  outfile: scriptPath,
+});
+const miniflare = new Miniflare({
+  cf: false,
+  compatibilityDate: TODAY,
+  modules: true,
+  modulesRoot: path.dirname(scriptPath),
+  modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
+  scriptPath,
+  unsafeDirectSockets: [{ host: '127.0.0.1' }],
+});
+after(() => miniflare.dispose());
+const base = await miniflare.unsafeGetDirectURL();
+
+const read = async (target, headers) => (await fetch(new URL(target, base), { headers })).text();
+const state = async () => JSON.parse(await read('/state'));
+
+/** Resolves when the worker's counter `name` has reached `count`. */
+function reached(name, count) {
+  return until(`${name} is ${count}`, async () => (await state())[name] >= count);
+}
+
+/** Lets one call of the handler finish. */
+async function release() {
+  await read('/release');
+  await read('/release');
+}
+
+test('a stale response is renewed after its request has ended', async () => {
+  const page = '/page?control=max-age=0,stale-while-revalidate=600';
+  const { calls, stored } = await state();
+  await release();
+  assert.equal(await read(page), `call ${calls + 1}`);
+  await reached('stored', stored + 1);
+  assert.equal(await read(page), `call ${calls + 1}`);
+  await release();
+  await reached('stored', stored + 2);
+  await release();
+  assert.equal(await read(page), `call ${calls + 2}`);
+  await reached('stored', stored + 3);
+});
+
+test('a request gets the response of another whose client has left', async () => {
+  const page = '/page?control=max-age=600';
+  const { calls } = await state();
+  const first = get(new URL(page, base));
+  await reached('calls', calls + 1);
+  await once(first.destroy(), 'error');
+  const second = read(page);
+  await release();
+  assert.equal(await second, `call ${calls + 1}`);
+});
+
+test('a proxy downloads a URL that redirects once', async () => {
+  assert.deepEqual([await read('/proxy'), await read('/proxy')], ['1', '1']);
+});
+
+/** Starts a slow handler behind `routeCache`, and a request that waits for it. */
+async function startSlow(target) {
+  const { calls, waits } = await state();
+  const send = (name, ms = ENDLESS_TIMEOUT_MS) => read(target, { 'x-name': name, 'x-wait': ms });
+  const slow = send('slow');
+  await reached('calls', calls + 1);
+  const patient = send('patient');
+  await reached('waits', waits + 1);
+  return { send, slow, patient };
+}
+
+test('routeCache: a load becomes overdue after the overtaking request has ended', async () => {
+  const { send, slow, patient } = await startSlow('/route/1');
+  assert.equal(await send('quick', 1), 'quick');
+  assert.deepEqual([await patient, await send('later')], ['patient', 'later']);
+  await read('/release');
+  assert.deepEqual([await slow, await send('last')], ['slow', 'slow']);
+});
+
+test('routeCache: waits that run out give a warning, and end no other wait', async () => {
+  const { send, slow, patient } = await startSlow('/route/2');
+  for (let count = 0; count < 10; count++) await send('failing', 1);
+  await read('/release');
+  assert.deepEqual([await slow, await patient], ['slow', 'slow']);
+  assert.match((await state()).warnings.join(), /routes.md#protect-the-origin/);
+});

@@ -1,0 +1,144 @@
+/** Which responses of a Hono or Fastify app reach another user, and which requests wait. */
+import assert from 'node:assert/strict';
+import { mock, test } from 'node:test';
+
+import { until } from '../../lib/wait.mjs';
+import { load } from '../lib/apps.mjs';
+import { FRAMEWORKS } from '../lib/frameworks.mjs';
+
+const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
+
+const warn = mock.method(console, 'warn', () => undefined);
+const control = (value) => ({ 'cache-control': value });
+const MINUTE = control('max-age=60');
+const MODIFIED = { 'last-modified': new Date(0).toUTCString() };
+const EXPIRES = { expires: new Date(Date.now() + 1e9).toUTCString() };
+const cookie = 'session=secret';
+const targets = ['CDN-Cache-Control'];
+const partition = (request) => request.headers.get('cookie');
+const plugins = [{ cacheWillUpdate: ({ response }) => response }];
+
+/** Whether a response is stored, its fields, and the circumstances. */
+const CASES = [
+  [false, {}],
+  [false, MODIFIED],
+  [false, { ...MODIFIED, ...control('public') }],
+  [false, { etag: '"1"', ...control('no-cache') }],
+  [false, MODIFIED, { cookie, partition }],
+  [false, MODIFIED, { strategy: new HttpSemantics({ defaultTtl: '1m' }) }],
+  [false, { ...MODIFIED, ...EXPIRES, 'cdn-cache-control': 'public' }, { targets }],
+  [true, MINUTE],
+  [true, EXPIRES],
+  [true, { 'cdn-cache-control': 'max-age=60' }, { targets }],
+  [true, {}, { strategy: new HttpSemantics({ defaultTtl: '1m' }) }],
+  [true, {}, { strategy: new CacheFirst({ maxAgeSeconds: 60 }) }],
+  [true, MODIFIED, { strategy: new HttpSemantics({ heuristicFraction: 0.1 }) }],
+  [true, MODIFIED, { permissive: true }],
+  [true, MODIFIED, { shared: false }],
+
+  [false, MINUTE, { cookie }],
+  [false, EXPIRES, { cookie }],
+  [false, control('max-age=60, must-revalidate'), { cookie }],
+  [false, control('max-age=60, note="a, public, b", not-public'), { cookie }],
+  [false, { ...MINUTE, vary: 'X-Cookie' }, { cookie }],
+  [false, MINUTE, { cookie, partition: () => undefined }],
+  [false, MINUTE, { cookie, strategy: new CacheFirst() }],
+  [false, MINUTE, { cookie, strategy: new HttpSemantics({ plugins }) }],
+  [true, control('s-maxage=60'), { cookie }],
+  [true, control('Public, Max-Age="60"'), { cookie }],
+  [true, { ...MINUTE, vary: 'Accept, Cookie' }, { cookie }],
+  [true, MINUTE, { cookie, partition }],
+  [true, MINUTE, { cookie, permissive: true }],
+  [true, MINUTE, { cookie, shared: false }],
+
+  [false, control('s-maxage=60'), { before: { 'set-cookie': 'language=de' } }],
+  [true, control('public, max-age=60'), { before: { 'set-cookie': 'language=de' } }],
+];
+
+for (const [name, start] of Object.entries(FRAMEWORKS)) {
+  test(`${name}: a shared response needs a lifetime, and a permission if there are cookies`, async () => {
+    for (const [at, [isStored, fields, given = {}]] of CASES.entries()) {
+      const { cookie, before, strategy, ...options } = given;
+      const cache = createCache({ shared: true, storage: 'memory', ...options });
+      let calls = 0;
+      const handler = () => ({ body: `call ${++calls}`, fields });
+      const ask = await start({ fetch: (app) => cache.fetch(app, strategy) }, handler, before);
+      for (const call of isStored ? [1, 1, 1] : [1, 2, 3]) {
+        assert.equal((await ask(cookie && { cookie })).body, `call ${call}`, `case ${at}`);
+        await cache.settled();
+        assert.equal(cache.stats().entries, Number(isStored), `case ${at}`);
+      }
+    }
+    assert.equal(warn.mock.callCount(), 1);
+    assert.match(warn.mock.calls[0].arguments[0], /Cookie.*s-maxage/);
+  });
+
+  test(`${name}: a request with a cookie renews no page for others`, async () => {
+    for (const [status, window] of [
+      [200, 0],
+      [200, 600],
+      [304, 0],
+      [304, 600],
+    ]) {
+      let now = Date.now();
+      const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
+      const fields = { etag: '"1"', ...control(`max-age=60, stale-while-revalidate=${window}`) };
+      const member = { body: status === 200 ? 'member' : null, status, fields };
+      const ask = await start(cache, (asked) => (asked.cookie ? member : { body: 'all', fields }));
+      await ask();
+      await cache.settled();
+      now += 100_000;
+      await ask({ cookie });
+      await cache.settled();
+      const visitor = await ask();
+      assert.equal(visitor.body, 'all');
+      assert.doesNotMatch(visitor.fields['cache-status'], /hit;ttl=\d/);
+    }
+  });
+
+  test(`${name}: a client cannot ask for a stale page past the handler's check`, async () => {
+    for (const [directive, status] of [
+      ['Max-Stale', 401],
+      ['stale-if-error=600', 500],
+    ]) {
+      const cache = createCache({ shared: true, storage: 'memory' });
+      const page = { body: 'member', fields: control('public, max-age=0') };
+      const refusal = { body: 'no', status, fields: {} };
+      const ask = await start(cache, (asked) => (asked.cookie ? page : refusal));
+      await ask({ cookie });
+      await cache.settled();
+      assert.equal((await ask(control(directive))).body, 'no');
+    }
+  });
+
+  test(`${name}: requests do not wait for a response that could not answer them last time`, async () => {
+    for (const [fields, options, headers] of [
+      [{}],
+      [{}, { shared: false }],
+      [MINUTE, {}, { cookie }],
+      [MINUTE, { maxBytes: 1000 }],
+      [{ etag: '"1"', ...control('public, max-age=0') }],
+    ]) {
+      const cache = createCache({ shared: true, storage: 'memory', ...options });
+      let calls = 0;
+      const ask = await start(cache, async () => {
+        if (++calls > 1) await until('all handlers run', () => calls === 4);
+        return { body: 'x'.repeat(2000), fields };
+      });
+      await ask(headers);
+      await cache.settled();
+      await Promise.all([ask(headers), ask(headers), ask(headers)]);
+      assert.deepEqual([calls, cache.stats().coalesced], [4, 0]);
+    }
+  });
+}
+
+test('outside an app, a shared cache stores by RFC 9111', async () => {
+  for (const [fields, headers] of [[MODIFIED], [MINUTE, { cookie }]]) {
+    const cache = createCache({ shared: true, storage: 'memory' });
+    const cachedFetch = cache.fetch(async () => new Response('page', { headers: fields }));
+    await (await cachedFetch('http://app.example/', { headers })).text();
+    await cache.settled();
+    assert.equal(cache.stats().entries, 1);
+  }
+});

@@ -1,0 +1,350 @@
+/**
+ * The examples, recipes and warnings of docs/http/routes.md and of the pages it refers to.
+ * routes-cookies.test.mjs has its first middleware, and routes-careless.test.mjs whole shops.
+ */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+
+import { textOf } from '../../lib/manual/manual.mjs';
+import { until } from '../../lib/wait.mjs';
+import { load } from '../lib/apps.mjs';
+import { HONO, need } from '../lib/route-apps.mjs';
+import { ask, gate, open } from '../lib/route-client.mjs';
+import { appBlock, blockWith, fragmentWith, imported, LISTEN, setUp } from '../lib/route-guide.mjs';
+
+const { TTLCache } = need('tidecache');
+const { routeCache: expressCache } = need('tidecache/express');
+
+async function started(t, framework, app) {
+  const server = await LISTEN[framework](app);
+  t.after(server.stop);
+  return server;
+}
+
+/** Sends a request for each of these headers in turn, and resolves with what they have got. */
+async function answers(server, url, ...all) {
+  const got = [];
+  for (const headers of all) {
+    const { status, body, isHit } = await ask(server, url, headers);
+    got.push(`${status === 200 ? body : status}${isHit ? ' (hit)' : ''}`);
+  }
+  return got;
+}
+
+const userOf = ({ cookie }) => /connect\.sid=(\w+)/.exec(cookie)?.[1];
+const as = (user) => ({ cookie: `_ga=1; connect.sid=${user}` });
+const STRANGER = { cookie: '_ga=2' };
+const KEYS = ['one', 'two'].map((key) => ({ 'x-api-key': key }));
+
+function requireApiKey(request, response, next) {
+  if (request.get('x-api-key') === undefined) response.sendStatus(401);
+  else next();
+}
+
+for (const framework of Object.keys(LISTEN)) {
+  test(`the example for ${framework} caches anonymous responses under their tag`, async (t) => {
+    const { app, cache } = await imported(`${appBlock(framework)}export { app, cache };\n`);
+    const server = await started(t, framework, app);
+    const got = await answers(server, '/products/7', STRANGER, {}, { cookie: 'cart=1' }, STRANGER);
+    assert.deepEqual(got, ['{"id":"7"}', '{"id":"7"} (hit)', '{"id":"7"}', '{"id":"7"} (hit)']);
+    await cache.invalidateTags('product:7');
+    assert.deepEqual(await answers(server, '/products/7', {}), ['{"id":"7"}']);
+  });
+
+  test(`the cache of the example for ${framework} also holds rows`, async () => {
+    const { cache } = await imported(`${appBlock(framework)}export { cache };\n`);
+    for (const [key, row] of Object.entries({ found: { id: 7 }, missing: null, count: 3 })) {
+      await cache.getOrSet(key, async () => row);
+      assert.deepEqual(await cache.get(key), row);
+    }
+  });
+}
+
+test('the guides and their former pages have the headings that warnings link to', async () => {
+  for (const page of ['http/routes.md', 'guides/routes.md']) {
+    assert.match(await textOf(page), /^## Keep only your own cookies$/m, page);
+  }
+  for (const page of ['http/routes.md', 'guides/routes.md', 'http/fetch.md', 'http.md']) {
+    assert.match(await textOf(page), /^## Protect the origin$/m, page);
+  }
+});
+
+test('the recipe for API keys keeps the responses of partners and of users apart', async (t) => {
+  const { app, cache } = await setUp('express');
+  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'usageOf'];
+  const addRoute = await fragmentWith("'/usage'", names);
+  let user;
+  const signIn = (request, response, next) => {
+    user = userOf(request.headers);
+    if (user === undefined) requireApiKey(request, response, next);
+    else next();
+  };
+  const usageOf = (key) => key ?? user;
+  addRoute({ app, cache, routeCache: expressCache, requireApiKey: signIn, usageOf });
+  const [one, two] = KEYS;
+  const server = await started(t, 'express', app);
+  assert.deepEqual(
+    await answers(server, '/usage', as('ada'), one, as('bob'), two, STRANGER, one, two),
+    ['"ada"', '"one"', '"bob"', '"two"', '401', '"one" (hit)', '"two" (hit)'],
+  );
+});
+
+test("a handler that looks up the session itself stores no user's response", async (t) => {
+  const { app, cached } = await setUp('express');
+  app.get('/api/me', cached('me'), async (request, response) => {
+    response.send((await Promise.resolve(userOf(request.headers))) ?? 'nobody');
+  });
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/api/me', as('ada'), STRANGER, as('bob'), STRANGER);
+  assert.deepEqual(got, ['ada', 'nobody', 'bob', 'nobody (hit)']);
+});
+
+test('a cart that a separate request loads stays with its guest', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.use(need('express-session')({ secret: 'tides', resave: false, saveUninitialized: false }));
+  app.post('/cart/:item', (request, response) => {
+    request.session.cart = [request.params.item];
+    response.end();
+  });
+  app.get('/cart', cached('cart'), (request, response) => {
+    response.json(request.session.cart ?? []);
+  });
+  const server = await started(t, 'express', app);
+  const buy = async (item) => {
+    const { fields } = await ask(server, `/cart/${item}`, {}, 'POST');
+    return { cookie: fields['set-cookie'][0].split(';')[0] };
+  };
+  const got = await answers(server, '/cart', await buy('assam'), await buy('sencha'), {}, STRANGER);
+  assert.deepEqual(got, ['["assam"]', '["sencha"]', '[]', '[] (hit)']);
+});
+
+test('a deployment that adds a cache for all routes reads no protected response', async (t) => {
+  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'sendPrices'];
+  const addRoute = await fragmentWith("'/partners/prices'", names);
+  const sendPrices = (_, response) => response.send('prices');
+  const cache = new TTLCache();
+  const deploy = async (namespaces) => {
+    const { app } = await setUp('express');
+    for (const name of namespaces) app.use(expressCache(cache.namespace(name), { ttl: '5m' }));
+    addRoute({ app, cache, routeCache: expressCache, requireApiKey, sendPrices });
+    const key = { 'x-api-key': 'one' };
+    return answers(await started(t, 'express', app), '/partners/prices', {}, key, key, {});
+  };
+  assert.deepEqual(await deploy([]), ['401', 'prices', 'prices (hit)', '401']);
+  assert.deepEqual(await deploy(['all']), ['401', 'prices', 'prices (hit)', '401']);
+  // This is why the guide forbids it.
+  assert.equal((await deploy(['partner-prices']))[0], 'prices (hit)');
+});
+
+test('the recipe that protects the origin runs one query after a tab is closed', async (t) => {
+  const { app, cache } = await setUp('express');
+  const addRoute = await fragmentWith("'/bestsellers'", ['app', 'cache', 'routeCache', 'pg']);
+  const result = gate();
+  const query = t.mock.fn(() => result);
+  class Pool {
+    query = query;
+  }
+  addRoute({ app, cache, routeCache: expressCache, pg: { Pool } });
+  const server = await started(t, 'express', app);
+  const tab = open(server, '/bestsellers').on('error', () => {});
+  await until('the query runs', () => query.mock.callCount() === 1);
+  const others = [ask(server, '/bestsellers'), ask(server, '/bestsellers')];
+  await until('the others wait for the handler', () => cache.getStats().coalesced === 2);
+  tab.destroy();
+  await until('their handlers wait for the query', () => cache.getStats().coalesced === 4);
+  result.open({ rows: [7] });
+  for (const other of others) assert.equal((await other).body, '[7]');
+  assert.deepEqual(await answers(server, '/bestsellers', {}, {}), ['[7]', '[7] (hit)']);
+  assert.equal(query.mock.callCount(), 1);
+});
+
+test('sendFile with maxAge shares the response to a signed-in user', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.get('/file', cached('file'), (_, response) => {
+    response.sendFile(fileURLToPath(import.meta.url), { maxAge: '1h', dotfiles: 'allow' });
+  });
+  const server = await started(t, 'express', app);
+  await ask(server, '/file', as('ada'));
+  await until('a stranger has a hit', async () => (await ask(server, '/file', STRANGER)).isHit);
+});
+
+test('with max-age, Vary: Cookie keeps users apart without a warning', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const { app, cached } = await setUp('express');
+  app.get('/', cached('home'), ({ headers }, response) => {
+    response.set('Cache-Control', 'max-age=60').vary('Cookie');
+    response.send(userOf(headers) ?? 'nobody');
+  });
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/', as('ada'), STRANGER, as('bob'), STRANGER);
+  assert.deepEqual(got, ['ada', 'nobody', 'bob', 'nobody (hit)']);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test('a Vary that the handler replaces still keeps users apart', async (t) => {
+  const { app, cached } = await setUp('express');
+  app.use((_, response, next) => {
+    response.vary('X-Api-Key');
+    next();
+  });
+  app.get('/adds', cached('adds'), (request, response) => {
+    response.vary('Accept-Language').send(request.get('X-Api-Key'));
+  });
+  app.get('/replaces', cached('replaces'), (request, response) => {
+    response.set('Vary', 'Accept-Language').send(request.get('X-Api-Key'));
+  });
+  const server = await started(t, 'express', app);
+  assert.deepEqual(await answers(server, '/adds', ...KEYS), ['one', 'two']);
+  assert.deepEqual(await answers(server, '/replaces', ...KEYS), ['one', 'two']);
+});
+
+test("Hono sends the Vary of context.header() only with the context's own responses", async (t) => {
+  const { app, cached } = await setUp('hono');
+  app.get('/:kind', cached('usage'), (context) => {
+    context.header('Vary', 'X-Api-Key');
+    const key = context.req.header('X-Api-Key');
+    return context.req.param('kind') === 'body' ? context.body(key) : new Response(key);
+  });
+  const server = await started(t, 'hono', app);
+  assert.deepEqual(await answers(server, '/body', ...KEYS), ['one', 'two']);
+  assert.deepEqual(await answers(server, '/own', ...KEYS), ['one', 'one (hit)']);
+});
+
+test("Hono's languageDetector without its cookie needs Vary", async (t) => {
+  const { app, cached } = await setUp('hono');
+  const options = { supportedLanguages: ['en', 'de'], fallbackLanguage: 'en', caches: false };
+  app.use(need(`${HONO}/language`).languageDetector(options));
+  app.get('/:kind', cached('home'), (context) => {
+    if (context.req.param('kind') === 'varies') context.header('Vary', 'Accept-Language');
+    return context.text(context.get('language'));
+  });
+  const server = await started(t, 'hono', app);
+  const [de, en] = ['de', 'en'].map((language) => ({ 'accept-language': language }));
+  assert.deepEqual(await answers(server, '/varies', de, en, de), ['de', 'en', 'de (hit)']);
+  assert.deepEqual(await answers(server, '/plain', de, en), ['de', 'de (hit)']);
+});
+
+test('isAnonymous: the recipe bypasses the cache for API keys, and for cookies', async (t) => {
+  const { isAnonymous } = await imported(blockWith('const isAnonymous'));
+  const { app, cache } = await setUp('express');
+  app.get('/', expressCache(cache, { ttl: '5m', isAnonymous }), ({ headers }, response) => {
+    response.send(headers['x-api-key'] ?? userOf(headers) ?? 'nobody');
+  });
+  const key = { 'x-api-key': 'one' };
+  const server = await started(t, 'express', app);
+  const got = await answers(server, '/', as('ada'), key, STRANGER, as('bob'), key, STRANGER);
+  assert.deepEqual(got, ['ada', 'one', 'nobody', 'bob', 'one', 'nobody (hit)']);
+});
+
+test('a cache of Express does not notice one in a Hono app below it', async (t) => {
+  const { app, cached } = await setUp('express');
+  const inner = new (need(HONO).Hono)();
+  const check = (context, next) =>
+    context.req.header('x-api-key') ? next() : context.text('', 401);
+  const innerCache = need('tidecache/hono').routeCache(new TTLCache(), { ttl: '5m' });
+  inner.get('/', check, innerCache, (context) => context.text('prices'));
+  app.use(cached('all'), need('@hono/node-server').getRequestListener(inner.fetch));
+  const got = await answers(await started(t, 'express', app), '/', { 'x-api-key': 'one' }, {});
+  assert.deepEqual(got, ['prices', 'prices (hit)']);
+});
+
+test('routeCache: the recipe for Koa has hits, and stores no error or broken stream', async (t) => {
+  const code = blockWith("from 'koa'");
+  const { app, cache } = await imported(`${code}app.use(cached);\nexport { app, cache };\n`);
+  const at = await started(t, 'express', app);
+  const [errors, end, breaks] = [[], gate(), gate()];
+  let runs = 0;
+  const chunks = async function* (isBroken) {
+    yield 'a';
+    if (isBroken) throw await breaks;
+    yield 'b';
+  };
+  app.on('error', ({ message }) => errors.push(message));
+  // Koa's middleware list is composed at `listen`, but read at each request.
+  app.use(async (context) => {
+    const run = ++runs;
+    await end;
+    if (context.path === '/fails') throw new Error('no database');
+    context.body =
+      context.path === '/' ? { run } : Readable.from(chunks(context.headers['x-break']));
+  });
+  const burst = [ask(at, '/'), ask(at, '/'), ask(at, '/')];
+  await until('the requests have joined', () => cache.getStats().coalesced === 2);
+  end.open();
+  for (const answer of [...burst, ask(at, '/')]) assert.equal((await answer).body, '{"run":1}');
+  assert.equal((await ask(at, '/', { cookie: '_ga=1' })).body, '{"run":1}');
+  await cache.invalidateTags('products');
+  assert.equal((await ask(at, '/')).body, '{"run":2}');
+  assert.deepEqual(
+    [(await ask(at, '/fails')).status, (await ask(at, '/fails')).status],
+    [500, 500],
+  );
+  assert.deepEqual(errors, ['no database', 'no database']);
+  const [broken] = await once(open(at, '/stream', { 'x-break': 'yes' }), 'response');
+  breaks.open(new Error('no more'));
+  await assert.rejects(once(broken.resume(), 'end'));
+  const [miss, hit] = [await ask(at, '/stream'), await ask(at, '/stream')];
+  assert.deepEqual([miss.isHit, miss.body, hit.isHit, hit.body], [false, 'ab', true, 'ab']);
+});
+
+const SHARED = { 'cache-control': 's-maxage=60' };
+const twice = async (site, made, between = {}) => {
+  site.made = { fields: SHARED, ...made };
+  await site.send();
+  if (between.method) await site.send(between);
+  const before = site.runs;
+  await site.send({ headers: between.headers });
+  return site.runs === before;
+};
+
+/** By the rows of the table: whether a cache does that. `fresh` returns a new app. */
+const PROBES = {
+  'stores a 400, 401, 403 or 429 with `s-maxage`': async (fresh) => {
+    const all = new Set();
+    for (const status of [400, 401, 403, 429]) all.add(await twice(fresh(), { status }));
+    return all.size === 1 ? [...all][0] : 'some';
+  },
+  'stores a body above 1 MB': (fresh) => twice(fresh(), { body: 'a'.repeat(1_100_000) }),
+  'stores a response with `private="set-cookie"`': (fresh) =>
+    twice(fresh(), { fields: { 'cache-control': 's-maxage=60, private="set-cookie"' } }),
+  'answers `Range` requests': (fresh) => twice(fresh(), {}, { headers: { range: 'bytes=0-1' } }),
+  "obeys a client's `no-cache`": async (fresh) =>
+    !(await twice(fresh(), {}, { headers: { 'cache-control': 'no-cache' } })),
+  'removes a response after a POST to its URL': async (fresh) =>
+    !(await twice(fresh(), {}, { method: 'POST' })),
+  'counts an old `Date` toward `max-age`': async (fresh) => {
+    const date = new Date(Date.now() - 120_000).toUTCString();
+    return !(await twice(fresh(), { fields: { 'cache-control': 'max-age=60', date } }));
+  },
+};
+
+test('routeCache and responseCache differ as the table says', async () => {
+  const manual = await textOf('http/response-middleware.md#routeCache or responseCache');
+  const { Hono } = await load('hono');
+  const { createCache } = await load('tidecache/http');
+  const { responseCache, routeCache } = await load('tidecache/hono');
+  const middlewares = [
+    () => routeCache(new TTLCache()),
+    (app) => responseCache(app, createCache({ shared: true, storage: 'memory' })),
+  ];
+  const siteWith = (middleware) => () => {
+    const app = new Hono();
+    const site = { runs: 0, send: async (init) => (await app.request('/', init)).text() };
+    app.use(middleware(app)).all('/', (context) => {
+      site.runs++;
+      return context.text(site.made.body ?? 'tides', site.made.status, site.made.fields);
+    });
+    return site;
+  };
+  const rows = [];
+  for (const [title, probe] of Object.entries(PROBES)) {
+    const results = await Promise.all(middlewares.map((one) => probe(siteWith(one))));
+    rows.push(
+      `| ${title} | ${results.map((it) => ({ true: 'yes', false: 'no' })[it]).join(' | ')} |`,
+    );
+  }
+  assert.deepEqual(rows, manual.match(/^\|.*\| (yes|no) \|$/gm));
+});

@@ -1,0 +1,174 @@
+/** The links of `redisEngine` and `natsEngine` when they go silent, or get more calls than fit. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { after, before, describe, test } from 'node:test';
+
+import { createCluster, createSentinel } from 'redis';
+
+import { natsEngine } from '../../../pkg/nats.js';
+import { redisEngine } from '../../../pkg/redis.js';
+import { TcpProxy } from '../../lib/proxy.mjs';
+import { NatsServers } from '../../lib/servers/nats-servers.mjs';
+import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { connected, newCache } from '../lib/caches.mjs';
+
+const host = '127.0.0.1';
+const BRIEF = { timeout: 200 };
+
+let redis, cluster, watched, nats;
+before(async () => {
+  [redis, cluster, watched, nats] = await Promise.all([
+    RedisServers.start(PROGRAMS.redis),
+    RedisServers.masters(PROGRAMS.redis, 3),
+    RedisServers.sentinel(PROGRAMS.redis),
+    NatsServers.start(),
+  ]);
+  // No failover on a busy machine.
+  const patience = ['main', 'down-after-milliseconds', `${ENDLESS_TIMEOUT_MS}`];
+  for (const one of watched.servers.slice(2)) await one.ask('SENTINEL', 'SET', ...patience);
+});
+after(() => Promise.all([redis, cluster, watched, nats].map((servers) => servers.stop())));
+
+/** Resolves with a proxy before a port. `sent` is all that clients have sent through it. */
+async function recordingProxy(t, port) {
+  const proxy = await TcpProxy.forTest(t, port);
+  proxy.forwardsClose = false;
+  proxy.sent = '';
+  proxy.up.rewrite = (text) => {
+    proxy.sent += text;
+    return text;
+  };
+  return proxy;
+}
+
+let places = 0;
+const clients = new WeakMap();
+/** Returns a cache on a client of Redis; both end with the test. */
+function onRedis(t, { client, end = () => client.destroy() }) {
+  const cache = newCache({ engine: redisEngine({ client, prefix: `${places++}:` }) });
+  t.after(() => cache.close().then(end));
+  clients.set(cache, client);
+  return cache;
+}
+
+/** Returns what has a library reach servers through lines. */
+const mapOf = (ports, lines) =>
+  Object.fromEntries(ports.map((to, at) => [`${host}:${to}`, { host, port: lines[at].port }]));
+
+/** By name: the ports of the servers, and what opens a cache on lines to them. */
+const LINKS = {
+  NATS: [
+    () => [nats.servers[0].webPort],
+    (t, [{ port }]) => {
+      const cache = newCache({
+        engine: natsEngine({ servers: `ws://${host}:${port}`, bucket: `b${places++}` }),
+      });
+      t.after(() => cache.close());
+      return cache;
+    },
+  ],
+};
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  LINKS[name] = [() => redis.ports, (t, [{ port }]) => onRedis(t, library.single(port))];
+  LINKS[`${name} to a cluster`] = [
+    () => cluster.ports,
+    (t, lines) => {
+      const [map, { port }] = [mapOf(cluster.ports, lines), lines[0]];
+      if (name !== 'node-redis') return onRedis(t, library.cluster([port], { natMap: map }));
+      const rootNodes = [{ socket: { host, port } }];
+      return onRedis(t, { client: createCluster({ rootNodes, nodeAddressMap: map }) });
+    },
+  ];
+  LINKS[`${name} under Sentinel`] = [
+    () => [watched.port],
+    (t, lines) => {
+      const [map, ports] = [mapOf([watched.port], lines), watched.ports.slice(2)];
+      if (name !== 'node-redis') return onRedis(t, library.sentinel(ports, { natMap: map }));
+      const sentinelRootNodes = ports.map((port) => ({ host, port }));
+      const options = { name: 'main', sentinelRootNodes, nodeAddressMap: map };
+      return onRedis(t, { client: createSentinel(options) });
+    },
+  ];
+}
+
+async function open(t, name) {
+  const [ports, cacheOn] = LINKS[name];
+  const lines = await Promise.all(ports().map((port) => recordingProxy(t, port)));
+  const cache = cacheOn(t, lines);
+  await connected(cache);
+  return { cache, lines };
+}
+
+describe(
+  'a silent connection is replaced, and no failed write follows',
+  { concurrency: true },
+  () => {
+    for (const name of Object.keys(LINKS)) {
+      test(name, async (t) => {
+        const { cache, lines } = await open(t, name);
+        await cache.set('k', 'before');
+        lines.forEach((line) => line.silenceExisting('up', 'down'));
+        await assert.rejects(cache.set('k', 'failed', BRIEF), { code: 'ERR_CACHE_CONNECTION' });
+        const read = () => cache.get('k', undefined, BRIEF).catch(() => undefined);
+        assert.equal(await until('a read succeeds', read), 'before');
+      });
+    }
+  },
+);
+
+test('a connection that carries a slow answer for the program is kept', async (t) => {
+  const check = async (name) => {
+    const { cache, lines } = await open(t, name);
+    const [[line], text] = [lines, 'x'.repeat(10_000)];
+    line.holdExisting('down');
+    const echoed = clients.get(cache).echo(text);
+    await assert.rejects(cache.get('k', undefined, BRIEF));
+    const end = performance.now() + 2500;
+    await until('a silent one would be replaced', () => {
+      line.connections[0].down.releaseOneByte();
+      return performance.now() > end;
+    });
+    line.release();
+    assert.equal(await echoed, text);
+    assert.equal(line.sent.split(text).length, 2);
+  };
+  await Promise.all(Object.keys(LIBRARIES).map(check));
+});
+
+test("the program's subscriptions under Sentinel outlast a silent connection", async (t) => {
+  const { cache, lines } = await open(t, 'node-redis under Sentinel');
+  const heard = [];
+  await clients.get(cache).subscribe('news', (message) => heard.push(message));
+  lines[0].connections[0].silence('up', 'down');
+  await until('a write succeeds', () => cache.set('k', 1, BRIEF).catch(() => false));
+  await clients.get(cache).publish('news', 'after');
+  await until('the message is heard', () => heard.includes('after'));
+});
+
+test('a burst is sent at once; calls that find no room wait in their order', async (t) => {
+  const { cache, lines } = await open(t, 'ioredis');
+  const [line] = lines;
+  line.holdExisting('down');
+  const burst = Array.from({ length: 1000 }, (_, at) => cache.set(`burst${at}`, at));
+  await until('its last call is sent', () => line.sent.includes('burst999'));
+  burst.push(...Array.from({ length: 1000 }, (_, at) => cache.set('k', at)));
+  await assert.rejects(cache.set('late', 1, BRIEF), /too busy .* it was not sent/);
+  line.release();
+  await Promise.all(burst);
+  assert.equal(await cache.get('k'), 999);
+  assert.doesNotMatch(line.sent, /late/);
+});
+
+test('an answer counts that has arrived while the event loop was blocked', async (t) => {
+  const cache = onRedis(t, LIBRARIES.ioredis.single(redis.port));
+  await cache.set('k', 1);
+  // Timers are the next thing that the loop turns to.
+  await new Promise(setImmediate);
+  const reading = cache.get('k', undefined, BRIEF);
+  await Promise.resolve();
+  // The server answers the read first, and this takes twice its timeout.
+  execFileSync('redis-cli', ['-p', `${redis.port}`, 'BLPOP', 'none', '0.4']);
+  assert.equal(await reading, 1);
+});

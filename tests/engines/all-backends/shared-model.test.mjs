@@ -1,0 +1,382 @@
+/**
+ * Two clients and one each of 0.6.0, 0.3.0 and 0.2.0 make concurrent random calls, on lines with
+ * random delays, while markers get lost. No call may return a value that a change or a load with
+ * `fresh` had outdated before the call began; after `expire`, only as a stale one. On SQL, today's
+ * clients take the places of the two oldest. On PostgreSQL, crowds of reads also share statements,
+ * and some of those reads time out.
+ *
+ * A seed fixes the calls. The order in which real sockets deliver them still varies.
+ * `cargo xtask soak shared` runs many seeds.
+ */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+
+import { TcpProxy } from '../../lib/proxy.mjs';
+import { forSeeds, longer, Random } from '../../lib/random.mjs';
+import { requireApp } from '../../lib/servers/postgres.mjs';
+import { deferred, turn } from '../../lib/tools.mjs';
+import { letTimePass, until } from '../../lib/wait.mjs';
+import { KINDS, startServers, stopServers, TODAY } from '../lib/backends.mjs';
+import { Clients, releasedApi, STEM } from '../lib/clients.mjs';
+import { testLongLoads } from '../lib/long-loads.mjs';
+
+before(startServers);
+after(stopServers);
+
+const [RELEASED, WITH_ENVELOPES] = [await releasedApi(), await releasedApi('0.3.0')];
+const WITHOUT_FRESH = await releasedApi('0.6.0', ['postgres', 'sqlite']);
+const [CLIENTS, WORKERS, CALLS_EACH] = [4, 12, 25];
+const CROWD_READS = 16;
+const KEYS = ['a', 'b', 'c'];
+const TAGS = ['x', 'y', 'z'];
+const ORIGIN_DOWN = new Error('the origin is down');
+const MAX_DRIFT_MS = 500;
+const LEASE_MS = 2000;
+
+/** The values and changes so far. Both have subjects: a key, a namespace, a tag or `all`. */
+class History {
+  step = 0;
+  faults = [];
+  counts = {};
+  #values = [];
+  #changes = [];
+
+  constructor(isEngine) {
+    this.isEngine = isEngine;
+  }
+
+  count(what) {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
+  /** Returns a new value, which shows the origin as it is now. Its first subject is its key. */
+  value(subjects, isUndefined = false, leaseMs = Infinity) {
+    const id = this.#values.length;
+    const leasedUntil = performance.now() + leaseMs;
+    this.#values.push({
+      subjects: [...subjects, 'all'],
+      step: ++this.step,
+      isUndefined,
+      leasedUntil,
+    });
+    return isUndefined ? undefined : id;
+  }
+
+  async change(kind, subject, call) {
+    const [begun, start] = [++this.step, performance.now()];
+    await call();
+    // On nodes, `expire` may undo a write that is slower than `maxDrift`, and leave a stale value.
+    const isSlow = !this.isEngine && performance.now() - start > MAX_DRIFT_MS;
+    const allowsStale = kind === 'expire' || isSlow;
+    this.#changes.push({ kind, subject, begun, ended: ++this.step, allowsStale });
+  }
+
+  /** Records the result of a call with `fresh`, which outdates the values from before the call. */
+  reloaded(begun, subject, id) {
+    if (id === undefined) return;
+    if (this.#values[id].step < begun) this.faults.push(`fresh got an earlier load of ${subject}`);
+    // On nodes, a concurrent `expire` can bring the old value back as stale.
+    const limits = { allowsStale: !this.isEngine, needsLeaseUntil: performance.now() };
+    this.#changes.push({ kind: 'fresh', subject, begun, ended: ++this.step, ...limits });
+  }
+
+  /** Writes a new value, which only those changes outdate that begin after the write has ended. */
+  async set(subjects, write) {
+    const id = this.value(subjects);
+    this.#values[id].step = Infinity;
+    await this.change('set', subjects[0], () => write(id));
+    this.#values[id].step = this.step;
+  }
+
+  /** Checks the result of a call. `undefined` needs some loader that has found nothing. */
+  check(begun, name, id, status) {
+    this.count(status);
+    const mayBeStale = status === 'stale' || status === 'batch';
+    const outdating = ({ subjects, step, leasedUntil }) =>
+      this.#changes.findLast(
+        (change) =>
+          change.begun > step &&
+          change.ended < begun &&
+          leasedUntil > (change.needsLeaseUntil ?? 0) &&
+          subjects.includes(change.subject) &&
+          !(change.allowsStale && mayBeStale),
+      );
+    const sources = (
+      id === undefined ? this.#values.filter((one) => one.isUndefined) : [this.#values[id]]
+    ).filter(({ subjects }) => subjects[0] === name);
+    if (sources.every(outdating)) {
+      const value = sources.at(-1);
+      const change = value && outdating(value);
+      this.faults.push(JSON.stringify({ name, status, begun, ended: this.step, value, change }));
+    }
+  }
+}
+
+/** One random call. The names in {@link WEIGHTS} are its methods. */
+class Call {
+  constructor(world, client, random, given = {}) {
+    const { history, released, minTtlMs } = world;
+    Object.assign(this, { world, history, released, client, random });
+    this.begun = ++history.step;
+    this.space = given.space ?? random.pick(['', 'n']);
+    this.cache = this.space === '' ? client : client.namespace(this.space);
+    [this.key, this.tag] = [given.key ?? random.pick(KEYS), given.tag ?? random.pick(TAGS)];
+    this.name = `${this.space}/${this.key}`;
+    const isPlain = random.happens(0.25);
+    this.tags = TAGS.filter(() => !isPlain && random.happens(0.3));
+    this.added = !isPlain && random.happens(0.4) ? [this.tag] : [];
+    const ttl = Math.max(minTtlMs, random.pick([30, 150, 60_000]));
+    const window = random.pick([{}, { staleWhileRevalidate: '1m' }, { staleIfError: '1m' }]);
+    this.how = isPlain ? { ttl } : { ttl, tags: this.tags, ...window };
+    this.loadMs = random.below(40);
+    this.outcome = random.pick(['value', 'value', 'value', 'value', 'undefined', 'error']);
+    this.isOld = world.oldCaches.includes(client);
+    this.isForced = !this.isOld && random.happens(0.15);
+  }
+
+  /** Makes the call. Any error is a fault, except that of the loader or of a caller's limit. */
+  async run(method) {
+    await this[method]().catch((error) => {
+      const hasGivenUp = error.code === 'ERR_CACHE_LOAD_TIMEOUT' || error.name === 'TimeoutError';
+      if (error !== ORIGIN_DOWN && !hasGivenUp)
+        this.history.faults.push(`${method}: ${error.stack}`);
+    });
+    this.history.count('calls');
+  }
+
+  /** Has some client change a key during its load, and this one ask again. Chance rarely does. */
+  async #disturb(key) {
+    const { world, random, space } = this;
+    const given = { space, key, tag: this.added[0] ?? this.tags[0] };
+    const change = random.pick(['set', 'delete', 'expire', 'invalidate', 'invalidate']);
+    await new Call(world, random.pick(world.caches), random, given).run(change);
+    if (random.happens(0.5))
+      world.pending.push(new Call(world, this.client, random, given).run('load'));
+  }
+
+  #loader = async ({ key, setOptions }) => {
+    const subjects = [`${this.space}/${key}`, this.space, ...this.tags, ...this.added];
+    // A load that has lost its lease may win against `fresh`. A busy machine can cause that, and
+    // old clients release the lease when their callers leave, even during the write.
+    const leaseMs = this.isOld && this.mayLeave ? 0 : LEASE_MS / 2;
+    const value = this.history.value(subjects, this.outcome === 'undefined', leaseMs);
+    const work = this.random.happens(0.3) ? this.#disturb(key) : letTimePass(this.loadMs);
+    this.world.pending.push(work);
+    await work;
+    if (this.outcome === 'error') throw ORIGIN_DOWN;
+    if (this.added.length > 0) setOptions({ tags: this.added });
+    return value;
+  };
+
+  #loadHow() {
+    const limits = [{ softTimeout: 10 }, { timeout: 30 }, { signal: AbortSignal.timeout(15) }];
+    if (!this.isOld) limits.push({ timeout: 15, continueAfterTimeout: true });
+    const more = this.random.pick([{}, {}, {}, {}, { refreshAhead: 0 }, ...limits]);
+    this.mayLeave = limits.includes(more);
+    return { ...this.how, ...more, ...(this.isForced && { fresh: true }) };
+  }
+
+  async load() {
+    const { value, status } = await this.cache.getOrSetEntry(
+      this.key,
+      this.#loader,
+      this.#loadHow(),
+    );
+    this.history.check(this.begun, this.name, value, status);
+    if (this.isForced) this.history.reloaded(this.begun, this.name, value);
+  }
+
+  async loadMany() {
+    const loader = (keys, { of }) =>
+      Promise.all(keys.map(async (key) => [key, await this.#loader(of(key))]));
+    for (const [key, value] of await this.cache.getOrSetMany(KEYS, loader, this.#loadHow())) {
+      this.history.check(this.begun, `${this.space}/${key}`, value, 'batch');
+      if (this.isForced) this.history.reloaded(this.begun, `${this.space}/${key}`, value);
+    }
+  }
+
+  async get() {
+    const value = await this.cache.get(this.key);
+    if (value !== undefined) this.history.check(this.begun, this.name, value, 'get');
+  }
+
+  /** Begins more reads than there are connections. An extra key shows the statement of each. */
+  async crowd() {
+    const read = async (options) => {
+      const begun = ++this.history.step;
+      const [key, extra] = [this.random.pick(KEYS), `crowd ${begun}`];
+      try {
+        const value = (await this.client.getMany([key, extra], options)).get(key);
+        if (value !== undefined) this.history.check(begun, `/${key}`, value, 'get');
+      } catch (error) {
+        if (options.timeout !== undefined && /did not answer/.test(error.message)) {
+          this.world.timedOut.add(extra);
+        } else {
+          this.history.faults.push(`crowd: ${error.stack}`);
+        }
+      }
+    };
+    const reads = [];
+    for (let at = 0; at < CROWD_READS; at++) {
+      reads.push(read(this.random.pick([{}, { timeout: 1 + this.random.below(10) }])));
+      await turn();
+    }
+    await Promise.all(reads);
+  }
+
+  set() {
+    const write = (value) => this.cache.set(this.key, value, this.how);
+    return this.history.set([this.name, this.space, ...this.tags], write);
+  }
+
+  /** The TTL grows, so that markers are extended. */
+  touch() {
+    return this.cache.touch(this.key, 60_000 + 200 * this.begun);
+  }
+
+  delete() {
+    return this.history.change('delete', this.name, () => this.cache.delete(this.key));
+  }
+
+  expire() {
+    return this.history.change('expire', this.name, () => this.cache.expire(this.key));
+  }
+
+  invalidate() {
+    return this.history.change('invalidate', this.tag, () => this.cache.invalidateTags(this.tag));
+  }
+
+  clearNamespace() {
+    return this.history.change('clear', 'n', () => this.client.namespace('n').clear());
+  }
+
+  loseMarker() {
+    return this.world.deleteReserved(STEM + this.random.pick([`t${this.tag}`, '*', 'n["n"]']));
+  }
+
+  async releasedGet() {
+    const value = await this.released.get(this.key).catch((error) => {
+      assert.equal(error.code, 'ERR_CACHE_SERIALIZATION');
+    });
+    if (value !== undefined) this.history.check(this.begun, `/${this.key}`, value, 'get');
+  }
+
+  releasedSet() {
+    return this.history.set([`/${this.key}`], (value) => this.released.set(this.key, value));
+  }
+
+  releasedDelete() {
+    return this.history.change('delete', `/${this.key}`, () => this.released.delete(this.key));
+  }
+
+  releasedClear() {
+    return this.history.change('clear', 'all', () => this.released.clear());
+  }
+}
+
+const WEIGHTS = {
+  ...{ load: 150, loadMany: 20, get: 50, set: 8, touch: 6, delete: 12, expire: 14 },
+  ...{ invalidate: 16, clearNamespace: 2, loseMarker: 6 },
+  ...{ releasedGet: 5, releasedSet: 3, releasedDelete: 4, releasedClear: 1 },
+};
+const METHODS = Object.entries(WEIGHTS).flatMap(([name, weight]) => Array(weight).fill(name));
+
+/** Resolves with `portOf` for lines that now and then hold bytes back. */
+async function slowLines(t, ports, random) {
+  const lines = await Promise.all(ports.map((port) => TcpProxy.forTest(t, port)));
+  for (const line of lines) {
+    line.delay(() => (random.happens(0.06) ? random.below(20) : 0));
+  }
+  return (port) => lines[ports.indexOf(port)].port;
+}
+
+async function work(world, client, random) {
+  for (let calls = 0; calls < CALLS_EACH; calls++) {
+    const isCrowd = world.sharesReads && !world.oldCaches.includes(client) && random.happens(0.2);
+    const method = isCrowd ? 'crowd' : random.pick(METHODS);
+    await new Call(world, client, new Random(random.below(2 ** 32))).run(method);
+  }
+}
+
+/** Returns a function that counts the statements whose reads have partly timed out. */
+function watchSharedReads(t) {
+  const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
+  return (timedOut) => {
+    const lists = mock.calls.map((call) => call.arguments[1]?.[0]).filter(Array.isArray);
+    mock.resetCalls();
+    const extras = lists.map((keys) => keys.map(String).filter((key) => key.startsWith('crowd')));
+    return extras.filter((keys) => new Set(keys.map((key) => timedOut.has(key))).size > 1).length;
+  };
+}
+
+async function search(t, backend) {
+  const clients = await Clients.of(t, backend);
+  const portOf = await slowLines(t, clients.place.ports, new Random(1));
+  const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
+  const oldCaches = [await clients.open(options, portOf, WITHOUT_FRESH)];
+  if (!backend.isNew) oldCaches.push(await clients.open(options, portOf, WITH_ENVELOPES));
+  const caches = [...oldCaches];
+  while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
+  const released = await clients.open({}, portOf, backend.isNew ? TODAY : RELEASED);
+  // Today's clients refuse reserved keys.
+  const deleteReserved = (key) =>
+    backend.isNew ? clients.store.delete(key, new AbortController().signal) : released.delete(key);
+  const counts = {};
+  const sharesReads = backend.isNew === true && backend.isLocal !== true;
+  const countShared = sharesReads ? watchSharedReads(t) : undefined;
+  await forSeeds(1, async (_, seed) => {
+    const history = Object.assign(new History(backend.isEngine), { counts });
+    const world = {
+      history,
+      caches,
+      oldCaches,
+      released,
+      deleteReserved,
+      pending: [],
+      sharesReads,
+      timedOut: new Set(),
+      minTtlMs: backend.minTtlMs,
+    };
+    const start = (_, at) => work(world, caches[at % CLIENTS], new Random(WORKERS * seed + at));
+    await Promise.all(Array.from({ length: WORKERS }, start));
+    do {
+      await Promise.all(world.pending.splice(0));
+      await clients.loaded();
+    } while (world.pending.length > 0);
+    assert.deepEqual(history.faults, []);
+    if (sharesReads) counts.shared = (counts.shared ?? 0) + countShared(world.timedOut);
+    await released.clear();
+  });
+  t.diagnostic(JSON.stringify(counts));
+  for (const status of ['hit', 'miss', 'bypass', 'batch']) {
+    assert.ok(counts[status] > 0, `no answer of the kind '${status}' was checked`);
+  }
+  if (sharesReads) assert.ok(counts.shared > 0, 'no read has left a shared statement');
+}
+
+const SOME = KINDS.filter(
+  ({ name, isNew }) => isNew || ['nodes', 'ioredis on redis', 'nats'].includes(name),
+);
+
+describe('no call returns an outdated value', { concurrency: 3 }, () => {
+  for (const backend of longer(SOME, KINDS)) test(backend.name, (t) => search(t, backend));
+});
+
+describe('a continued load is stored after a second one has begun', { concurrency: true }, () => {
+  for (const backend of longer(SOME, KINDS).filter(({ isEngine }) => isEngine)) {
+    test(backend.name, async (t) => {
+      const cache = await (await Clients.of(t, backend)).open({ maxLoadTime: '1s' });
+      const queries = [];
+      const loader = () => queries[queries.push(deferred()) - 1].promise;
+      await until('a second load has begun', async () => {
+        const call = cache.getOrSet('k', loader, { timeout: 100, continueAfterTimeout: true });
+        await assert.rejects(call, { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+        return queries.length > 1;
+      });
+      queries[0].resolve('first');
+      await until('the value is stored', async () => (await cache.get('k')) === 'first');
+    });
+  }
+});
+
+describe('maxLoadTime', { concurrency: 3 }, testLongLoads);

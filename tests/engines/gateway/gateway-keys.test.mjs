@@ -1,0 +1,65 @@
+/** A gateway finds keys by `SCAN` in every kind of engine, removes them, and has one database. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { NatsServers } from '../../lib/servers/nats-servers.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
+import { all, gateway, one, open, reached } from '../lib/gateway-client.mjs';
+
+const names = Array.from({ length: 300 }, (_, at) => `${at % 3 === 0 ? 'user*' : 'page'}:${at}`);
+const users = names.filter((name) => name.startsWith('user')).sort();
+
+/** Resolves with all keys that a scan comes to; `meanwhile` is called before each step. */
+async function scanned(client, options = [], meanwhile = () => undefined) {
+  const found = new Set();
+  let cursor = '0';
+  do {
+    await meanwhile();
+    const [next, keys] = await one(client, 'SCAN', cursor, ...options);
+    keys.forEach((key) => found.add(key));
+    cursor = next;
+  } while (cursor !== '0');
+  return [...found].sort();
+}
+
+async function live(t, engine) {
+  const native = await gateway(t, engine, { env: { TIDECACHE_PREFIX: 'a[b]*:' } });
+  await reached(native);
+  const client = await open(t, native);
+  await all(client, ...names.map((name) => ['SET', name, 'v']));
+  await one(client, 'TC.CLAIM', 'user*:0', 'mine', 60_000);
+  assert.deepEqual(await scanned(client, ['COUNT', 50]), [...names].sort());
+  let step = 0;
+  const meanwhile = () =>
+    all(client, ['DEL', `page:${3 * ++step + 1}`], ['SET', `new:${step}`, 'v'], ['PING']);
+  const options = ['MATCH', 'user\\*:*', 'COUNT', 20, 'TYPE', 'string'];
+  assert.deepEqual(await scanned(client, options, meanwhile), users);
+  assert.deepEqual(await scanned(client, ['TYPE', 'hash']), []);
+  assert.equal(await one(client, 'UNLINK', ...users), users.length);
+  assert.deepEqual(await scanned(client, ['MATCH', 'user*']), []);
+
+  const [, refused, piped] = await all(client, ['SELECT', 1], ['FLUSHDB'], ['GET', 'page:299']);
+  for (const answer of [refused, piped, await one(client, 'TC.WIPE')]) {
+    assert.match(answer.text, /there is only database 0/);
+  }
+  assert.deepEqual(await all(client, ['SELECT', 0], ['GET', 'page:298']), ['OK', 'v']);
+}
+
+test('one server of Redis', async (t) => {
+  const servers = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => servers.stop());
+  await live(t, `redis://127.0.0.1:${servers.port}`);
+  assert.equal(await servers.servers[0].ask('EXISTS', 'a[b]*:page:298'), '1');
+});
+
+test('a cluster of Redis', async (t) => {
+  const servers = await RedisServers.cluster(PROGRAMS.redis);
+  t.after(() => servers.stop());
+  await live(t, `redis+cluster://127.0.0.1:${servers.ports[0]}`);
+});
+
+test('NATS', async (t) => {
+  const servers = await NatsServers.start();
+  t.after(() => servers.stop());
+  await live(t, `nats://127.0.0.1:${servers.servers[0].port}/keys`);
+});

@@ -1,0 +1,48 @@
+/** An application that shares its Redis client with a cache, by lib/sharing-model.mjs. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import path from 'node:path';
+import process from 'node:process';
+import { createInterface } from 'node:readline';
+import { describe, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+
+import { packageFile } from '../../lib/package.mjs';
+import { longer, seeds } from '../../lib/random.mjs';
+import { packageOf, releasedProject } from '../../lib/releases/packages.mjs';
+import { until } from '../../lib/wait.mjs';
+
+const MODEL = fileURLToPath(new URL('../lib/sharing-model.mjs', import.meta.url));
+
+/** Resolves with the seeds that have failed, when the model's process has exited by itself. */
+async function failuresOf(t, folder, library, some) {
+  const child = spawn(process.execPath, [MODEL, folder, library, ...some.map(String)], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  t.after(() => child.kill());
+  const results = [];
+  for await (const line of createInterface(child.stdout)) {
+    if (results.push(JSON.parse(line)) === some.length) break;
+  }
+  assert.equal(results.length, some.length, 'the model has crashed');
+  await until('the process has exited', () => child.exitCode !== null);
+  const failures = results.filter(({ outcome }) => outcome !== 'ok');
+  assert.equal(child.exitCode, failures.length > 0 ? 1 : 0);
+  return failures.map(({ seed, outcome, history }) => `SEED=${seed}: ${outcome}; after ${history}`);
+}
+
+describe('the model of a shared client', { concurrency: true }, () => {
+  for (const library of ['node-redis', 'ioredis']) {
+    test(`${library}: the application's own calls end as they do without a cache`, async (t) => {
+      const folder = path.dirname(packageFile('index.js'));
+      assert.deepEqual(await failuresOf(t, folder, library, seeds(longer(4, 100))), []);
+    });
+
+    test(`${library}: it finds the faults of 0.5.0`, async (t) => {
+      const folder = packageOf(releasedProject('0.5.0'));
+      const failures = (await failuresOf(t, folder, library, [1, 2, 3, 4])).join('\n');
+      assert.match(failures, /the cache has restarted the retry strategy/);
+      assert.match(failures, /already/);
+    });
+  }
+});

@@ -1,0 +1,147 @@
+/** What calls send to a real Redis, with and without tags, and beside the client of 0.2.0. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { after, before, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+
+import { TTLCache } from '../../../pkg/index.js';
+import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
+import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
+import { TODAY } from '../lib/backends.mjs';
+import { releasedApi } from '../lib/clients.mjs';
+
+let servers;
+before(async () => (servers = await RedisServers.start(PROGRAMS.redis)));
+after(() => servers.stop());
+
+const sha1 = (text) => createHash('sha1').update(text).digest('hex');
+
+/** Returns the name of a command or the hash of its script, and its keys. */
+function lineOf({ name, args }) {
+  const what = { eval: () => sha1(args[0]), evalsha: () => args[0] }[name.toLowerCase()]?.();
+  const keys = args.map(String).filter((word) => word.includes('tidecache:'));
+  return [what ?? name, ...keys].join(' ');
+}
+
+/** Resolves with a cache on an empty server, and `sent`, which lists the commands of a call. */
+async function open(t, api, options) {
+  const { client, end } = LIBRARIES.ioredis.single(servers.port);
+  await client.flushall();
+  const engine = api.redisEngine({ client });
+  const cache = new api.DistributedCache({ engine, timeout: LONG_TIMEOUT_MS, ...options });
+  t.after(() => cache.close().finally(end));
+  await cache.connect();
+  let [commands, trips, pending] = [[], 0, 0];
+  const send = client.sendCommand.bind(client);
+  client.sendCommand = (command, ...rest) => {
+    // Heartbeats have no key.
+    if (lineOf(command).includes('tidecache:')) {
+      const trip = trips + 1;
+      const answered = () => ([trips, pending] = [Math.max(trips, trip), pending - 1]);
+      pending++;
+      commands.push(lineOf(command));
+      command.promise.then(answered, answered);
+    }
+    return send(command, ...rest);
+  };
+  const sent = async (call) => {
+    [commands, trips] = [[], 0];
+    const result = await call(cache);
+    await until('the leases are released', () => nextTurn().then(() => pending === 0));
+    return { result, commands, trips };
+  };
+  return { cache, client, sent };
+}
+
+async function joinLoad(cache) {
+  let joined;
+  await cache.getOrSet('joined', async () => {
+    await nextTurn();
+    joined = cache.getOrSet('joined', assert.fail);
+    await cache.has('text');
+    return 'loaded';
+  });
+  return joined;
+}
+
+/** The calls of a program without envelopes, each with the number of reads that it has gained. */
+const PLAIN = [
+  [0, (cache) => cache.set('text', 'ä', '1h')],
+  [0, (cache) => cache.setMany({ map: new Map([[1, 2n]]), bytes: Uint8Array.of(255, 1), x: 0 })],
+  [0, (cache) => Promise.all([cache.get('text'), cache.get('text'), cache.has('none')])],
+  [0, (cache) => cache.getMany(['map', 'none'])],
+  [0, (cache) => cache.getOrSet('text', assert.fail)],
+  [0, (cache) => Promise.all([1, 2].map((value) => cache.getOrSet('missing', () => value)))],
+  [0, (cache) => cache.getOrSet('none', ({ skip }) => skip() ?? 1, { timeout: '1h' })],
+  [0, (cache) => cache.getOrSet('none', () => Promise.reject(new Error('down'))).catch(String)],
+  [0, (cache) => cache.getOrSetMany(['text', 'a', 'b'], () => ({ a: 1 }), '2h')],
+  [0, (cache) => cache.deleteMany(['x', 'none'])],
+  [0, (cache) => cache.set('new', 1, { ifAbsent: true })],
+  [1, (cache) => cache.set('new', 2, { ifAbsent: true })],
+  [1, async (cache) => cache.compareAndSet('new', (await cache.getEntry('new')).version, 3)],
+  [1, (cache) => cache.touch('map', '3h')],
+  [1, joinLoad],
+];
+
+/** Resolves with what each call of {@link PLAIN} has sent, and with all that the server holds. */
+async function runPlain(t, api) {
+  const { client, sent } = await open(t, api);
+  const [calls, held] = [[], {}];
+  // The first run teaches the server the scripts.
+  for (const [, call] of PLAIN) await sent(call);
+  await client.flushall();
+  for (const [, call] of PLAIN) calls.push(await sent(call));
+  for (const key of await client.keysBuffer('*')) {
+    // A slow machine leaves notes of loads that stored nothing.
+    if (key.includes('\uFFFFtidecache:e')) continue;
+    // The header has a random version.
+    const bytes = (await client.getBuffer(key)).fill(0, 4, 20);
+    held[key] = [bytes.toString('hex'), Math.ceil((await client.ttl(key)) / 300)];
+  }
+  return { calls, held };
+}
+
+test('a program without the new options stores what 0.2.0 does, and sends no more', async (t) => {
+  // No lease is renewed, however slow the machine is.
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  const released = await runPlain(t, await releasedApi());
+  const today = await runPlain(t, TODAY);
+  assert.deepEqual(today.held, released.held);
+  for (const [at, [gained, call]] of PLAIN.entries()) {
+    const [was, is] = [released.calls[at], today.calls[at]];
+    assert.deepEqual(is.result, was.result, `${call}`);
+    assert.notEqual(was.commands.length, 0);
+    assert.ok(is.commands.length <= was.commands.length + gained, `${call}`);
+  }
+});
+
+test('a hit is one round trip if the call names its tags, and else two', async (t) => {
+  const { cache, sent } = await open(t, TODAY);
+  const [users, how] = [cache.namespace('users'), { tags: ['a', 'b'], staleIfError: '1h' }];
+  await sent(() => users.set('k', 'v', how));
+  const named = await sent(() => users.getOrSet('k', assert.fail, how));
+  assert.deepEqual([named.result, named.commands.length, named.trips], ['v', 4, 1]);
+  // The first `get` that meets a window reads twice.
+  await users.get('k');
+  const other = await sent(() => users.get('k'));
+  assert.deepEqual([other.result, other.commands.length, other.trips], ['v', 4, 2]);
+});
+
+test('a hot getOrSet sends nothing, until another client invalidates its tag', async (t) => {
+  const other = await open(t, TODAY);
+  const { cache, sent } = await open(t, TODAY, { near: new TTLCache() });
+  const how = { tags: ['a'], staleWhileRevalidate: '1h', consistency: 'one' };
+  const load = (value) => sent(() => cache.namespace('users').getOrSet('k', () => value, how));
+  await until('there is a copy', async () => (await load('old')) && cache.getStats().nearHits > 1);
+  assert.deepEqual(await load('new'), { result: 'old', commands: [], trips: 0 });
+  await other.cache.invalidateTags('a');
+  await until('the copy is dropped', async () => (await load('new')).result === 'new');
+});
+
+test('a miss takes three round trips also with a near cache', async (t) => {
+  const { cache, sent } = await open(t, TODAY, { near: new TTLCache(), consistency: 'one' });
+  const load = (key) => sent(() => cache.namespace('rows').getOrSet(key, () => 1, { tags: ['a'] }));
+  await load('first');
+  assert.equal((await load('second')).trips, 3);
+});

@@ -1,0 +1,32 @@
+/** Runs the tests of `sqliteEngine` in Node 24, since Node 20 has no `node:sqlite`. */
+import assert from 'node:assert/strict';
+import process from 'node:process';
+import { test } from 'node:test';
+
+import { sqliteEngine } from '../../../pkg/sqlite.js';
+import { NODES } from '../../lib/projects/runtimes.mjs';
+import { longer } from '../../lib/random.mjs';
+import { runSuite } from '../../lib/run-suite.mjs';
+import { OPENERS } from '../../lib/servers/sqlite.mjs';
+import { SUITES } from '../lib/suites.mjs';
+
+const node = NODES.at(-1).program;
+
+test('without node:sqlite the error names the option open', (t) => {
+  t.mock.method(process, 'getBuiltinModule', () => undefined);
+  assert.throws(() => sqliteEngine({ path: 'cache.db' }), {
+    code: 'ERR_CACHE_UNSUPPORTED',
+    message: /no node:sqlite.*pass the option open/,
+  });
+});
+
+for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) {
+  test(file, (t) => runSuite(t, node, new URL(file, import.meta.url), 'node:sqlite'));
+}
+
+for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
+  for (const file of SUITES) {
+    test(`${file} with ${client}`, (t) =>
+      runSuite(t, node, new URL(file, import.meta.url), client));
+  }
+}

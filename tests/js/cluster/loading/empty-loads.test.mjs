@@ -1,0 +1,31 @@
+/** What a loader of `routeCache` learns about another client's load that had nothing to store. */
+import assert from 'node:assert/strict';
+
+import { loadFresh } from '../../../lib/package.mjs';
+import { elapse, virtualTest } from '../../../lib/time/virtual-time.mjs';
+import { MapStorage } from '../../lib/map-engine.mjs';
+
+const { DistributedCache } = await loadFresh('cluster-lite.js');
+
+/** Longer than the life of a note. */
+const LOAD_MS = 4_000;
+
+virtualTest('getOrSet: an empty load that follows an empty load leaves no new note', async () => {
+  const storage = new MapStorage();
+  const caches = [1, 2, 3].map(() => new DistributedCache({ engine: storage.engine() }));
+  const seen = [];
+  const loadNothing = async ({ followsEmptyLoad = false }) => {
+    seen.push(followsEmptyLoad);
+    await elapse(LOAD_MS);
+  };
+  loadNothing[Symbol.for('tidecache.inRequest')] = true;
+  const calls = [];
+  for (const cache of caches) {
+    // Each client comes while the one before it is loading.
+    calls.push(cache.getOrSet('k', loadNothing));
+    await elapse(LOAD_MS - 250);
+  }
+  await Promise.all(calls);
+  await Promise.all(caches.map((cache) => cache.close()));
+  assert.deepEqual(seen, [false, true, false]);
+});

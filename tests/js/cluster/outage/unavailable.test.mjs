@@ -1,0 +1,370 @@
+/** `whenUnavailable` and `consistency` as defaults, and what `'load'` hides and reports. */
+import assert from 'node:assert/strict';
+
+import { cutOff, test } from '../../../lib/cluster/outages.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
+import { until } from '../../../lib/wait.mjs';
+import { slow } from '../../lib/two-clients.mjs';
+
+const { TTLCache, withCache } = await load();
+const { jsonCodec } = await load('tidecache/cluster');
+const { metricsText } = await load('tidecache/metrics');
+
+const [LOAD, FAIL] = [{ whenUnavailable: 'load' }, { whenUnavailable: 'fail' }];
+const QUORUM = { code: 'ERR_CACHE_QUORUM' };
+const SERIALIZATION = { code: 'ERR_CACHE_SERIALIZATION' };
+const loaded = () => 'loaded';
+const wrap = (cache, how) => withCache(cache, loaded, { keyPrefix: 'f', ...how });
+const orCode = (call) =>
+  call.catch(({ code }) => (code === QUORUM.code ? Promise.reject({ code }) : code));
+
+/** Each call, and its result in an outage. */
+const CALLS = [
+  [(cache, how) => cache.get('k', 'none', how), 'none'],
+  [(cache, how) => cache.getMany(['k'], how), new Map([['k', undefined]])],
+  [(cache, how) => cache.has('k', how), false],
+  [(cache, how) => cache.getEntry('k', how), undefined],
+  [(cache, how) => orCode(cache.getOrThrow('k', how)), 'ERR_CACHE_KEY_NOT_FOUND'],
+  [(cache, how) => cache.getOrSet('k', loaded, how), 'loaded'],
+  [(cache, how) => cache.getOrSetEntry('k', loaded, how), { value: 'loaded', status: 'miss' }],
+  [(cache, how) => cache.getOrSetMany(['k'], () => ({ k: 1 }), how), new Map([['k', 1]])],
+  [(cache, how) => wrap(cache, how)(), 'loaded'],
+  [(cache, how) => cache.touch('k', '1m', how), false],
+  [(cache, how) => cache.set('k', 1, how), false],
+  [(cache, how) => cache.set('k', 1, { tags: ['t'], ...how }), false],
+  [(cache, how) => cache.setMany({ k: 1, l: 2 }, how), undefined],
+  [(cache, how) => cache.delete('k', how), false],
+  [(cache, how) => cache.deleteMany(['k', 'l'], how), 0],
+  [(cache, how) => cache.expire('k', how), false],
+  [(cache, how) => cache.invalidateTags('t', ...(how ? [how] : [])), 0],
+  [(cache, how) => cache.clear(how), undefined],
+];
+
+async function assertResolve(cache, how) {
+  for (const [call, result] of CALLS) assert.deepEqual(await call(cache, how), result, `${call}`);
+}
+
+async function assertReject(cache, how) {
+  await Promise.all(CALLS.map(([call]) => assert.rejects(call(cache, how), QUORUM, `${call}`)));
+}
+
+test('each call resolves as the first of an outage, and opens the breaker', async ({ open }) => {
+  for (const [call, result] of CALLS) {
+    const network = await open();
+    await network.cache.set('k', 'old');
+    network.pause();
+    for (let count = 0; count < 3; count++) {
+      assert.deepEqual(await call(network.cache), result, `${call}`);
+    }
+    assert.equal(await timeOf(() => call(network.cache)), 0, `${call}`);
+    await network.cache.close();
+  }
+});
+
+test('with an open breaker no call waits, however long the outage is', async ({ open }) => {
+  const network = await open();
+  await cutOff(network);
+  await elapse(30_000);
+  for (const cache of [network.cache, network.cache.namespace('a').namespace('b')]) {
+    assert.equal(await timeOf(() => assertResolve(cache)), 0);
+  }
+});
+
+test('with an open breaker no call waits behind a write or a load that does', async ({ open }) => {
+  const network = await open();
+  const { cache } = network;
+  const loading = cache.getOrSet('slow', slow(1500, 'v'));
+  await elapse(10);
+  await cutOff(network);
+  const writing = assert.rejects(cache.set('k', 1, { tags: ['t'], ...FAIL }), QUORUM);
+  assert.equal(await timeOf(() => Promise.all([cache.get('k'), cache.getOrSet('k', loaded)])), 0);
+  assert.ok((await timeOf(() => loading)) <= 500);
+  await writing;
+});
+
+test('the breaker closes without a call', async ({ open }) => {
+  const network = await open();
+  await cutOff(network);
+  await elapse(3000);
+  await network.reconnect();
+  await elapse(1500);
+  assert.equal(await network.cache.set('k', 1), true);
+});
+
+test('the nearest whenUnavailable wins', async ({ open }) => {
+  const [loading, failing] = [await open(), await open({ whenUnavailable: undefined })];
+  await Promise.all([loading, failing].map(cutOff));
+  await assertReject(failing.cache);
+  await assertResolve(failing.cache, LOAD);
+  await assertResolve(failing.cache.namespace('a', LOAD).namespace('b', '1m'));
+  await assertReject(failing.cache.namespace('a', LOAD), FAIL);
+  await assertReject(loading.cache, FAIL);
+  await assertReject(loading.cache.namespace('a', FAIL).namespace('b'));
+  await assertResolve(loading.cache.namespace('a', FAIL).namespace('b', LOAD));
+  assert.equal(await wrap(loading.cache).invalidate(), false);
+  await assert.rejects(wrap(loading.cache, FAIL).invalidate(), QUORUM);
+  await assert.rejects(wrap(failing.cache, LOAD).invalidate(), QUORUM);
+});
+
+test('the nearest consistency wins', async ({ open }) => {
+  const { cache } = await open({ near: new TTLCache(), consistency: 'one' });
+  const exact = cache.namespace('n', { consistency: 'quorum' });
+  const usesCopies = async (read) => {
+    const before = cache.getStats().nearHits;
+    for (let count = 0; count < 5; count++) await read().then(() => elapse(20));
+    return cache.getStats().nearHits > before;
+  };
+  await Promise.all([cache.set('k', 1), exact.set('k', 1)]);
+  assert.equal(await usesCopies(() => cache.get('k')), true);
+  assert.equal(await usesCopies(() => cache.getMany(['k'])), true);
+  assert.equal(await usesCopies(wrap(cache.namespace('m'))), true);
+  assert.equal(await usesCopies(() => cache.get('k', 0, { consistency: 'quorum' })), false);
+  assert.equal(await usesCopies(() => exact.get('k')), false);
+  assert.equal(await usesCopies(wrap(exact.namespace('m'))), false);
+  assert.equal(await usesCopies(() => exact.getOrThrow('k', { consistency: 'one' })), true);
+});
+
+test('a default value of getMany may have a field whenUnavailable', async ({ other }) => {
+  const fallback = { service: 'search', whenUnavailable: 'load' };
+  assert.equal((await other.getMany(['x'], fallback)).get('x'), fallback);
+});
+
+test('mistakes, aborts, connect and a closed cache reject in an outage', async ({ open }) => {
+  const network = await open();
+  const { cache } = network;
+  network.pause();
+  const aborted = CALLS.map(([call]) => call(cache, { signal: AbortSignal.timeout(10) }));
+  for (const end of await Promise.allSettled(aborted)) {
+    assert.ok(end.reason?.name === 'TimeoutError' || end.value === 23, JSON.stringify(end));
+  }
+  await cutOff(network);
+  const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT' };
+  await assert.rejects(cache.get(1), { code: 'ERR_CACHE_INVALID_KEY' });
+  await assert.rejects(cache.set('k', 1, -1), wrong);
+  await assert.rejects(cache.delete('k', { whenUnavailable: 'maybe' }), wrong);
+  await assert.rejects(cache.set('k', new Uint8Array(2 ** 21)), { code: 'ERR_CACHE_TOO_LARGE' });
+  await assert.rejects(cache.set('k', loaded), SERIALIZATION);
+  await assert.rejects(cache.getOrSet('k', slow(1, new Error('no row'))), /no row/);
+  await assert.rejects(cache.connect(), QUORUM);
+  assert.throws(() => cache.namespace('n', { consistency: 'two' }), wrong);
+  await assert.rejects(open({ whenUnavailable: true }), wrong);
+  assert.equal(cache.getStats().debts, 0);
+  await cache.close();
+  for (const [call] of CALLS) {
+    assert.equal(await call(cache).catch(({ code }) => code), 'ERR_CACHE_CLOSED', `${call}`);
+  }
+});
+
+test(
+  "the backend does not use up a load's timeout",
+  async ({ open }) => {
+    const how = { timeout: 300, tags: ['new'] };
+    const loads = [
+      (users, key) => users.getOrSet(key, slow(20, 'v'), how),
+      async (users, key) => {
+        const loader = async () => ({ [key]: await slow(20, 'v')() });
+        return (await users.getOrSetMany([key], loader, how)).get(key);
+      },
+    ];
+    for (const [kind, load] of loads.entries()) {
+      // The outage begins at each of the load's requests in turn.
+      for (let frames = 0, isCut = true; isCut; frames++) {
+        const network = await open();
+        await network.cache.invalidateTags('new');
+        network.pauseAt = network.frames + frames;
+        assert.equal(await load(network.cache.namespace('users'), `${kind} ${frames}`), 'v');
+        isCut = network.frames > network.pauseAt;
+        network.pauseAt = Infinity;
+        network.resume();
+        await elapse(3000);
+        await network.cache.close();
+      }
+    }
+  },
+  ['a'],
+);
+
+test('a listener of errors may remove the key', async ({ open }) => {
+  const network = await open();
+  const { cache } = network;
+  await cutOff(network);
+  let events = 0;
+  cache.on('error', ({ key }) => events++ < 10 && cache.delete(key));
+  await cache.get('k');
+  await elapse(1);
+  assert.deepEqual([events, cache.getStats().owed], [1, 1]);
+});
+
+test("a load that joins one with 'fail' does not fail with it", async ({ open }) => {
+  const { cache } = await open();
+  const instance = new (class Row {})();
+  const both = [FAIL, LOAD].map((how) => cache.getOrSet('k', slow(10, instance), how));
+  assert.equal((await Promise.allSettled(both))[1].value, instance);
+});
+
+test('a loaded value that cannot be encoded is returned and reported', async ({ open, logged }) => {
+  const { cache } = await open();
+  const row = new (class Row {})();
+  assert.equal(await cache.getOrSet('k', () => row), row);
+  const found = await cache.getOrSetMany(['k', 'l'], () => ({ k: row, l: 1 }));
+  assert.deepEqual([...found.values()], [row, 1]);
+  assert.deepEqual([await cache.has('k'), await cache.has('l')], [false, true]);
+  assert.deepEqual(
+    logged.map(({ code, key }) => [code, key]),
+    [[SERIALIZATION.code, 'k']],
+  );
+  const { failed, unstored, owed } = cache.getStats();
+  assert.deepEqual([failed, unstored, owed], [2, 2, 0]);
+  await assert.rejects(
+    cache.getOrSet('k', () => row, FAIL),
+    SERIALIZATION,
+  );
+});
+
+for (const consistency of ['quorum', 'one']) {
+  const name = `an entry that cannot be decoded is a miss and stays, with ${consistency}`;
+  test(name, async ({ open, other, logged }) => {
+    const { cache } = await open({ codec: jsonCodec, near: new TTLCache(), consistency });
+    const value = new Map([[1, 2]]);
+    await other.set('plain', value);
+    await other.set('tagged', value, { tags: ['t'] });
+    await other.set('stale', value, { staleWhileRevalidate: '1h' });
+    await other.set('spare', value, { staleIfError: '1h' });
+    await Promise.all(['stale', 'spare'].map((key) => other.expire(key)));
+    for (const key of ['plain', 'tagged', 'stale', 'spare']) {
+      const { version } = await other.getEntry(key, { allowStale: true });
+      assert.equal(await cache.get(key), undefined);
+      assert.equal(await cache.has(key), false);
+      assert.equal(await cache.getEntry(key, { allowStale: true }), undefined);
+      const loader = slow(10, 'v');
+      const both = await Promise.all([1, 2].map(() => cache.getOrSet(key, loader)));
+      assert.deepEqual([both, loader.runs], [['v', 'v'], 1]);
+      assert.equal((await cache.getOrSetMany([key], () => ({ [key]: 'w' }))).get(key), 'w');
+      await assert.rejects(cache.getOrSet(key, slow(1, new Error('no row'))), /no row/);
+      assert.equal((await other.getEntry(key, { allowStale: true })).version, version);
+    }
+    assert.deepEqual(
+      logged.map(({ code }) => code),
+      [SERIALIZATION.code],
+    );
+    await assert.rejects(cache.get('plain', 0, FAIL), SERIALIZATION);
+    await other.invalidateTags('t');
+    await cache.getOrSet('tagged', loaded);
+    assert.equal(await cache.get('tagged'), 'loaded');
+  });
+}
+
+test('a call that finds an undecodable entry does not join an older load', async ({
+  open,
+  other,
+}) => {
+  const { cache } = await open({ codec: jsonCodec });
+  await other.set('k', new Set([1]));
+  const first = cache.getOrSet('k', slow(100, 1));
+  await elapse(10);
+  await other.set('k', new Set([2]));
+  assert.deepEqual(await Promise.all([first, cache.getOrSet('k', () => 2)]), [1, 2]);
+});
+
+test('a loaded value that is too large is reported with any options', async ({ other, logged }) => {
+  const large = new Uint8Array(2 ** 21);
+  for (let count = 0; count < 3; count++)
+    assert.equal(await other.getOrSet('k', () => large), large);
+  assert.equal(logged.length, 1);
+  assert.match(logged[0].message, /"k" is 2097152 bytes long/);
+  const events = [];
+  other.on('error', ({ error, key }) => events.push([error.code, error.cause.code, key]));
+  await other.namespace('n').getOrSet('k', () => large);
+  assert.deepEqual(events, [['ERR_CACHE_TOO_LARGE', 'ERR_CACHE_TOO_LARGE', 'n:k']]);
+  assert.equal(other.getStats().failed, 4);
+});
+
+test('an outage is one line of the log, or an event for each call', async ({ open, logged }) => {
+  const network = await open({ name: 'shop' });
+  const { cache } = network;
+  await cutOff(network);
+  await assertResolve(cache);
+  assert.equal(logged.length, 1);
+  assert.match(logged[0].message, /^shop: .* a read needs 2 nodes/);
+
+  const users = cache.namespace('users');
+  const [all, own] = [[], []];
+  cache.on('error', ({ error, key }) => all.push([error.code, error.cause.code, key]));
+  users.on('error', ({ key }) => own.push(key));
+  await users.delete('7');
+  await users.invalidateTags('t');
+  await cache.getOrSet('k', loaded);
+  const keys = ['users:7', undefined, 'k'];
+  assert.deepEqual(
+    all,
+    keys.map((key) => [QUORUM.code, QUORUM.code, key]),
+  );
+  assert.deepEqual(own, ['7', undefined]);
+});
+
+test('statistics and metrics count failed calls and pending deletes', async ({ open }) => {
+  const network = await open();
+  const { cache } = network;
+  const users = cache.namespace('users');
+  const counts = (of) => ['failed', 'owed', 'debts', 'misses'].map((name) => of.getStats()[name]);
+  const storing = cache.getOrSet('k', slow(10, 'v'));
+  await elapse(5);
+  await cutOff(network);
+  await storing;
+  await Promise.all([users.set('7', 1), users.delete('7'), users.touch('8'), cache.expire('k')]);
+  assert.deepEqual(counts(cache), [8, 3, 2, 4]);
+  assert.deepEqual(counts(users), [3, 2, 0, 0]);
+  cache.resetStats();
+  assert.deepEqual(counts(cache), [0, 0, 2, 0]);
+  const lines = metricsText(cache).split('\n');
+  for (const line of [
+    'tidecache_failed_total{cache="cache",namespace=""} 8',
+    'tidecache_owed_total{cache="cache",namespace="users"} 2',
+    'tidecache_debts{cache="cache",namespace=""} 2',
+  ]) {
+    assert.ok(lines.includes(line), line);
+  }
+  network.resume();
+  await until('all is paid', () => counts(cache)[2] === 0);
+});
+
+test('connect fails while the nodes are paused, and closes the breaker', async ({ open }) => {
+  const network = await open();
+  network.pause();
+  await assert.rejects(network.cache.connect(), QUORUM);
+  await cutOff(network);
+  await network.reconnect();
+  await network.cache.connect();
+  assert.equal(await network.cache.set('k', 1), true);
+});
+
+test(
+  'connect resolves while some keys can be read',
+  async ({ cluster }) => {
+    for (const [up, down] of ['ab', 'ba']) {
+      const nodes = [cluster.address(up), cluster.silent(down).node];
+      const cache = cluster.client({ nodes, replicationFactor: 1 });
+      await cache.connect();
+      await cache.connect();
+      await cache.close();
+    }
+  },
+  ['a', 'b'],
+);
+
+test('get takes options in place of a default value only if they are clearly options', async ({
+  open,
+}) => {
+  const network = await open();
+  const { cache } = network;
+  const options = [{ whenUnavailable: 'fail' }, { consistency: 'one', timeout: 500 }];
+  const values = [{}, { timeout: 5 }, { consistency: 'firm' }, { ...options[0], theme: 'dark' }];
+  for (const given of options) {
+    assert.equal(await cache.get('k', given), undefined);
+    assert.equal(await cache.get('k', given, {}), given);
+  }
+  for (const value of values) assert.equal(await cache.get('k', value), value);
+  network.pause();
+  await assert.rejects(cache.get('k', options[0]), { code: 'ERR_CACHE_QUORUM' });
+});

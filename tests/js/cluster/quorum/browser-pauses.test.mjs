@@ -1,0 +1,146 @@
+/** How often a client in a browser tries a node whose sockets do not open, in virtual time. */
+import assert from 'node:assert/strict';
+
+import * as ws from 'ws';
+
+import { load } from '../../../lib/package.mjs';
+import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
+import { until } from '../../../lib/wait.mjs';
+
+const { CacheNode, DistributedCache } = await load('tidecache/cluster');
+
+const MINUTE = 60_000;
+const PAGE = { location: { origin: 'https://shop.test' } };
+
+/** Three nodes and a client among `globals`. Each pause is nearly as long as it can be. */
+class World {
+  sockets = 0;
+  tokens = 0;
+  hasToken = true;
+  /** The id of a node that gets no more frames. */
+  hanging;
+  #nodes = {};
+  #urls = {};
+
+  static async start(t, globals = PAGE) {
+    t.mock.method(Math, 'random', () => 0.999);
+    const world = new World();
+    for (const id of 'abc') await world.startNode(id);
+    Object.assign(globalThis, globals);
+    world.cache = new DistributedCache({
+      nodes: Object.entries(world.#urls).map(([id, address]) => ({ id, address })),
+      WebSocket: world.#socketClass(),
+      tokenFor: () => world.#token(),
+    });
+    t.after(async () => {
+      for (const name of Object.keys(globals)) delete globalThis[name];
+      await world.cache.close();
+      for (const id of 'abc') await world.stopNode(id);
+    });
+    await world.cache.connect();
+    await world.cache.set('k', 1);
+    return world;
+  }
+
+  async startNode(id) {
+    const port = this.#urls[id] && Number(new URL(this.#urls[id]).port);
+    this.#nodes[id] = new CacheNode({ id, tokens: ['the-right-token'] });
+    this.#urls[id] = (await this.#nodes[id].listen({ ws, port })).url;
+  }
+
+  stopNode(id) {
+    return this.#nodes[id][Symbol.asyncDispose]();
+  }
+
+  /** Reads once a second. Resolves with how many sockets and tokens were asked for meanwhile. */
+  async readFor(ms) {
+    const { sockets, tokens } = this;
+    for (let at = 0; at < ms; at += 1000) {
+      assert.equal(await this.cache.get('k'), 1);
+      await elapse(1000);
+    }
+    return { sockets: this.sockets - sockets, tokens: this.tokens - tokens };
+  }
+
+  /** Stops node c until the client's pause is long, and starts it again. */
+  async restartLate() {
+    await this.stopNode('c');
+    await this.readFor(20_000);
+    await this.startNode('c');
+    await this.readFor(10_000);
+    assert.equal(this.cache.nodes[2].state, 'down');
+  }
+
+  #token() {
+    this.tokens++;
+    return this.hasToken ? 'the-right-token' : assert.fail('signed out');
+  }
+
+  #socketClass() {
+    const world = this;
+    return class extends ws.WebSocket {
+      constructor(...words) {
+        super(...words);
+        world.sockets++;
+      }
+
+      send(frame) {
+        const isLost = this.url.startsWith(world.#urls[world.hanging] ?? 'none');
+        if (!isLost) super.send(frame);
+      }
+    };
+  }
+}
+
+test('a page in use tries a dead node once a minute, and finds it within one', async (t) => {
+  const world = await World.start(t);
+  await world.stopNode('c');
+  assert.equal((await world.readFor(70_000)).sockets, 6);
+  assert.equal((await world.readFor(2 * MINUTE)).sockets, 2);
+  await world.startNode('c');
+  await world.readFor(MINUTE);
+  assert.equal(world.cache.nodes[2].state, 'up');
+
+  await world.stopNode('c');
+  assert.equal((await world.readFor(2000)).sockets, 3, 'the pauses are short again');
+});
+
+for (const [where, globals] of Object.entries({
+  'a server': {},
+  'a worker of Deno': { ...PAGE, Deno: {} },
+})) {
+  test(`${where} tries a dead node every second`, async (t) => {
+    const world = await World.start(t, globals);
+    await world.stopNode('c');
+    assert.ok((await world.readFor(10_000)).sockets >= 10);
+  });
+}
+
+test('tokenFor: after a failure, a page asks again within a second', async (t) => {
+  const world = await World.start(t);
+  world.hasToken = false;
+  await world.stopNode('c');
+  await world.startNode('c');
+  assert.ok((await world.readFor(20_000)).tokens >= 20);
+  world.hasToken = true;
+  await world.readFor(1000);
+  assert.equal(world.cache.nodes[2].state, 'up');
+});
+
+test('a call that needs a node for its quorum ends the pause of a page', async (t) => {
+  const world = await World.start(t);
+  await world.restartLate();
+  await world.stopNode('b');
+  assert.ok((await timeOf(() => world.cache.set('k', 2))) <= 100);
+  assert.equal(await world.cache.get('k'), 2);
+});
+
+test('a call that times out on another node ends the pause of a page', async (t) => {
+  const world = await World.start(t);
+  await world.restartLate();
+  world.hanging = 'b';
+  await assert.rejects(world.cache.set('k', 2), { name: 'CacheQuorumError' });
+  const isUp = () => world.cache.nodes[2].state === 'up';
+  assert.ok((await timeOf(() => until('c is up', isUp))) <= 100);
+  assert.equal(await world.cache.set('k', 3), true);
+});
