@@ -30,6 +30,8 @@ process.on('disconnect', () => process.exit());
 const ports = {};
 for (const [backend, cache] of Object.entries(caches)) {
   cache.on('error', () => {});
+  // On Redis, `connect` waits only five seconds for a connection, and a read its whole timeout.
+  await cache.has('none');
   await cache.connect();
   for (const name of frameworks) {
     const options = { tags: (url) => [`url:${url}`] };
