@@ -14,6 +14,8 @@ mod faults;
 mod guarantees;
 #[path = "client/languages.rs"]
 mod languages;
+#[path = "client/leases.rs"]
+mod leases;
 #[path = "client/loads.rs"]
 mod loads;
 #[path = "client/manual.rs"]

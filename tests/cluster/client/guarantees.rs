@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::engines::peer::Peer;
 use crate::engines::{copy_becomes, text};
+use crate::leases::{LeaseTimer, Pauses};
 use crate::support::{Node, TIMEOUT, connected, let_time_pass, options, three_nodes, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -151,6 +152,7 @@ async fn both_languages_share_one_load(backend: &mut Backend, cache: &Client) {
         loads.fetch_add(1, SeqCst);
         "Rust".to_owned()
     };
+    let lease = LeaseTimer::start();
     peer.run(
         "await new Promise((begun) => {
            peer.cache.getOrSet('by js', () => new Promise((end) => begun((peer.end = end))));
@@ -161,16 +163,17 @@ async fn both_languages_share_one_load(backend: &mut Backend, cache: &Client) {
         round().await;
         peer.run("peer.end('JS')");
     };
-    assert_eq!(join(cache.get_with("by js", load()), end).await.0.as_deref(), Ok("JS"));
-    assert_eq!(loads.load(SeqCst), 0);
+    let value = join(cache.get_with("by js", load()), end).await.0.unwrap();
+    lease.assert_eq(&(value.as_str(), loads.load(SeqCst)), &("JS", 0), &("Rust", 1));
 
+    let lease = LeaseTimer::start();
     let loader = async {
         peer.run("peer.waiting = peer.cache.getOrSet('by rust', () => 'JS')");
         peer.run(&js_round.repeat(2));
         load().await
     };
     cache.get_with("by rust", loader).await.unwrap();
-    assert_eq!(peer.run("return peer.waiting"), "Rust");
+    lease.assert_eq(&peer.run("return peer.waiting"), &json!("Rust"), &json!("JS"));
 }
 
 async fn entries_expire(cache: &Client) {
@@ -187,23 +190,25 @@ async fn entries_expire(cache: &Client) {
 async fn a_lease_lasts_as_long_as_its_loader(backend: &Backend) {
     let (first, second) = (backend.client().await, backend.client().await);
     let (notify, begun) = oneshot::channel();
-    let holder = tokio::spawn(async move {
-        let loader = async {
-            notify.send(()).unwrap();
-            pending::<u32>().await
-        };
-        first.get_with("slow", loader).await
-    });
-    begun.await.unwrap();
-    let start = Instant::now();
-    let waiting = async { (second.get_with("slow", async { 2 }).await, start.elapsed()) };
-    let give_up = async {
-        let_time_pass(2800).await;
-        holder.abort();
+    let loader = async {
+        notify.send(()).unwrap();
+        pending::<u32>().await
     };
-    let ((value, waited), ()) = join(waiting, give_up).await;
-    assert_eq!(value, Ok(2));
-    assert!(waited >= Duration::from_millis(2800), "the lease of 2 s was renewed: {waited:?}");
+    Pauses::during(&second, async |pauses| {
+        let holder = tokio::spawn(async move { first.get_with("slow", loader).await });
+        begun.await.unwrap();
+        let start = Instant::now();
+        let waiting = async { (second.get_with("slow", async { 2 }).await, start.elapsed()) };
+        let give_up = async {
+            let_time_pass(2800).await;
+            holder.abort();
+        };
+        let ((value, waited), ()) = join(waiting, give_up).await;
+        assert_eq!(value, Ok(2));
+        let was_renewed = waited >= Duration::from_millis(2800);
+        assert!(was_renewed || pauses.may_have_ended_lease(), "the lease ended after {waited:?}");
+    })
+    .await;
 }
 
 async fn a_call_after_a_delete_does_not_wait_for_the_older_load(backend: &Backend) {

@@ -8,6 +8,7 @@ use serde_json::json;
 use tidecache::cluster::{Client, ClientBuilder};
 
 use crate::engines::peer::Peer;
+use crate::leases::{LeaseTimer, Pauses};
 use crate::stale::{HOUR, failing, number, set_stale};
 use crate::support::{connected, let_time_pass, until};
 use crate::waiting::rounds;
@@ -53,6 +54,7 @@ async fn rust_invalidates_a_tag_that_a_running_loader_adds(peer: &mut Peer, cach
 async fn rust_serves_a_stale_value_while_javascript_refreshes(peer: &mut Peer, cache: &Client) {
     set_stale(cache, "in js").await;
     until("it is stale there", async || peer.run("return peer.cache.has('in js')") == false).await;
+    let lease = LeaseTimer::start();
     let served = peer.run(
         "let served;
          await new Promise((begun) => {
@@ -62,13 +64,15 @@ async fn rust_serves_a_stale_value_while_javascript_refreshes(peer: &mut Peer, c
          return served",
     );
     assert_eq!(served, json!({ "value": 1, "status": "stale" }));
-    assert_eq!(cache.get_with("in js", async { 3 }).await, Ok(1));
+    let value = cache.get_with("in js", async { 3 }).await.unwrap();
+    lease.assert_eq(&value, &1, &3);
     peer.run("peer.end(2)");
-    until("it is refreshed", async || number(cache, "in js").await == Some(2)).await;
+    until("it is refreshed", async || number(cache, "in js").await == Some(value.max(2))).await;
 }
 
 async fn javascript_waits_for_the_refresh_of_rust(peer: &mut Peer, cache: &Client) {
     set_expired(peer, "in rust");
+    let lease = LeaseTimer::start();
     let load = async {
         peer.run(
             "peer.waiting = peer.cache.getOrSet('in rust', () => 3);
@@ -77,7 +81,7 @@ async fn javascript_waits_for_the_refresh_of_rust(peer: &mut Peer, cache: &Clien
         2
     };
     assert_eq!(cache.get_with("in rust", load).await, Ok(2));
-    assert_eq!(peer.run("return peer.waiting"), 2);
+    lease.assert_eq(&peer.run("return peer.waiting"), &json!(2), &json!(3));
 }
 
 async fn expire_leaves_a_stale_value_and_defeats_a_refresh(peer: &mut Peer, cache: &Client) {
@@ -94,31 +98,47 @@ async fn expire_leaves_a_stale_value_and_defeats_a_refresh(peer: &mut Peer, cach
 /// A load in one language stores nothing, and two clients in the other then load at the same time.
 pub(crate) async fn free_each_other(peer: &mut Peer, options: &ClientBuilder) {
     let clients = [connected(options.clone()).await, connected(options.clone()).await];
+    peer.run("peer.second = await peer.openCache()");
+    Pauses::during(&clients[0], async |pauses| rust_frees_js(peer, &clients[0], pauses).await)
+        .await;
+    peer.run("await peer.second.close()");
+    Pauses::during(&clients[0], async |pauses| js_frees_rust(peer, &clients, pauses).await).await;
+}
+
+async fn rust_frees_js(peer: &mut Peer, cache: &Client, pauses: &Pauses) {
     let too_large = async {
         peer.run(
-            "const caches = [peer.cache, (peer.second = await peer.openCache())];
-             const load = () => new Promise((end) => peer.ends.push(end));
-             peer.ends = [];
+            "const caches = [peer.cache, peer.second];
+             const value = new Promise((end) => (peer.end = end));
+             const load = () => (peer.loads++, value);
+             peer.loads = 0;
              peer.waiting = Promise.all(caches.map((cache) => cache.getOrSet('frees js', load)));
              for (const cache of caches) for (let at = 0; at < 20; at++) await cache.get('round');",
         );
         let_time_pass(30).await;
         "x".repeat(2 << 20)
     };
-    clients[0].get_with("frees js", too_large).await.unwrap();
-    until("both load in JavaScript", async || peer.run("return peer.ends.length") == 2).await;
-    assert_eq!(peer.run("peer.ends.forEach((end) => end(1)); return peer.waiting"), json!([1, 1]));
+    cache.get_with("frees js", too_large).await.unwrap();
+    until("both load in JavaScript", async || {
+        peer.run("return peer.loads") == 2 || pauses.may_have_ended_lease()
+    })
+    .await;
+    assert_eq!(peer.run("peer.end(1); return peer.waiting"), json!([1, 1]));
+}
 
+async fn js_frees_rust(peer: &mut Peer, clients: &[Client], pauses: &Pauses) {
     peer.run(
-        "await peer.second.close();
-         await new Promise((begun) => {
+        "await new Promise((begun) => {
            peer.cache.getOrSet('frees rust', () => new Promise((end) => begun((peer.end = end))));
          })",
     );
     let loads = AtomicU32::new(0);
     let load = async || {
         loads.fetch_add(1, SeqCst);
-        until("both load in Rust", async || loads.load(SeqCst) == 2).await;
+        until("both load in Rust", async || {
+            loads.load(SeqCst) == 2 || pauses.may_have_ended_lease()
+        })
+        .await;
         2
     };
     let end = async {

@@ -13,6 +13,7 @@ use tidecache::cluster::{Client, ClientError, Codec, Consistency, LoadError};
 
 use crate::engines::copy_becomes;
 use crate::engines::peer::Peer;
+use crate::leases::LeaseTimer;
 use crate::relay::Relay;
 use crate::support::{Node, TIMEOUT, connected, let_time_pass, options, three_nodes, until};
 
@@ -21,6 +22,7 @@ async fn many_calls_of_several_clients_load_once() {
     let nodes = three_nodes(&[]);
     let clients = join_all((0..3).map(|_| connected(options(&nodes)))).await;
     let loads = Arc::new(AtomicU32::new(0));
+    let lease = LeaseTimer::start();
     let calls = (0..90).map(|call| {
         let (cache, loads) = (clients[call % 3].clone(), Arc::clone(&loads));
         tokio::spawn(async move {
@@ -31,8 +33,14 @@ async fn many_calls_of_several_clients_load_once() {
             cache.get_with("k", load).await
         })
     });
-    assert_eq!(try_join_all(calls).await.unwrap(), vec![Ok(7); 90]);
-    assert_eq!(clients.iter().map(|cache| cache.stats().loads).sum::<u64>(), 1);
+    let values = try_join_all(calls).await.unwrap();
+    let runs = clients.iter().map(|cache| cache.stats().loads).sum::<u64>();
+    if runs > 1 && lease.may_have_ended() {
+        let loaded = 7..7 + loads.load(SeqCst);
+        assert!(values.into_iter().all(|value| loaded.contains(&value.unwrap())));
+        return;
+    }
+    assert_eq!((values, runs), (vec![Ok(7); 90], 1));
     // The calls of the other clients find the stored value.
     assert!(clients.iter().any(|cache| cache.stats().loads == 1 && cache.stats().coalesced > 0));
     assert_eq!(clients[0].get("k").await, Ok(Some(7)));

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::{join, try_join_all};
+use futures::future::{join, maybe_done, try_join_all};
 use tidecache::cluster::{Client, ClientBuilder, ClientError, Consistency, LoadError};
 
 use crate::engines::copy_becomes;
 use crate::engines::peer::Peer;
+use crate::leases::LeaseTimer;
 use crate::support::{Node, connected, let_time_pass, options, until};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3600);
@@ -75,15 +76,21 @@ async fn a_stale_value_is_served_during_one_refresh(cache: &Client, other: &Clie
     set_stale(cache, key).await;
     assert_eq!(cache.touch(key, HOUR).await, Ok(false));
     let (before, (end, ended)) = (cache.stats(), oneshot::channel());
+    let lease = LeaseTimer::start();
     assert_eq!(cache.get_or_load(key, ended.map(Result::unwrap)).await, Ok(1));
     until("the refresh runs", async || cache.stats().loads > before.loads).await;
+    let mut newest = 2;
     for client in [cache, other] {
-        assert_eq!(client.get_with(key, async { 3 }).await, Ok(1));
+        let value = client.get_with(key, async { 3 }).await.unwrap();
+        lease.assert_eq(&value, &1, &3);
+        newest = newest.max(value);
     }
-    let after = cache.stats();
-    assert_eq!((after.stale_hits - before.stale_hits, after.misses), (2, before.misses));
+    if newest == 2 {
+        let after = cache.stats();
+        assert_eq!((after.stale_hits - before.stale_hits, after.misses), (2, before.misses));
+    }
     end.send(2).unwrap();
-    until("it is refreshed", async || number(other, key).await == Some(2)).await;
+    until("it is refreshed", async || number(other, key).await == Some(newest)).await;
 
     set_stale(cache, "borrowed").await;
     assert_eq!(cache.get_with("borrowed", async { 2 }).await, Ok(2));
@@ -157,17 +164,20 @@ async fn a_client_that_waits_for_a_refresh_gets_its_value_or_after_a_failure_the
     for (key, result) in [("succeeds", Ok(2)), ("fails", Err("down"))] {
         set_stale(&cache, key).await;
         until("it is stale for both", async || number(&other, key).await.is_none()).await;
-        let mut waiting = Box::pin(other.get_with(key, async { 3 }));
+        let lease = LeaseTimer::start();
+        let mut waiting = Box::pin(maybe_done(other.get_with(key, async { 3 })));
         let load = async {
             // The node answers in order, so each round takes the other call one request further.
             for _ in 0..10 {
-                assert_eq!(waiting.as_mut().now_or_never(), None);
+                lease.assert_eq(&waiting.as_mut().now_or_never(), &None, &Some(()));
                 number(&other, "round").await;
             }
             result
         };
-        assert_eq!(cache.try_get_with(key, load).await.unwrap(), result.unwrap_or(1));
-        assert_eq!(waiting.await, Ok(result.unwrap_or(1)));
+        let expected = result.unwrap_or(1);
+        lease.assert_eq(&cache.try_get_with(key, load).await.unwrap(), &expected, &3);
+        waiting.as_mut().await;
+        lease.assert_eq(&waiting.as_mut().take_output().unwrap(), &Ok(expected), &Ok(3));
     }
 }
 

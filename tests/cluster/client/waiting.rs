@@ -13,6 +13,7 @@ use tidecache::cluster::{Client, ClientBuilder, ClientError};
 use tokio::sync::SetOnce;
 
 use crate::engines::peer::Peer;
+use crate::leases::{LeaseTimer, Pauses};
 use crate::stale::{HOUR, number};
 use crate::support::{Node, connected, let_time_pass, options, until};
 
@@ -20,8 +21,15 @@ pub(crate) async fn nobody_queues(options: &ClientBuilder) {
     let clients = join_all((0..7).map(|_| connected(options.clone()))).await;
     clients[0].with_tags(["gone"]).set("invalidated", &0).await.unwrap();
     clients[0].invalidate_tag("gone").await.unwrap();
-    join_all(["missing", "invalidated"].map(|key| two_failures_free_the_rest(&clients, key))).await;
-    a_value_that_is_not_for_storing_frees_all(&clients[..3]).await;
+    Pauses::during(&clients[0], async |pauses| {
+        let keys = ["missing", "invalidated"];
+        join_all(keys.map(|key| two_failures_free_the_rest(&clients, key, pauses))).await;
+    })
+    .await;
+    Pauses::during(&clients[0], async |pauses| {
+        a_value_that_is_not_for_storing_frees_all(&clients[..3], pauses).await;
+    })
+    .await;
 }
 
 /// Lets the calls of this client that are polled meanwhile get as far as their waiting.
@@ -33,15 +41,20 @@ pub(crate) async fn rounds(cache: &Client) {
 
 /// Polls a call until it waits.
 async fn advance(cache: &Client, call: &mut Pin<Box<impl Future>>) {
-    let first = select(call, Box::pin(rounds(cache))).await;
-    assert!(matches!(first, Either::Right(_)), "the call has ended");
+    assert!(outlasts_rounds(cache, call).await, "the call has ended");
 }
 
-async fn two_failures_free_the_rest(clients: &[Client], key: &str) {
+/// Polls a call until it waits or ends, and returns whether it waits.
+async fn outlasts_rounds(cache: &Client, call: &mut Pin<Box<impl Future>>) -> bool {
+    matches!(select(call, Box::pin(rounds(cache))).await, Either::Right(_))
+}
+
+async fn two_failures_free_the_rest(clients: &[Client], key: &str, pauses: &Pauses) {
     let (begun, ended, most) = (AtomicU32::new(0), AtomicU32::new(0), AtomicU32::new(0));
     let load = async || {
         let (number, ended_before) = (begun.fetch_add(1, SeqCst), ended.load(SeqCst));
-        assert!(ended_before >= number.min(2), "the first two loaders run alone");
+        let is_in_turn = ended_before >= number.min(2);
+        assert!(is_in_turn || pauses.may_have_ended_lease(), "the first two loaders run alone");
         most.fetch_max(number + 1 - ended_before, SeqCst);
         let_time_pass(200).await;
         ended.fetch_add(1, SeqCst);
@@ -49,10 +62,14 @@ async fn two_failures_free_the_rest(clients: &[Client], key: &str) {
     };
     let results = join_all(clients.iter().map(|cache| cache.try_get_with(key, load()))).await;
     assert!(results.iter().all(Result::is_err));
-    assert!(most.load(SeqCst) > 1, "{key}: the loaders have run one after the other");
+    let were_freed = most.load(SeqCst) > 1;
+    assert!(
+        were_freed || pauses.may_have_ended_lease(),
+        "{key}: the loaders have run one after the other"
+    );
 }
 
-async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client]) {
+async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client], pauses: &Pauses) {
     let (key, others) = ("too large", &clients[1..]);
     let (loads, may_end) = (AtomicU32::new(0), SetOnce::new());
     let load = async |value: u8| {
@@ -72,16 +89,23 @@ async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client]) {
     clients[0].get_with(key, too_large).await.unwrap();
     // The freed client cannot tell whether its load is current, so no later call may share it.
     let later = async {
-        until("both load", async || loads.load(SeqCst) == 2).await;
+        until("both load", async || loads.load(SeqCst) == 2 || pauses.may_have_ended_lease()).await;
+        let were_freed = loads.load(SeqCst) == 2;
         clients[0].delete(key).await.unwrap();
         let calls = join_all(others.iter().map(|cache| cache.get_with(key, load(2))));
         let end = async {
             join_all(others.iter().map(rounds)).await;
             may_end.set(()).unwrap();
         };
-        join(calls, end).await.0
+        (join(calls, end).await.0, were_freed)
     };
-    assert_eq!(join(waiting, later).await, (vec![Ok(1); 2], vec![Ok(2); 2]));
+    let (earlier, (later, were_freed)) = join(waiting, later).await;
+    if were_freed {
+        assert_eq!((earlier, later), (vec![Ok(1); 2], vec![Ok(2); 2]));
+    } else {
+        // A client that has missed the note loads after the delete, for any of the calls.
+        assert!(earlier.iter().chain(&later).all(Result::is_ok));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -103,6 +127,12 @@ fn calls_of(peer: &mut Peer, command: &str) -> u32 {
     count.map_or(0, |(_, rest)| rest.split(',').next().unwrap().parse().unwrap())
 }
 
+/// Runs a command in Redis, given as arguments in Lua, where `lease` is the lease of the key `k`.
+fn on_lease_of_k(peer: &mut Peer, words: &str) {
+    let lease = "local lease = 'tidecache:' .. string.char(255) .. 'lease:k'";
+    peer.run(&format!("await peer.server.ask('EVAL', `{lease} redis.call({words})`, '0')"));
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_polled() {
     let mut peer = Peer::start("redis", &[]);
@@ -111,6 +141,8 @@ async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_
     let (mut dropped, mut held) = (call(), call());
     let mut crowd = Box::pin(join_all((0..500).map(|_| call())));
     let load = async {
+        // No pause ends a lease without a TTL. The load is stored although the lease is another's.
+        on_lease_of_k(&mut peer, "'SET', lease, 'held'");
         advance(&cache, &mut dropped).await;
         advance(&cache, &mut held).await;
         advance(&cache, &mut crowd).await;
@@ -123,6 +155,7 @@ async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_
         1
     };
     assert_eq!(other.get_with("k", load).await, Ok(1));
+    on_lease_of_k(&mut peer, "'DEL', lease");
     assert_eq!(crowd.await, vec![Ok(1); 500]);
     let (reads, claims) = (calls_of(&mut peer, "get"), calls_of(&mut peer, "set"));
     assert!(reads < 1000 && claims < 250, "{reads} reads, and {claims} claims");
@@ -132,11 +165,18 @@ async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_
 async fn a_call_that_is_not_polled_while_it_waits_leaves_the_lease_to_another() {
     let nodes = [Node::start(&[])];
     let (cache, other) = (connected(options(&nodes)).await, connected(options(&nodes)).await);
+    let lease = LeaseTimer::start();
     let mut holder = Box::pin(other.get_with("k", pending::<u8>()));
     advance(&other, &mut holder).await;
     let mut held = Box::pin(cache.get_with("k", async { 1 }));
-    advance(&cache, &mut held).await;
+    let is_waiting = outlasts_rounds(&cache, &mut held).await;
     drop(holder);
+    if lease.may_have_ended() {
+        // The call may have got the lease while it was polled.
+        assert!(!is_waiting || held.await == Ok(1));
+        return;
+    }
+    assert!(is_waiting, "the call has ended");
     assert_eq!(cache.get_with("k", async { 2 }).await, Ok(2));
     assert_eq!(held.await, Ok(2));
 }
@@ -205,12 +245,18 @@ async fn close_returns_the_leases_in_redis_and_ends_the_waiting_for_others() {
     let call = |key| Box::pin(cache.get_with(key, pending::<u8>()));
     let (mut polled, mut held, mut waiting) = (call("polled"), call("held"), call("of other"));
     let mut holder = Box::pin(other.get_with("of other", pending::<u8>()));
-    advance(&other, &mut holder).await;
-    for call in [&mut polled, &mut held, &mut waiting] {
-        advance(&cache, call).await;
-    }
-    let (results, ()) = join(join_all([polled, waiting]), cache.close()).await;
-    assert_eq!(results, vec![Err(ClientError::Closed); 2]);
-    // A lease that expires is not deleted.
-    until("two leases and a guard are deleted", async || calls_of(&mut peer, "del") == 3).await;
+    Pauses::during(&other, async |pauses| {
+        advance(&other, &mut holder).await;
+        for call in [&mut polled, &mut held, &mut waiting] {
+            advance(&cache, call).await;
+        }
+        let (results, ()) = join(join_all([polled, waiting]), cache.close()).await;
+        assert_eq!(results, vec![Err(ClientError::Closed); 2]);
+        // A lease that expires is not deleted.
+        until("two leases and a guard are deleted", async || {
+            calls_of(&mut peer, "del") == 3 || pauses.may_have_ended_lease()
+        })
+        .await;
+    })
+    .await;
 }

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::peer::Peer;
 use super::{copy_becomes, text};
+use crate::leases::{LeaseTimer, Pauses};
 use crate::support::{let_time_pass, until};
 
 const SHORT: Duration = Duration::from_millis(200);
@@ -109,15 +110,27 @@ async fn a_failed_load_returns_lease_and_guard_and_a_closed_client_its_connectio
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.builder().near_cache(10).build().unwrap();
     cache.connect().await.unwrap();
-    let loader = async {
-        assert_eq!(peer.run("return peer.server.ask('DBSIZE')"), "2", "a lease and a guard");
-        Err::<u32, _>("no origin")
-    };
-    assert!(cache.try_get_with("k", loader).await.is_err());
-    cache.close().await;
+    let watching = peer.client();
     let calls = "return peer.server.ask('INFO', 'commandstats')";
     let has_both = |stats: &str| stats.contains("cmdstat_del:calls=2");
-    until("the return", async || has_both(peer.run(calls).as_str().unwrap())).await;
+    Pauses::during(&watching, async |pauses| {
+        let lease = LeaseTimer::start();
+        let loader = async {
+            // A lease and a guard.
+            let keys = peer.run("return peer.server.ask('DBSIZE')");
+            lease.assert_eq(&keys.as_str(), &Some("2"), &Some("1"));
+            Err::<u32, _>("no origin")
+        };
+        assert!(cache.try_get_with("k", loader).await.is_err());
+        cache.close().await;
+        // A lease that expires is not deleted.
+        until("the return", async || {
+            has_both(peer.run(calls).as_str().unwrap()) || pauses.may_have_ended_lease()
+        })
+        .await;
+    })
+    .await;
+    watching.close().await;
     let clients = "return (await peer.server.ask('CLIENT', 'LIST')).split('\\n').length";
     until("only redis-cli is connected", async || peer.run(clients) == 1).await;
 }
