@@ -7,6 +7,8 @@ import { after, test } from 'node:test';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { inRoot } from '../lib/projects/project.mjs';
+import { watchingPauses } from '../lib/time/leases.mjs';
+import { until } from '../lib/wait.mjs';
 import { pauseBeforeFailure, recordFailedSockets } from './lib/failed-sockets.mjs';
 
 const AUTHORS = {
@@ -35,14 +37,41 @@ await page.goto(/http:\/\/\S+/.exec(line)[0]);
 const allShow = (text) =>
   Promise.all(Object.keys(AUTHORS).map((name) => page.frame(name).getByText(text).waitFor()));
 
-/** Has each program write a note, and waits until all show it. */
-async function writeInTurn(when) {
+const TOO_FEW_NODES = /\d of 2 nodes|needs 2 nodes/;
+
+/** The time of day in the last note that all have shown. */
+let lastWritten;
+
+/** Resolves with what a program shows: its `text`, `author` and `error`. */
+const shownBy = (name) =>
+  page.frame(name).evaluate(() => {
+    const ids = ['text', 'author', 'error'];
+    return Object.fromEntries(ids.map((id) => [id, document.getElementById(id).textContent]));
+  });
+
+/** Runs `work(hasPaused)`, and measures the pauses of this process, the browser and the site. */
+const watching = (work) =>
+  watchingPauses(() => page.evaluate(async () => (await fetch('/nodes')).text()), work);
+
+/** The error of a read replaces the text, and the error of a write does not. */
+const hasFailedWrite = ({ text, error }) => text !== '' && TOO_FEW_NODES.test(error);
+
+/**
+ * Has each program write a note, and waits until all show it. The board has the default timeout of
+ * a second, so after a pause the writer may show an error instead.
+ */
+async function writeInTurn(when, hasPaused) {
   for (const [name, author] of Object.entries(AUTHORS)) {
     const text = `Fog ${when}, says ${name} ⚓`;
     await page.frame(name).getByLabel('Note').fill(text);
     await page.frame(name).getByRole('button', { name: 'Write' }).click();
-    await allShow(text);
-    await allShow(`Written by ${author}`);
+    const hasNote = (shown) => shown.text === text && shown.author === `Written by ${author}`;
+    await until(`all show "${text}"`, async () => {
+      const all = await Promise.all(Object.keys(AUTHORS).map(shownBy));
+      if (!all.every(hasNote)) return hasFailedWrite(await shownBy(name)) && hasPaused();
+      lastWritten = when;
+      return true;
+    });
   }
 }
 
@@ -68,15 +97,20 @@ test('the site gives tickets only after the login, and only for the ids of its n
 
 test('a Rust page, a JavaScript page and an axum server see what the others write', async () => {
   await allShow('No note yet');
-  await writeInTurn('at dawn');
+  await watching((hasPaused) => writeInTurn('at dawn', hasPaused));
 });
 
 test('the pages and the server go on when a node is killed', async () => {
   await press('Kill b', 'Start b');
-  await writeInTurn('at noon');
-  for (const name of Object.keys(AUTHORS)) {
-    await page.frame(name).locator('#error:empty').waitFor({ state: 'attached' });
-  }
+  await watching(async (hasPaused) => {
+    await writeInTurn('at noon', hasPaused);
+    for (const name of Object.keys(AUTHORS)) {
+      await until(`${name} shows no error`, async () => {
+        const shown = await shownBy(name);
+        return shown.error === '' || (hasFailedWrite(shown) && hasPaused());
+      });
+    }
+  });
 });
 
 test('the Rust page tries a dead node more and more rarely', async () => {
@@ -89,12 +123,12 @@ test('the Rust page tries a dead node more and more rarely', async () => {
 
 test('the board says why it fails without two nodes, and recovers with them', async () => {
   await press('Kill c', 'Start c');
-  await allShow(/\d of 2 nodes|needs 2 nodes/);
+  await allShow(TOO_FEW_NODES);
   await press('Start b', 'Kill b');
   await press('Start c', 'Kill c');
   // The note may be lost with two of its three replicas.
-  await allShow(/Fog at noon|No note yet/);
-  await writeInTurn('at dusk');
+  await allShow(lastWritten === 'at noon' ? /Fog at noon|No note yet/ : /Fog at|No note yet/);
+  await watching((hasPaused) => writeInTurn('at dusk', hasPaused));
   assert.deepEqual(thrown, []);
 });
 
