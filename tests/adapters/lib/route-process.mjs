@@ -2,6 +2,7 @@
  * A process of routes-shared.test.mjs, with an app for each backend and framework. Its handlers ask
  * the parent for their responses. It answers `{ id, backend, call }` with the result of the call.
  */
+import { connected } from '../../lib/cluster/connected.mjs';
 import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { need, ROUTE_APPS } from './route-apps.mjs';
@@ -30,9 +31,7 @@ process.on('disconnect', () => process.exit());
 const ports = {};
 for (const [backend, cache] of Object.entries(caches)) {
   cache.on('error', () => {});
-  // On Redis, `connect` waits only five seconds for a connection, and a read its whole timeout.
-  await cache.has('none');
-  await cache.connect();
+  await connected(cache);
   for (const name of frameworks) {
     const options = { tags: (url) => [`url:${url}`] };
     const pages = cache.namespace('pages', { staleIfError: '1h' });

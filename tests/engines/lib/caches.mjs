@@ -5,27 +5,11 @@ import { CacheConnectionError, DistributedCache } from '../../../pkg/cluster.js'
 import { redisNode } from '../../../pkg/redis-node.js';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 
+export { connected } from '../../lib/cluster/connected.mjs';
+
 /** Returns a cache; the caller closes it. */
 export function newCache(options) {
   return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
-}
-
-/**
- * Resolves when a cache is connected, for a test that is not about connecting. On Redis,
- * `connect()` stops waiting after five seconds, whatever `timeout` is, while the attempt goes on.
- * A gateway waits two seconds for its engine's answer.
- */
-export function connected(cache) {
-  const isLate = ({ message }) =>
-    /^no connection to Redis.*due to timeout|^the gateway says: ENGINE (no answer|timed out)$/.test(
-      message,
-    );
-  return until('the cache is connected', () =>
-    cache.connect().then(
-      () => true,
-      (error) => (isLate(error) ? false : Promise.reject(error)),
-    ),
-  );
 }
 
 /** Returns a node that allows the timeout of such a cache. */

@@ -11,6 +11,7 @@ import process from 'node:process';
 import { createInterface } from 'node:readline';
 
 import { DistributedCache } from '../../../../pkg/cluster.js';
+import { connected } from '../../../lib/cluster/connected.mjs';
 import { reservePorts } from '../../../lib/ports.mjs';
 import { TcpProxy } from '../../../lib/proxy.mjs';
 import { freeze } from '../../../lib/servers/freeze.mjs';
@@ -90,7 +91,7 @@ const peer = {
       ...(nodes ? { nodes } : { engine }),
       timeout: LONG_TIMEOUT_MS,
     });
-    await cache.connect();
+    await connected(cache);
     return cache;
   },
 

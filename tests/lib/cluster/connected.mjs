@@ -1,0 +1,17 @@
+/** The set-up of a shared cache, which no pause of the machine fails. */
+import { until } from '../wait.mjs';
+
+/**
+ * Resolves when a cache is connected, for a test that is not about connecting. On Redis,
+ * `connect()` stops waiting after five seconds, whatever `timeout` is, while the attempt goes on.
+ * A gateway waits two seconds for its engine's answer.
+ */
+export function connected(cache) {
+  const late = /^no connection to Redis.*due to timeout|says: ENGINE (no answer|timed out)$/;
+  return until('the cache is connected', () =>
+    cache.connect().then(
+      () => true,
+      (error) => (late.test(error.message) ? false : Promise.reject(error)),
+    ),
+  );
+}
