@@ -431,10 +431,10 @@ impl Read {
         self.replicas.iter().position(|replica| replica.asked.is_none())
     }
 
-    /// Whether R replicas have answered or may do so. If not, requests new connections to lost
-    /// nodes.
+    /// Whether R replicas have answered or may do so. Requests new connections to lost nodes if
+    /// there is no quorum without them. A replica that is late may hang, so it does not count.
     fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
-        if self.count(ReadReplica::may_answer) >= self.needed {
+        if self.count(|replica| replica.answer.is_some() || replica.is_prompt()) >= self.needed {
             return true;
         }
         for replica in 0..self.replicas.len() {

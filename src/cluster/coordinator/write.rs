@@ -316,11 +316,15 @@ impl Write {
         self.judge(exchange)
     }
 
-    /// Requests new connections if there is no quorum without them.
+    /// Requests new connections if there is no quorum without them. A replica that is late may
+    /// hang, so it does not count.
     fn dial(&mut self, exchange: &mut Exchange) {
-        let failed =
-            self.replicas.iter().filter(|replica| matches!(replica.state, WriteState::Failed(_)));
-        if self.replicas.len() - failed.count() >= self.needed {
+        let is_missing = |replica: &&WriteReplica| match replica.state {
+            WriteState::Failed(_) => true,
+            WriteState::Waiting => exchange.is_past(self.patience()),
+            _ => false,
+        };
+        if self.replicas.len() - self.replicas.iter().filter(is_missing).count() >= self.needed {
             return;
         }
         for replica in 0..self.replicas.len() {

@@ -388,11 +388,6 @@ impl State {
         if let Outcome::Load(lease) = &outcome {
             self.leases.hold(self.now.instant, &lease.key);
         }
-        if let Outcome::Failed(Error::Quorum(error)) = &outcome
-            && error.causes.iter().any(|missing| missing.cause == Cause::Timeout)
-        {
-            self.dial_throttled();
-        }
         let Some(call) = self.calls.waiting(id) else {
             if let Outcome::Load(lease) = outcome {
                 self.release(&lease.key);
@@ -423,16 +418,6 @@ impl State {
             peer.is_wanted = true;
             self.woken.extend(peer.waker.take());
         }
-    }
-
-    /// Ends the long pauses of a browser. A call that has timed out has not asked for these nodes,
-    /// because it was still waiting for another one.
-    fn dial_throttled(&mut self) {
-        let mut throttled = 0;
-        for (node, peer) in self.peers.iter().enumerate() {
-            throttled |= u32::from(peer.backoff == Backoff::Throttled) << node;
-        }
-        self.dial(throttled);
     }
 
     /// Returns when the main task has to run again.
@@ -568,14 +553,8 @@ impl State {
 
     /// Records that a connection is lost or could not be opened. Returns whether the node had
     /// accepted it, whether it has ever answered a greeting, and its failures since the last call.
-    pub(super) fn link_down(
-        &mut self,
-        task: LinkTask,
-        failure: LinkFailure,
-        backoff: Backoff,
-    ) -> (bool, bool, u32) {
+    pub(super) fn link_down(&mut self, task: LinkTask, failure: LinkFailure) -> (bool, bool, u32) {
         let Some(peer) = self.peer_of(task) else { return (false, false, 0) };
-        peer.backoff = backoff;
         let was_accepted = peer.session == Session::Accepted;
         let idle_failures = if was_accepted { 0 } else { peer.idle_failures.saturating_add(1) };
         peer.idle_failures = idle_failures;
@@ -660,19 +639,9 @@ pub(super) struct Peer {
     pub(super) is_wanted: bool,
     /// How many attempts to connect have failed in a row since the client's last call.
     idle_failures: u32,
-    /// The kind of the last pause.
-    backoff: Backoff,
     /// Whether frames wait for the connection or for replies, either of which wakes the task.
     is_held: bool,
     session: Session,
-}
-
-/// The kind of the pause after an attempt to connect.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Backoff {
-    Usual,
-    /// The long pause of a browser whose socket never opened.
-    Throttled,
 }
 
 /// The handshake state of the current connection.
@@ -708,7 +677,6 @@ impl Peer {
             is_full: false,
             is_wanted: false,
             idle_failures: 0,
-            backoff: Backoff::Usual,
             is_held: false,
             session: Session::New,
         }

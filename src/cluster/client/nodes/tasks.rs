@@ -11,7 +11,7 @@
 //! After about a dozen failed attempts within minutes, Chromium delays every new WebSocket of the
 //! tab by up to five seconds. So in a browser, the backoff after a socket that never opened grows
 //! fourfold up to a minute, and the jitter takes off at most half. A call that needs the node ends
-//! it, and so does a call that has timed out.
+//! that pause.
 //!
 //! [1] M. Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
@@ -32,7 +32,7 @@ use crate::cluster::client::{ClientError, lock};
 
 use super::Nodes;
 use super::calls::{IDLE_FAILURES, store_waker};
-use super::state::{Backoff, LinkStep, LinkTask, Plan, Readiness, State};
+use super::state::{LinkStep, LinkTask, Plan, Readiness, State};
 use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Received, lost};
 use crate::cluster::coordinator::link::{FAILED, LATE};
 use crate::time::Instant;
@@ -120,9 +120,8 @@ impl Link {
             let panicked = |_| lost(PANICKED);
             let failure = session.catch_unwind().await.unwrap_or_else(panicked);
             let is_throttled = is_browser_socket && progress == Progress::Connects;
-            let backoff = if is_throttled { Backoff::Throttled } else { Backoff::Usual };
             let (was_accepted, is_known, idle_failures) =
-                self.nodes.change(|state| state.link_down(self.task, failure, backoff));
+                self.nodes.change(|state| state.link_down(self.task, failure));
             let warning = lock(&self.nodes.state).warning(self.task);
             if let Some(warning) = warning.filter(|_| !mem::replace(&mut has_warned, true)) {
                 platform::warn(&warning);
@@ -403,11 +402,7 @@ mod tests {
             let plan = nodes.change(|state| state.plan(Waker::noop())).unwrap();
             let (task, target, ..) = plan.starts.into_iter().next().unwrap();
             let link = Link { nodes: Arc::clone(&nodes), task, target };
-            let fail = || {
-                nodes.change(|state| {
-                    state.link_down(task, LinkFailure::Lost(None), Backoff::Usual).2
-                })
-            };
+            let fail = || nodes.change(|state| state.link_down(task, LinkFailure::Lost(None)).2);
             assert!((1..=20).all(|failures| fail() == failures));
 
             let counter = Arc::<Wakes>::default();

@@ -5,7 +5,6 @@ import * as ws from 'ws';
 
 import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
-import { until } from '../../../lib/wait.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
@@ -135,12 +134,20 @@ test('a call that needs a node for its quorum ends the pause of a page', async (
   assert.equal(await world.cache.get('k'), 2);
 });
 
-test('a call that times out on another node ends the pause of a page', async (t) => {
-  const world = await World.start(t);
-  await world.restartLate();
-  world.hanging = 'b';
-  await assert.rejects(world.cache.set('k', 2), { name: 'CacheQuorumError' });
-  const isUp = () => world.cache.nodes[2].state === 'up';
-  assert.ok((await timeOf(() => until('c is up', isUp))) <= 100);
-  assert.equal(await world.cache.set('k', 3), true);
-});
+const CALLS = {
+  set: async (cache) => assert.equal(await cache.set('k', 2), true),
+  get: async (cache) => assert.equal(await cache.get('k'), 1),
+  getOrSet: async (cache) => assert.equal(await cache.getOrSet('k', () => 2), 1),
+};
+
+for (const [name, call] of Object.entries(CALLS)) {
+  test(`${name} ends the pause of a page if another node hangs, and succeeds`, async (t) => {
+    const world = await World.start(t);
+    await world.restartLate();
+    await world.cache.set('k', 1);
+    assert.equal(world.cache.nodes[2].state, 'down');
+    world.hanging = 'b';
+    await call(world.cache);
+    assert.equal(world.cache.nodes[2].state, 'up');
+  });
+}

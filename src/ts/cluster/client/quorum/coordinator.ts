@@ -422,11 +422,7 @@ export class Coordinator implements SessionListener, FrameSource {
     }
     this.#sender.schedule(output.pending, this.#requests.size > 1);
     this.#setTimer(wakeAt, this.#requests.size > output.outcomes.length);
-    const hasTimeout = output.outcomes.some(isTimeout);
     this.links.forEach((link, node) => {
-      if (hasTimeout) {
-        link.recordTimeout();
-      }
       if ((output.dials >>> node) & 1) {
         link.dial();
       }
@@ -563,12 +559,6 @@ export type Result = NodeEntry | NodeLease | WriteResult | boolean | undefined;
 
 /** How a request has ended. */
 type Outcome = { readonly failure: Failure } | { readonly result: Result };
-
-/** Whether a request has failed while it was waiting for a node. */
-function isTimeout([, outcome]: [id: number, outcome: Outcome]): boolean {
-  const failure = 'failure' in outcome ? outcome.failure : undefined;
-  return failure?.kind === 'quorum' && failure.causes.some(({ state }) => state === 'timeout');
-}
 
 /** The output of a turn of the module. */
 interface TurnOutput {

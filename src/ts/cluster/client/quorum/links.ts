@@ -210,21 +210,6 @@ export class NodeLink {
     this.#idleFailures = 0;
   }
 
-  /**
-   * Records that a call has timed out, which ends a browser's long pause. That call has not asked
-   * for this node, because it was still waiting for another one.
-   */
-  recordTimeout(): void {
-    if (this.#isThrottled() && !this.#isStopped) {
-      this.dial();
-    }
-  }
-
-  /** Whether the last attempt was a browser's socket that never opened. */
-  #isThrottled(): boolean {
-    return this.session?.socketPhase === 'created' && isBrowser();
-  }
-
   /** Begins an attempt. */
   #begin(): void {
     this.#pause = undefined;
@@ -264,7 +249,7 @@ export class NodeLink {
     if (socketPhase === 'opened') {
       this.#unopened = 0;
     }
-    if (this.#isThrottled()) {
+    if (socketPhase === 'created' && isBrowser()) {
       this.#unopened++;
       this.#wait(throttledPauseMs(this.#unopened));
     } else {
