@@ -274,7 +274,10 @@ export function termsOf(
   return isUseful ? { age, ttl, whileRevalidate, ifError, isForGuests } : undefined;
 }
 
-/** Whether the status, type, size or `Vary` of a response rules it out, whoever has asked. */
+/**
+ * Whether the status, type, size or `Vary` of a response rules it out, whoever has asked. The
+ * adapters also rule out trailers, hijacked replies, and a status that middleware has changed.
+ */
 function isUnstorable(status: number, headers: FieldMap): boolean {
   return (
     !STATUSES.includes(status) ||
