@@ -1,6 +1,7 @@
 /**
  * `tidecache/http/lite`: the response cache with the named strategies, for service workers. The
  * build replaces the files that need the WebAssembly module by those that end in `-lite`.
+ * It lacks `shared`, `targets`, files on disk, and `fetch` functions with their own classes.
  */
 
 export { CacheError } from '../base/errors.js';

@@ -254,6 +254,7 @@ export class Exchange {
   #fitsRedirectMode(record: StoredRecord): boolean {
     if (isRedirect(record.status)) {
       // A network such as the handler of an app returns its redirects in each mode.
+      // After a server's restart, a redirect that was stored for `'manual'` answers every mode.
       return this.redirect === 'manual' || record[FOR_MANUAL] !== true;
     }
     // An opaque response hides whether it was redirected.

@@ -49,7 +49,10 @@ export interface HttpCacheEvent {
   readonly reason: string;
   /** The error, with type `error`. */
   readonly error?: unknown;
-  /** For a `stored` event that replaced a response: whether the content differs. */
+  /**
+   * For a `stored` event that replaced a response: whether the content differs. Above 8 MB, only
+   * the lengths, `ETag` and `Last-Modified` are compared.
+   */
   readonly changed?: boolean;
 }
 
@@ -75,7 +78,8 @@ export interface Plugin {
   ): Response | null | undefined | Promise<Response | null | undefined>;
   /**
    * Returns the URL or request under which the response is stored and found. If it reads the body
-   * of a POST and returns another URL as text, the named strategies treat the POST as a GET.
+   * of a POST and returns another URL as text, the named strategies treat the POST as a GET,
+   * unless `matchOptions.ignoreSearch` is set.
    */
   cacheKeyWillBeUsed?(
     call: PluginCall & { readonly mode: 'read' | 'write' },
@@ -123,7 +127,7 @@ export interface StrategyOptions {
    * @defaultValue no limit
    */
   networkTimeoutSeconds?: number;
-  /** Options for `fetch`. */
+  /** Options for `fetch`. Only `headers` and `cache` apply to navigations. */
   fetchOptions?: RequestInit;
   /**
    * How entries are compared with a request. `ignoreSearch` ignores the query of the URL. With
@@ -152,7 +156,8 @@ export interface RouteCall {
 /**
  * The requests of a route: a path of the same origin or a whole URL, each with `*` for any text,
  * such as `'/api/*'`, and `:name` after a slash for a segment, such as `'/users/:id'`;
- * a `RegExp` for the whole URL; or a function.
+ * a `RegExp` for the whole URL; or a function. A `RegExp` has to match the URL of another origin
+ * from its first character.
  */
 export type RouteMatch = string | RegExp | ((call: RouteCall) => unknown);
 
@@ -230,12 +235,15 @@ export interface HttpCacheOptions {
   /**
    * Whether several users share it, as in a proxy. Then `private` responses are not stored.
    * Responses that set a cookie, and those without a lifetime to requests with `Cookie` or
-   * `Authorization`, are stored only if they are `public`. @defaultValue `false`
+   * `Authorization`, are stored only if they are `public`. A lifetime of 0 or `no-cache` counts as
+   * none, and a `Set-Cookie` that `private=` or `no-cache=` names does not count.
+   * @defaultValue `false`
    */
   shared?: boolean;
   /**
    * Whether a shared cache stores everything that RFC 9111 allows. Then one user's cookies may
-   * reach the next, and so may their cached responses when the origin fails. @defaultValue `false`
+   * reach the next, even those of a 304. So may their cached responses, when the origin fails or a
+   * request has `max-stale`. @defaultValue `false`
    */
   permissive?: boolean;
   /**
