@@ -3,7 +3,8 @@
  * such as session cookies, request ids, rate limits and CORS headers.
  *
  * The cache stores the handler's response, because the middleware runs again for each hit. The
- * final response determines whether it may be stored, and for which clients.
+ * final response determines whether it may be stored, and for which clients. It is not stored if
+ * its status was changed after the handler.
  */
 
 import { HANDLER_FIELD as NOTE } from '../../http/rules/app-rules.js';
