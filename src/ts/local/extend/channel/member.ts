@@ -137,7 +137,8 @@ export class Member implements Extension {
    * A page in the back-forward cache gets no messages, so it starts again as after a reload. Its
    * unfinished writes are stored first, and its running loads store nothing. Asynchronous calls
    * wait for the read. The cache stays empty if that exceeds `loadTimeout`, or if `persistIn` had
-   * unfinished writes and its store has changed or failed meanwhile.
+   * unfinished writes and its store has changed or failed meanwhile. Listeners get the events of a
+   * `clear()`, and `sync` misses until the read ends. Chromium discards the page at a message.
    */
   onReturn(): void {
     this.#returns++;
