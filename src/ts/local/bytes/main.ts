@@ -17,6 +17,7 @@ export type { PairStore, Storage } from '../../base/storage.js';
  * Values are copied when they are stored and returned. Other values cause a
  * {@link CacheSerializationError}. The weight of an entry is 8 plus the bytes of its key and value;
  * docs/caching/in-memory.md says how much memory that needs. A pair may have almost 2 GiB.
+ * In a namespace, an entry also weighs the namespace's name and about 25 bytes.
  *
  * One result may serve several caches. It has its own WebAssembly module, also with
  * `tidecache/slim`. If memory runs out, a write fails with `ERR_CACHE_MEMORY` and changes nothing,
