@@ -16,7 +16,8 @@ export type { CacheChannel };
 /** Options of a channel. */
 export interface ChannelOptions {
   /**
-   * Whether a new cache copies the entries of the running caches. @defaultValue `false`
+   * Whether a new cache copies the entries of the running caches, up to 16 MiB. It may miss a
+   * change that was sent just before it joined. @defaultValue `false`
    */
   warm?: boolean;
   /** Longest duration that the first use waits for these entries. @defaultValue `'500ms'` */
