@@ -9,7 +9,7 @@
  * |---|---|
  * | `node` | a hash: the server process that made this data, the settings, the floors |
  * | `c` and a number | a hash, a cell: its floor, and each key's version, state and deadline |
- * | `v` and a key | a string that expires with the entry: version, flags, value |
+ * | `v` and a key | a string that expires with the entry: version and flags (20 bytes), value |
  * | `l` and a key | a string that expires with the lease: holder and deadline |
  *
  * **Data loss.** A server may have lost acknowledged writes if it restarted (even from a snapshot
