@@ -5,6 +5,8 @@
  * - SQLite never waits for a lock. A statement that finds one fails, and is repeated after a timer.
  * - Writes form a queue, so only one of them polls. In WAL mode reads need no lock.
  * - A long run of statements lets the event loop turn, so that timers can renew leases.
+ *
+ * A removed file is created again, so `rm -rf` of its folder can fail while a process is busy.
  */
 
 import { isError, nodeBuiltin } from '../../../base/platform.js';
