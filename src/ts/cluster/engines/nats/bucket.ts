@@ -1,6 +1,7 @@
 /**
  * Checks the server and the bucket before anything is stored. Settings under which entries would
  * not expire, or removed values would come back, are refused.
+ * Just after a bucket is created, a write through a leaf node may time out; a retry helps.
  */
 
 import { timeOf, type NatsSubjects } from './format.js';
