@@ -11,6 +11,7 @@
  *
  * An outage can leave a debt for each key that is read and then set. So a debt is only its name in
  * a table, and those of failed writes are paid last: their entries are often still right.
+ * A `set` that timed out on a connection that was then replaced can arrive after its removal.
  */
 
 import type { Key } from '../../../base/types.js';
