@@ -137,7 +137,8 @@ export class CacheNode implements AsyncDisposable {
   /**
    * Talks through a `MessagePort`, a `Worker`, the global scope of a worker, or a port or worker of
    * `node:worker_threads`, until either end closes the link. The client at the other end needs no
-   * token. A port that is attached already stays as it is.
+   * token. A port that is attached already stays as it is. Browsers do not report that a worker has
+   * ended, so its client then shows the node as `suspect` instead of `down`.
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a port.
    */
   attach(port: PortLike): void {
