@@ -120,6 +120,7 @@ export class Records<R extends Variant> {
   /**
    * Returns the hints, with which eviction continues after a restart: `ID=USES` for each record,
    * joined by commas, the last used at the end. They never decide what is served.
+   * They take about 30 bytes for each response, outside `maxBytes`.
    */
   hints(this: Records<StoredRecord>): string {
     const all = this.#index.uses?.() ?? [];
