@@ -241,9 +241,9 @@ export interface HttpCacheOptions {
    */
   shared?: boolean;
   /**
-   * Whether a shared cache stores everything that RFC 9111 allows. Then one user's cookies may
-   * reach the next, even those of a 304. So may their cached responses, when the origin fails or a
-   * request has `max-stale`. @defaultValue `false`
+   * Whether a shared cache stores everything that RFC 9111 allows. Then a cookie that is set for
+   * one user may reach the next, even if it came with a 304. So may that user's cached responses,
+   * when the origin fails or a request has `max-stale`. @defaultValue `false`
    */
   permissive?: boolean;
   /**
