@@ -546,6 +546,7 @@ impl Exchange {
     pub(super) fn link_down(&mut self, node: u32, has_dialer: bool) -> Vec<u64> {
         let state = &mut self.nodes[node as usize];
         state.has_dialer = has_dialer;
+        state.lost_at = Some(self.now.instant);
         let cause = match state.link {
             LinkState::Refused(cause @ (Cause::Auth | Cause::Nodes)) => cause,
             LinkState::Refused(Cause::Refused) if state.identity.conflict.is_some() => {
@@ -622,6 +623,20 @@ impl Exchange {
         }
         state.has_dialer
             && matches!(state.link, LinkState::Dialed | LinkState::Greeted | LinkState::Up)
+    }
+
+    /// Ends a browser's long pause before the next attempt to reach `node`, and returns whether the
+    /// node is connected again. It is for an operation whose quorum depends on a late replica.
+    ///
+    /// Unlike after [`dial`](Self::dial), no message waits for that attempt: the replica may only be
+    /// slow, and the node still dead. Operations are woken if the attempt succeeds.
+    pub(super) fn end_long_pause(&mut self, node: u32) -> bool {
+        let state = &self.nodes[node as usize];
+        if self.is_apart || !state.has_dialer {
+            return false;
+        }
+        self.dials |= u32::from(state.is_in_long_pause(self.now.instant)) << node;
+        matches!(state.link, LinkState::Greeted | LinkState::Up)
     }
 
     pub(super) fn dial_all(&mut self) {

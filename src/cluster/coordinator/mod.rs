@@ -27,7 +27,7 @@ mod lease;
     expect(dead_code, reason = "only transports of JavaScript have separate pushes")
 )]
 pub(crate) mod link;
-mod node;
+pub(crate) mod node;
 mod operation;
 pub(super) mod placement;
 mod read;
@@ -106,7 +106,8 @@ impl Coordinator {
         })
     }
 
-    /// Handles one event. O(log n), except for a lost connection, which is O(messages in flight).
+    /// Handles one event. O(log n), except for a connection that is lost or restored, which is
+    /// O(operations).
     pub fn handle(&mut self, now: Now, input: Input) {
         self.exchange.now = now;
         let is_lost = matches!(input, Input::Lost { .. });
@@ -130,6 +131,9 @@ impl Coordinator {
             Input::Up { node } => {
                 self.exchange.link_up(node);
                 self.greet(node);
+                if self.exchange.nodes[node as usize].has_dialer {
+                    self.wake_requests();
+                }
             }
             Input::Down { node } | Input::Lost { node } => {
                 for id in self.exchange.link_down(node, is_lost) {
@@ -476,6 +480,18 @@ impl Coordinator {
         let wake_at = next.map_or(deadline, |next| next.max(operation.paused_until).min(deadline));
         if mem::replace(&mut operation.wake_at, wake_at) != wake_at {
             self.timers.push(wake_at, id);
+        }
+    }
+
+    /// Lets running requests that wait for a late replica use a node that is connected again.
+    fn wake_requests(&mut self) {
+        let now = self.exchange.now.instant;
+        let is_running = |it: &Operation| {
+            it.request.is_some() && !it.has_outcome && !it.is_parked && it.paused_until <= now
+        };
+        let running = self.operations.iter().filter(|(_, operation)| is_running(operation));
+        for id in running.map(|(id, _)| id).collect::<Vec<_>>() {
+            self.run(id, Event::Wake);
         }
     }
 

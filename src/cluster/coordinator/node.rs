@@ -23,6 +23,8 @@ pub(super) struct Node {
     pub(super) has_dialer: bool,
     /// When that was last requested.
     pub(super) dialed: Option<Instant>,
+    /// When the connection was last lost, or an attempt to open one has failed.
+    pub(super) lost_at: Option<Instant>,
     /// Whether the send buffer of the connection is full.
     pub(super) is_full: bool,
     /// The number of unanswered messages.
@@ -121,6 +123,13 @@ impl Node {
         matches!(self.link, LinkState::Down(_))
     }
 
+    /// Whether it is lost, and was not tried for longer than a client usually pauses.
+    pub(super) fn is_in_long_pause(&self, now: Instant) -> bool {
+        let usual = if self.allowed.is_some() { PAUSE_MAX_KNOWN } else { PAUSE_MAX };
+        self.link == LinkState::Down(Cause::Down)
+            && self.lost_at.is_some_and(|lost_at| now.saturating_since(lost_at) >= usual)
+    }
+
     /// Returns when a probe is due.
     pub(super) fn probe_at(&self) -> Option<Instant> {
         self.health.probe_at().filter(|_| self.is_connected())
@@ -170,3 +179,8 @@ impl Node {
 
 /// The maximum length of values in flight to a node that is slower than the quorum.
 const BEHIND_BYTES_MAX: usize = 2 << 20;
+
+/// The longest usual pause before a client tries to connect again.
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The same for a node that was up before.
+pub(crate) const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);

@@ -432,15 +432,17 @@ impl Read {
     }
 
     /// Whether R replicas have answered or may do so. Requests new connections to lost nodes if
-    /// there is no quorum without them. A replica that is late may hang, so it does not count.
+    /// there is no quorum without them, or only with a replica that is late and may hang.
     fn can_reach_quorum(&mut self, exchange: &mut Exchange) -> bool {
         if self.count(|replica| replica.answer.is_some() || replica.is_prompt()) >= self.needed {
             return true;
         }
+        let needs_lost = self.count(ReadReplica::may_answer) < self.needed;
+        let reconnect = if needs_lost { Exchange::dial } else { Exchange::end_long_pause };
         for replica in 0..self.replicas.len() {
             let ReadReplica { node, is_open, failure, .. } = self.replicas[replica];
             let is_lost = !is_open && matches!(failure, Some((Cause::Down, _)));
-            if is_lost && exchange.dial(node) {
+            if is_lost && reconnect(exchange, node) {
                 self.ask(exchange, replica, Purpose::Failover);
             }
         }

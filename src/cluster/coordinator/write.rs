@@ -316,20 +316,24 @@ impl Write {
         self.judge(exchange)
     }
 
-    /// Requests new connections if there is no quorum without them. A replica that is late may
-    /// hang, so it does not count.
+    /// Requests new connections if there is no quorum without them, or only with a replica that is
+    /// late and may hang.
     fn dial(&mut self, exchange: &mut Exchange) {
-        let is_missing = |replica: &&WriteReplica| match replica.state {
-            WriteState::Failed(_) => true,
-            WriteState::Waiting => exchange.is_past(self.patience()),
-            _ => false,
-        };
-        if self.replicas.len() - self.replicas.iter().filter(is_missing).count() >= self.needed {
-            return;
+        let (mut left, mut waiting) = (0, 0);
+        for replica in &self.replicas {
+            left += usize::from(!matches!(replica.state, WriteState::Failed(_)));
+            waiting += usize::from(replica.state == WriteState::Waiting);
         }
+        let reconnect = if left < self.needed {
+            Exchange::dial
+        } else if left - waiting < self.needed && exchange.is_past(self.patience()) {
+            Exchange::end_long_pause
+        } else {
+            return;
+        };
         for replica in 0..self.replicas.len() {
             let WriteReplica { node, state, .. } = self.replicas[replica];
-            if state == WriteState::Failed(Cause::Down) && exchange.dial(node) {
+            if state == WriteState::Failed(Cause::Down) && reconnect(exchange, node) {
                 self.send(exchange, replica);
             }
         }

@@ -35,6 +35,7 @@ use super::calls::{IDLE_FAILURES, store_waker};
 use super::state::{LinkStep, LinkTask, Plan, Readiness, State};
 use crate::cluster::client::platform::{self, Alarm, Connection, LinkFailure, Received, lost};
 use crate::cluster::coordinator::link::{FAILED, LATE};
+use crate::cluster::coordinator::node::{PAUSE_MAX, PAUSE_MAX_KNOWN};
 use crate::time::Instant;
 
 /// Starts the main task after [`State::take_start`], or undoes that call if `may_run` is false.
@@ -334,8 +335,6 @@ async fn ping(mut connection: Box<dyn Connection>) -> Result<(), LinkFailure> {
 }
 
 const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
-const PAUSE_MAX_KNOWN: Duration = Duration::from_secs(1);
 const DOUBLINGS_MAX: u32 = 7;
 
 /// The longest pause of an idle client, and of a browser whose sockets do not open.

@@ -1,13 +1,17 @@
 // Written by `cargo xtask numbers`.
-// Change src/cluster/client/nodes/tasks.rs,
+// Change src/cluster/coordinator/node.rs,
+// src/cluster/client/nodes/tasks.rs,
 // src/cluster/client/nodes/calls.rs,
 // src/cluster/client/engine/lease.rs,
 // src/cluster/coordinator/mod.rs,
 // src/node/net/tcp.rs.
 
-export const PAUSE_MS_MIN = 50;
+/** The longest usual pause before a client tries to connect again. */
 export const PAUSE_MS_MAX = 5000;
+/** The same for a node that was up before. */
 export const PAUSE_MS_MAX_KNOWN = 1000;
+
+export const PAUSE_MS_MIN = 50;
 /** The longest pause of an idle client, and of a browser whose sockets do not open. */
 export const PAUSE_MS_MAX_IDLE = 60000;
 /** The shortest time between two attempts, however many calls need the node. */

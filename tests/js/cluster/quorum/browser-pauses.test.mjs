@@ -16,8 +16,12 @@ class World {
   sockets = 0;
   tokens = 0;
   hasToken = true;
+  /** How long `tokenFor` takes, and so the start of each attempt to connect. */
+  tokenMs = 0;
   /** The id of a node that gets no more frames. */
   hanging;
+  /** Set it to return how long a frame to node b takes, after the frames before it. */
+  msToB;
   #nodes = {};
   #urls = {};
 
@@ -70,14 +74,17 @@ class World {
     assert.equal(this.cache.nodes[2].state, 'down');
   }
 
-  #token() {
+  async #token() {
     this.tokens++;
+    if (this.tokenMs > 0) await elapse(this.tokenMs);
     return this.hasToken ? 'the-right-token' : assert.fail('signed out');
   }
 
   #socketClass() {
     const world = this;
     return class extends ws.WebSocket {
+      #freeAt = 0;
+
       constructor(...words) {
         super(...words);
         world.sockets++;
@@ -85,7 +92,11 @@ class World {
 
       send(frame) {
         const isLost = this.url.startsWith(world.#urls[world.hanging] ?? 'none');
-        if (!isLost) super.send(frame);
+        if (isLost) return;
+        if (!world.msToB || !this.url.startsWith(world.#urls.b)) return super.send(frame);
+        const [copy, now] = [frame.slice(), performance.now()];
+        this.#freeAt = Math.max(this.#freeAt, now) + Math.ceil(world.msToB(frame));
+        setTimeout(() => super.send(copy), this.#freeAt - now);
       }
     };
   }
@@ -149,5 +160,35 @@ for (const [name, call] of Object.entries(CALLS)) {
     world.hanging = 'b';
     await call(world.cache);
     assert.equal(world.cache.nodes[2].state, 'up');
+  });
+}
+
+test('while another node is slow, a page tries a dead node at most once a second', async (t) => {
+  const world = await World.start(t);
+  await world.stopNode('c');
+  await world.readFor(20_000);
+  world.msToB = () => 300;
+  const { sockets } = world;
+  const tookMs = await timeOf(async () => {
+    for (let call = 0; call < 50; call++) await CALLS.get(world.cache);
+  });
+  const attempts = world.sockets - sockets;
+  assert.ok(attempts > 1 && attempts <= tookMs / 1000 + 1, `${attempts} in ${tookMs} ms`);
+});
+
+for (const [where, globals] of Object.entries({ 'a page': PAGE, 'a server': {} })) {
+  test(`in ${where}, writes wait for a slow node while another one is dead`, async (t) => {
+    const world = await World.start(t, globals);
+    await world.stopNode('c');
+    await world.readFor(7000);
+    world.tokenMs = 10;
+    // 10 Mbit/s.
+    world.msToB = ({ length }) => length / 1250;
+    const value = 'x'.repeat(50_000);
+    const writeSix = async (_, worker) => {
+      for (let at = 0; at < 6; at++) await world.cache.set(`${worker} ${at}`, value);
+    };
+    const ends = await Promise.allSettled(Array.from({ length: 20 }, writeSix));
+    assert.equal(ends.filter(({ status }) => status === 'rejected').length, 0);
   });
 }
