@@ -1,6 +1,7 @@
 /** `postgresEngine` on a real server: its table, its roles, its connections and its locks. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 
@@ -136,6 +137,38 @@ test('delete does not download the value', async (t) => {
   await cache.set('image', new Uint8Array(500_000));
   assert.equal(await cache.delete('image'), true);
   assert.ok(socket.bytesRead < 50_000, `${socket.bytesRead} bytes`);
+});
+
+test('a shared statement returns 128 KiB and one more value, and the others are read alone', async (t) => {
+  const pool = poolOf(t);
+  const answers = [];
+  pool.Client = class extends pool.Client {
+    async query(text, values) {
+      const result = await super.query(text, values);
+      const bytes = result.rows?.reduce((sum, { answer }) => sum + (answer?.length ?? 0), 0);
+      if (text.includes('array_position')) answers.push({ keys: values[0].length, bytes });
+      return result;
+    }
+  };
+  const driver = postgresDriver({ pool, table: newPlace(t).table });
+  t.after(() => driver.close());
+  const { signal } = new AbortController();
+  const write = { signal, ttl: Infinity, ifAbsent: false, deadline: Date.now() + LONG_TIMEOUT_MS };
+  const [large, small] = [Array(8).fill(100_000), [0, 10, 10, 1000]];
+  const values = [...large, ...small].map((length) => randomBytes(length));
+  for (const [at, value] of values.entries()) await driver.set(`${at}`, value, write);
+
+  // The first four calls take the connections. The others share one statement.
+  const calls = [[11], [10], [9], [8], [0, 8, 1, 12], [2], [3, 4, 9], [5], [10, 11], [6, 7]];
+  const found = await Promise.all(calls.map((keys) => driver.get(keys.map(String), { signal })));
+  assert.deepEqual(
+    found.map((rows) => rows.map((row) => row?.value)),
+    calls.map((keys) => keys.map((key) => values[key])),
+  );
+  const largeValuesIn = ({ bytes }) => Math.floor(bytes / ((100_000 * 4) / 3));
+  assert.equal(largeValuesIn(answers.find(({ keys }) => keys === 13)), 2);
+  const downloaded = answers.reduce((sum, answer) => sum + largeValuesIn(answer), 0);
+  assert.equal(downloaded, large.length);
 });
 
 test("the pool's type parsers, output formats and isolation level change nothing", async (t) => {

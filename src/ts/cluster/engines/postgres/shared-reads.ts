@@ -4,46 +4,65 @@
  *
  * A read joins only while the statement waits for its turn. So the statement is sent after all its
  * reads began, and sees every earlier write. And a connection that hangs holds up no later read.
+ *
+ * A shared statement returns only about {@link SHARED_BYTES} of values, and their callers read the
+ * other ones alone. Otherwise a burst of large values could take longer than the timeout to bring
+ * its first answer, and the server would count as unresponsive.
  */
 
 import { onAbort } from '../../../base/waiting.js';
 import type { Row } from '../custom/rows.js';
 
-/** Reads keys with one statement. It calls `onTurn` before it asks the pool for a connection. */
-export type Select = (
-  keys: readonly string[],
-  signal: AbortSignal,
-  onTurn?: () => void,
-) => Promise<Row[]>;
+/** Stands for a row whose value did not fit into the answer of a shared statement. */
+export const LEFT_OUT = '-';
+/** A shared statement returns its values, smallest first, until it has passed so many bytes. */
+export const SHARED_BYTES = 128 * 1024;
+
+/** What a shared statement returns for a key. */
+export type SharedRow = Row | typeof LEFT_OUT;
+
+/** The two statements that read keys. */
+export interface Selects {
+  alone(keys: readonly string[], signal: AbortSignal): Promise<Row[]>;
+  /** Calls `onTurn` before it asks the pool for a connection. */
+  shared(keys: readonly string[], signal: AbortSignal, onTurn: () => void): Promise<SharedRow[]>;
+}
 
 interface SharedRead {
   /** Grows until the statement has its turn. */
   readonly keys: string[];
   /** Aborts when the last caller has left. */
   readonly controller: AbortController;
-  readonly rows: Promise<Row[]>;
+  readonly rows: Promise<SharedRow[]>;
   callers: number;
 }
 
-/** Few enough that a small value seldom waits for many large ones. */
+/** Few enough that a statement that fails takes few reads with it. */
 const KEYS_MAX = 16;
 
 /** The reads of one driver that have to wait. */
 export class SharedReads {
-  readonly #select: Select;
+  readonly #selects: Selects;
   /** The statement that reads may still join. */
   #open: SharedRead | undefined;
 
-  constructor(select: Select) {
-    this.#select = select;
+  constructor(selects: Selects) {
+    this.#selects = selects;
   }
 
   /** Resolves with the rows of different keys. Call it only while all connections are in use. */
   async read(keys: readonly string[], signal: AbortSignal): Promise<Row[]> {
     signal.throwIfAborted();
     if (keys.length >= KEYS_MAX) {
-      return this.#select(keys, signal);
+      return this.#selects.alone(keys, signal);
     }
+    const rows = await this.#readShared(keys, signal);
+    const leftOut = keys.filter((_, at) => rows[at] === LEFT_OUT);
+    const large = leftOut.length > 0 ? await this.#selects.alone(leftOut, signal) : [];
+    return rows.map((row) => (row === LEFT_OUT ? large.shift() : row));
+  }
+
+  async #readShared(keys: readonly string[], signal: AbortSignal): Promise<SharedRow[]> {
     const shared = this.#join(keys) ?? this.#begin(keys);
     shared.callers++;
     const stopListening = onAbort(signal, () => {
@@ -78,7 +97,7 @@ export class SharedReads {
   #begin(firstKeys: readonly string[]): SharedRead {
     const keys = [...firstKeys];
     const controller = new AbortController();
-    const rows = this.#select(keys, controller.signal, () => {
+    const rows = this.#selects.shared(keys, controller.signal, () => {
       this.#close(keys);
     });
     this.#open = { keys, controller, rows, callers: 0 };
