@@ -483,7 +483,7 @@ impl Coordinator {
         }
     }
 
-    /// Lets running requests that wait for a late replica use a node that is connected again.
+    /// Wakes the running requests, so that those with a late replica use a node that is back.
     fn wake_requests(&mut self) {
         let now = self.exchange.now.instant;
         let is_running = |it: &Operation| {

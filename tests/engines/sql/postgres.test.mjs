@@ -139,7 +139,7 @@ test('delete does not download the value', async (t) => {
   assert.ok(socket.bytesRead < 50_000, `${socket.bytesRead} bytes`);
 });
 
-test('a shared statement returns 128 KiB and one more value, and the others are read alone', async (t) => {
+test("a shared statement returns its first caller's values, and 128 KiB of further ones", async (t) => {
   const pool = poolOf(t);
   const answers = [];
   pool.Client = class extends pool.Client {
@@ -150,23 +150,27 @@ test('a shared statement returns 128 KiB and one more value, and the others are 
       return result;
     }
   };
-  const driver = postgresDriver({ pool, table: newPlace(t).table });
-  t.after(() => driver.close());
+  const { table } = newPlace(t);
+  // A sweep follows the writes, and must not take one of the reader's connections.
+  const [driver, writer] = [pool, poolOf(t)].map((pool) => postgresDriver({ pool, table }));
+  t.after(() => writer.close());
   const { signal } = new AbortController();
   const write = { signal, ttl: Infinity, ifAbsent: false, deadline: Date.now() + LONG_TIMEOUT_MS };
-  const [large, small] = [Array(8).fill(100_000), [0, 10, 10, 1000]];
+  const [large, small] = [range(8).map((at) => 101_000 - at), [0, 10, 10, 1000]];
   const values = [...large, ...small].map((length) => randomBytes(length));
-  for (const [at, value] of values.entries()) await driver.set(`${at}`, value, write);
+  for (const [at, value] of values.entries()) await writer.set(`${at}`, value, write);
 
   // The first four calls take the connections. The others share one statement.
-  const calls = [[11], [10], [9], [8], [0, 8, 1, 12], [2], [3, 4, 9], [5], [10, 11], [6, 7]];
+  const calls = [[11], [10], [9], [8], [0, 8, 1, 2, 12], [3, 4, 9], [5], [10, 11], [6, 7]];
   const found = await Promise.all(calls.map((keys) => driver.get(keys.map(String), { signal })));
   assert.deepEqual(
     found.map((rows) => rows.map((row) => row?.value)),
     calls.map((keys) => keys.map((key) => values[key])),
   );
   const largeValuesIn = ({ bytes }) => Math.floor(bytes / ((100_000 * 4) / 3));
-  assert.equal(largeValuesIn(answers.find(({ keys }) => keys === 13)), 2);
+  const shared = answers.find(({ keys }) => keys === 13);
+  assert.equal(largeValuesIn(shared), 4, "the first caller's three, and the smallest other one");
+  assert.equal(answers.length, 4 + 1 + 3, 'three callers read again');
   const downloaded = answers.reduce((sum, answer) => sum + largeValuesIn(answer), 0);
   assert.equal(downloaded, large.length);
 });

@@ -5,9 +5,10 @@
  * A read joins only while the statement waits for its turn. So the statement is sent after all its
  * reads began, and sees every earlier write. And a connection that hangs holds up no later read.
  *
- * A shared statement returns only about {@link SHARED_BYTES} of values, and their callers read the
- * other ones alone. Otherwise a burst of large values could take longer than the timeout to bring
- * its first answer, and the server would count as unresponsive.
+ * A statement returns all values of its first caller, and at most {@link SHARED_BYTES} of further
+ * values. Otherwise a burst of large values could take longer than the timeout to bring its first
+ * answer, and the server would count as unresponsive. A caller whose values were left out reads
+ * them alone, so there are never more statements than callers.
  */
 
 import { onAbort } from '../../../base/waiting.js';
@@ -15,7 +16,7 @@ import type { Row } from '../custom/rows.js';
 
 /** Stands for a row whose value did not fit into the answer of a shared statement. */
 export const LEFT_OUT = '-';
-/** A shared statement returns its values, smallest first, until it has passed so many bytes. */
+/** The room for the values of those who have joined. The smallest values get it first. */
 export const SHARED_BYTES = 128 * 1024;
 
 /** What a shared statement returns for a key. */
@@ -24,7 +25,10 @@ export type SharedRow = Row | typeof LEFT_OUT;
 /** The two statements that read keys. */
 export interface Selects {
   alone(keys: readonly string[], signal: AbortSignal): Promise<Row[]>;
-  /** Calls `onTurn` before it asks the pool for a connection. */
+  /**
+   * `keys` has those of the first caller now, and may grow until `onTurn` is called. That happens
+   * before it asks the pool for a connection.
+   */
   shared(keys: readonly string[], signal: AbortSignal, onTurn: () => void): Promise<SharedRow[]>;
 }
 
