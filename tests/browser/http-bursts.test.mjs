@@ -13,15 +13,18 @@ after(async () => {
   await site.close();
 });
 
-/** Counts what writes to the journal, and tells who asks for it. */
+/**
+ * Counts the transactions that add to the journal, and tells who asks for it. The maintenance adds
+ * nothing. It has a timer of its own, so it may run during any burst.
+ */
 site.before = `
-const begin = IDBDatabase.prototype.transaction;
-let writes = 0;
-IDBDatabase.prototype.transaction = function (stores, mode, ...rest) {
-  if (mode === 'readwrite') writes++;
-  return begin.call(this, stores, mode, ...rest);
+const { add } = IDBObjectStore.prototype;
+const writes = new Set();
+IDBObjectStore.prototype.add = function (...words) {
+  writes.add(this.transaction);
+  return add.apply(this, words);
 };
-addEventListener('message', ({ data, ports: [port] }) => data === 'writes' && port.postMessage(writes));
+addEventListener('message', ({ data, ports: [port] }) => data === 'writes' && port.postMessage(writes.size));
 `;
 
 test('responses that come together are recorded together', async () => {

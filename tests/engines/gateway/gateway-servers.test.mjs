@@ -69,7 +69,12 @@ test('a cluster of three masters, one of which ends by kill -9', async (t) => {
 test('a master under Sentinel, which ends by kill -9', async (t) => {
   const servers = await RedisServers.sentinel(PROGRAMS.redis);
   const hosts = servers.ports.slice(2).map((port) => `127.0.0.1:${port}`);
-  await live(t, servers, `redis+sentinel://${hosts.join(',')}/main`, () =>
-    servers.servers[0].stop(),
-  );
+  const [master, replica, ...sentinels] = servers.servers;
+  await live(t, servers, `redis+sentinel://${hosts.join(',')}/main`, async () => {
+    await master.stop();
+    // Until all of them know of the failover, a lookup can lead back to the dead master.
+    for (const sentinel of sentinels) {
+      await sentinel.says('INFO sentinel', (text) => text.includes(`:${replica.port},`));
+    }
+  });
 });
