@@ -36,13 +36,15 @@ export function responseProgram(random, entry, storage) {
   const isSemantic = !isLite && random.happens(0.7);
   const strategyOf = () =>
     isSemantic && random.happens(0.85) ? 'HttpSemantics' : random.pick(NAMED);
+  // With `HttpSemantics`, a 404 removes a stale response since 0.8.0. A 414 is stored like a 404.
+  const errorStatus = isSemantic ? 414 : 404;
   const steps = Array.from({ length: 20 }, (_, id) => {
     const step = { id, ms: random.pick([1, 1, 1, 1, 2_000, 70_000]), path: random.pick(PATHS) };
     if (random.happens(0.06)) return { ...step, call: random.pick(['purge', 'clear', 'reopen']) };
     const method = random.happens(0.88) ? 'GET' : random.pick(['HEAD', 'POST', 'PUT', 'DELETE']);
     const headers = { ...someOf(random, 0.25, ASKED), ...someOf(random, 0.04, RARELY_ASKED) };
     const init = { method, headers, ...someOf(random, 0.25, { cache: MODES }) };
-    const change = random.happens(0.6) ? { change: resourceOf(random, id) } : {};
+    const change = random.happens(0.6) ? { change: resourceOf(random, id, errorStatus) } : {};
     const failure = someOf(random, 0.1, { failure: ['offline', 503, 'cut'] });
     return { ...step, strategy: strategyOf(), init, ...change, ...failure };
   });
@@ -50,8 +52,8 @@ export function responseProgram(random, entry, storage) {
 }
 
 /** A new state of a resource at the origin. */
-function resourceOf(random, version) {
-  const status = random.happens(0.9) ? 200 : random.pick([204, 301, 404]);
+function resourceOf(random, version, errorStatus) {
+  const status = random.happens(0.9) ? 200 : random.pick([204, 301, errorStatus]);
   const fields = {
     'cache-control': random.pick(CONTROLS),
     ...someOf(random, 0.5, { etag: [`"${version}"`] }),
