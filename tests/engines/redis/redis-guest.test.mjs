@@ -264,6 +264,19 @@ for (const method of ['close', 'quit']) {
   });
 }
 
+test("quit of ioredis without an offline queue ends the cache's attempt to connect", async (t) => {
+  const line = await TcpProxy.forTest(t, redis.port);
+  line.hold('down');
+  const client = ioredis(line.port, null, { lazyConnect: true, enableOfflineQueue: false });
+  const reading = open(t, client).cache.get('k');
+  await until('the cache connects the client', () => client.status.startsWith('connect'));
+  await assert.rejects(client.quit());
+  line.release();
+  await reading;
+  await until('the attempt is over', () => !client.status.startsWith('connect'));
+  assert.equal(client.status, 'end');
+});
+
 /** Each returns what the application exports in place of its client. */
 const PROXIES = {
   'binds methods': (real) =>
