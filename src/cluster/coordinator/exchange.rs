@@ -628,8 +628,8 @@ impl Exchange {
     /// Ends a browser's long pause before the next attempt to reach `node`, and returns whether the
     /// node is connected again. It is for an operation whose quorum depends on a late replica.
     ///
-    /// Unlike after [`dial`](Self::dial), no message waits for that attempt: the replica may only be
-    /// slow, and the node still dead. Operations are woken if the attempt succeeds.
+    /// Unlike after [`dial`](Self::dial), no message waits for that attempt: the replica may only
+    /// be slow, and the node still dead. Operations are woken if the attempt succeeds.
     pub(super) fn end_long_pause(&mut self, node: u32) -> bool {
         let state = &self.nodes[node as usize];
         if self.is_apart || !state.has_dialer {
