@@ -139,7 +139,7 @@ test('the page shows an error for quorums that do not overlap', async () => {
     await slide(page, 'read', 1);
     await waitForText(page, '.holds', /^These quorums are refused: ERR_CACHE_/);
     await slide(page, 'write', 3);
-    await page.getByText('any 1 of the 3 replicas').waitFor();
+    await page.getByText('at least 3 of the 3 replicas and a read asks 1').waitFor();
   });
 });
 
