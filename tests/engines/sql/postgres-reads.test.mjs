@@ -131,25 +131,30 @@ for (const [name, fault] of Object.entries(FAULTS)) {
   });
 }
 
+/** Two of these do not fit into the answer of a shared statement. */
+const PADDING = 'x'.repeat(70_000);
+
 /**
- * Reads with random timeouts and signals, while another client writes rising numbers. Resolves
- * with the number of statements that still served a caller after another one had timed out.
+ * Reads with random timeouts and signals, while another client writes rising numbers, some of them
+ * in large values. Resolves with the number of statements that still served a caller after another
+ * one had timed out.
  */
 async function readAtRandom(random, engineOf) {
   const oneWayMs = () => random.pick([2, 10, 30, 60]);
   const { cache, other, pool, reads } = await setUp(oneWayMs, { timeout: '1m' }, engineOf);
   const keys = keysOf(random.pick([3, 30]));
   const latest = new Map(keys.map((key) => [key, 0]));
-  await other.setMany(keys.map((key) => [key, { key, number: 0 }]));
+  const valueOf = (key, number) => ({ key, number, padding: random.happens(0.3) ? PADDING : '' });
+  await other.setMany(keys.map((key) => [key, valueOf(key, 0)]));
   const timedOut = new Set();
   const faults = [];
-  const read = async (key, id) => {
-    const least = latest.get(key);
+  const read = async (stored, id) => {
+    const least = new Map(latest);
     const ms = 1 + random.below(60);
     const options = random.pick([{}, { timeout: ms }, { signal: AbortSignal.timeout(ms) }]);
     const isLimited = Object.keys(options).length > 0;
     // An extra key shows which statement has served the call.
-    const wanted = random.happens(0.5) ? [key, id] : [key];
+    const wanted = random.happens(0.5) ? [...stored, id] : stored;
     let found;
     const tookMs = await timeOf(async () => {
       found = await cache.getMany(wanted, options).catch((error) => {
@@ -158,18 +163,23 @@ async function readAtRandom(random, engineOf) {
       });
     });
     if (isLimited && tookMs > ms + 1) faults.push(`${id} took ${tookMs} ms instead of ${ms}`);
-    const value = found?.get(key);
-    const isRight = value?.key === key && value.number >= least && found.get(id) === undefined;
-    if (found !== undefined && !isRight) faults.push(`${id} got ${JSON.stringify(value)}`);
+    if (found === undefined) return;
+    if (found.get(id) !== undefined) faults.push(`${id} got a value for its extra key`);
+    for (const key of stored) {
+      const value = found.get(key);
+      const isRight = value?.key === key && value.number >= least.get(key);
+      if (!isRight) faults.push(`${id} got number ${value?.number} of ${value?.key} for ${key}`);
+    }
   };
   const calls = [];
   for (let number = 1; number <= 200; number++) {
     const key = random.pick(keys);
     if (random.happens(0.3)) {
-      await other.set(key, { key, number });
+      await other.set(key, valueOf(key, number));
       latest.set(key, number);
     }
-    calls.push(read(key, `call ${number}`));
+    const stored = random.happens(0.3) ? [key, random.pick(keys)] : [key];
+    calls.push(read(stored, `call ${number}`));
     await elapse(random.pick([1, 1, 3, 15]));
   }
   await Promise.all(calls);
@@ -193,6 +203,8 @@ const MISTAKES = {
   ],
   'one caller aborts the statement for all': ['shared.callers === 0', 'true'],
   'reads join a statement that was aborted': ['this.#close(shared.keys);', ''],
+  'a value that was left out is not read again': ['leftOut.length > 0', 'false'],
+  'values that were left out change places': ['large.shift()', 'large.pop()'],
 };
 
 for (const [mistake, [right, wrong]] of Object.entries(MISTAKES)) {

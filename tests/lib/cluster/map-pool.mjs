@@ -68,7 +68,7 @@ export class MapPool {
   #execute(text, values) {
     if (text.includes('relpersistence')) return resultOf(['u tidecache format 1']);
     if (text.startsWith('SELECT (date_part')) return resultOf([`${Date.now()}`]);
-    if (text.includes('array_position')) return this.#select(values[0]);
+    if (text.includes('array_position')) return this.#select(text, values);
     if (text.startsWith('WITH written')) return this.#write(text, values);
     if (/DELETE FROM \S+ WHERE key = \$1/.test(text)) {
       return resultOf(this.#rows.delete(`${values[0]}`) ? ['true'] : []);
@@ -77,12 +77,17 @@ export class MapPool {
     return resultOf([]);
   }
 
-  #select(keys) {
-    const answerOf = (key, at) => {
-      const { expires, base64, version } = this.#live(key) ?? {};
-      return version === undefined ? [] : `${at + 1} ${expires - Date.now()} ${base64} ${version}`;
+  /** Only a shared statement has `ownCount`, the number of its first caller's keys. */
+  #select(text, [keys, ownCount = Infinity]) {
+    const room = Number(/PRECEDING\) <= (\d+)/.exec(text)?.[1]);
+    const rows = keys.flatMap((key, at) => (this.#live(key) ? { ...this.#live(key), at } : []));
+    let bytes = 0;
+    const answerOf = ({ at, expires, base64, version }) => {
+      bytes += Buffer.byteLength(base64, 'base64');
+      const value = at < ownCount || bytes <= room ? base64 : '-';
+      return `${at + 1} ${expires - Date.now()} ${value} ${version}`;
     };
-    return resultOf(keys.flatMap(answerOf));
+    return resultOf(rows.sort((a, b) => a.base64.length - b.base64.length).map(answerOf));
   }
 
   #write(text, [key, version, value, ttl, deadline, expected]) {
