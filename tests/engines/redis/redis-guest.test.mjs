@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { Redis } from 'ioredis';
+import OldestIoRedis from 'ioredis-oldest';
 import { createCluster, createSentinel } from 'redis';
 
 import { redisEngine } from '../../../pkg/redis.js';
@@ -275,6 +276,22 @@ test("quit of ioredis without an offline queue ends the cache's attempt to conne
   await reading;
   await until('the attempt is over', () => !client.status.startsWith('connect'));
   assert.equal(client.status, 'end');
+});
+
+// Version 6 rejects `quit` until it is ready.
+test('quit of an older ioredis is answered during the check that Redis is ready', async (t) => {
+  const line = await TcpProxy.forTest(t, redis.port);
+  line.hold('down');
+  const options = { lazyConnect: true, enableOfflineQueue: false };
+  const client = new OldestIoRedis({ host, port: line.port, ...options });
+  const reading = open(t, client).cache.get('k');
+  await until('the check is sent', () => client.commandQueue.length > 0);
+  const quitting = client.quit();
+  assert.ok(client.stream.writable, 'the socket stays open for the answer');
+  line.release();
+  assert.equal(await quitting, 'OK');
+  await reading;
+  await until('the client has ended', () => client.status === 'end');
 });
 
 /** Each returns what the application exports in place of its client. */
