@@ -156,13 +156,13 @@ const ratioOf = (row, workload, who = OURS) =>
 const lowestOf = (row, who) =>
   Math.min(...workloadsOf(row.job).map((workload) => ratioOf(row, workload, who)));
 
-/** Returns the README's sentence, on the call of its example. */
+/** Returns the README's sentence, on the call of its example. `mixed` varies too much for it. */
 function headlineOf([row]) {
   if (row.job !== 'getOrSet') return undefined;
-  const [mixed, hits, misses] = WORKLOADS.map((workload) => ratioOf(row, workload).toFixed(1));
+  const [hits, misses] = ['hits', 'misses'].map((workload) => ratioOf(row, workload).toFixed(1));
   return (
     `In ${row.runtime}, \`getOrSet\` is ${hits} times as fast as the faster of lru-cache's \`fetch\` ` +
-    `and async-cache-dedupe on hits, ${misses} times on misses and ${mixed} times on a mix.`
+    `and async-cache-dedupe on hits, and ${misses} times on misses.`
   );
 }
 
