@@ -282,7 +282,7 @@ test("quit of ioredis without an offline queue ends the cache's attempt to conne
 test('quit of an older ioredis is answered during the check that Redis is ready', async (t) => {
   const line = await TcpProxy.forTest(t, redis.port);
   line.hold('down');
-  const options = { lazyConnect: true, enableOfflineQueue: false };
+  const options = { lazyConnect: true, enableOfflineQueue: false, connectTimeout: LONG_TIMEOUT_MS };
   const client = new OldestIoRedis({ host, port: line.port, ...options });
   const reading = open(t, client).cache.get('k');
   await until('the check is sent', () => client.commandQueue.length > 0);

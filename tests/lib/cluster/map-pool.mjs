@@ -80,7 +80,7 @@ export class MapPool {
   /** Only a shared statement has `ownCount`, the number of its first caller's keys. */
   #select(text, [keys, ownCount = Infinity]) {
     const room = Number(/PRECEDING\) <= (\d+)/.exec(text)?.[1]);
-    const rows = keys.flatMap((key, at) => (this.#live(key) ? { ...this.#live(key), at } : []));
+    const rows = keys.map((key, at) => ({ ...this.#live(key), at })).filter((row) => row.version);
     let bytes = 0;
     const answerOf = ({ at, expires, base64, version }) => {
       bytes += Buffer.byteLength(base64, 'base64');
