@@ -144,7 +144,8 @@ function sourceAt(options: NatsServerOptions, subjects: NatsSubjects): SessionSo
     open: async () => {
       if (WebSocket === undefined) {
         throw wrongType(
-          "this runtime has no WebSocket; pass the one of 'ws' as the option WebSocket",
+          "this runtime has no WebSocket; pass the one of 'ws' as the option WebSocket, " +
+            'or the global WebSocket on Cloudflare',
         );
       }
       const own = { ...Object.fromEntries(credentials), servers: addresses, wsFactory };
