@@ -243,3 +243,12 @@ test('the referrer is sent as with fetch, also beside an option that Request lac
   const byStrategy = createCache().fetch(fetch, new NetworkFirst({ fetchOptions }));
   assert.equal(await (await byStrategy(origin.url, { window })).text(), 'http://a.test/');
 });
+
+test("a call that sets only referrerPolicy keeps the wrapped function's referrer", async () => {
+  const wrapper = async (_, init) => Response.json({ referrer: 'http://a.test/page', ...init });
+  const init = { referrerPolicy: 'origin', window: null };
+  for (const send of [wrapper, createCache().fetch(wrapper)]) {
+    const response = await send('https://a.example/', init);
+    assert.deepEqual(await response.json(), { referrer: 'http://a.test/page', ...init });
+  }
+});

@@ -102,6 +102,19 @@ test('a read response is collected, also if a listener of its signal holds it', 
   await untilCollected('the response', [await call()]);
 });
 
+test("an unread response does not hold the caller's own bytes of an upload", async (t) => {
+  const origin = await startEndless(t);
+  const post = createCache().fetch(fetch);
+  async function upload() {
+    const body = new Uint8Array(1000);
+    return { bytes: new WeakRef(body), response: await post(origin.url, { method: 'POST', body }) };
+  }
+  const { bytes, response } = await upload();
+  await untilCollected('the bytes', [bytes]);
+  assert.equal(response.bodyUsed, false);
+  await response.body.cancel();
+});
+
 test("a dropped response of a strategy with a timeout lets go of its caller's signal", async () => {
   const cache = createCache({ fetch: async () => new Response('not found', { status: 404 }) });
   const handler = cache.handler({ fallback: new NetworkOnly({ networkTimeoutSeconds: 3600 }) });

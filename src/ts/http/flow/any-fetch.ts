@@ -145,7 +145,9 @@ export async function callFetch(
     return byUrl();
   }
   const takesInit = network.length !== 1 || !HAS_DEFAULT.test(String(network));
-  const offer = offerOf(request, extras, given?.body, takesInit);
+  // The offer lives as long as the request, so it must not hold the caller's bytes.
+  const bodyText = typeof given?.body === 'string' ? given.body : undefined;
+  const offer = offerOf(request, extras, bodyText, takesInit);
   try {
     return await standard(await network(request, takesInit ? offer.init : undefined));
   } catch (error) {
@@ -169,11 +171,17 @@ function extrasOf(options: RequestInit, request: Request): RequestInit {
   // Firefox has no property `body`, but a form that is passed again gets another boundary.
   const isExtra = ([name]: [string, unknown]): boolean => name !== 'body' && !(name in request);
   const entries = Object.entries(options).filter(isExtra);
-  const extras: RequestInit = Object.fromEntries(entries);
-  // Any option makes `fetch` reset the referrer and its policy, so they have to be passed again.
-  const { referrer = 'about:client', referrerPolicy = '' } = request as Partial<Request>;
-  const isDefault = referrer === 'about:client' && referrerPolicy === '';
-  return entries.length === 0 || isDefault ? extras : { ...extras, referrer, referrerPolicy };
+  if (entries.length > 0) {
+    // Any option makes `fetch` reset the referrer and its policy, so they have to be passed again.
+    // Their defaults differ between runtimes.
+    const defaults = new Request('http://a.test');
+    for (const name of ['referrer', 'referrerPolicy'] as const) {
+      if (request[name] !== defaults[name]) {
+        entries.push([name, request[name]]);
+      }
+    }
+  }
+  return Object.fromEntries(entries);
 }
 
 /**
@@ -183,7 +191,7 @@ function extrasOf(options: RequestInit, request: Request): RequestInit {
 function offerOf(
   request: Request,
   extras: RequestInit,
-  body: unknown,
+  bodyText: string | undefined,
   takesInit: boolean,
 ): { init: RequestInit; isRefused: boolean } {
   let isInTime = takesInit;
@@ -202,9 +210,9 @@ function offerOf(
   const offer = { init, isRefused: false };
   const value = (): string => {
     // Not earlier: once `request.body` was accessed, Deno sends it without `Content-Length`.
-    isInTime &&= typeof body === 'string' || isRead(request) || request.body === null;
+    isInTime &&= bodyText !== undefined || isRead(request) || request.body === null;
     if (isInTime && !isFilled) {
-      Object.assign(target, headOf(request), typeof body === 'string' && { body });
+      Object.assign(target, headOf(request), bodyText !== undefined && { body: bodyText });
       isFilled = true;
     }
     offer.isRefused = !isInTime;
@@ -238,13 +246,14 @@ interface NodeStream extends AsyncIterable<Uint8Array> {
 
 /** Whether the cache can read a response. Others, such as `{ ok, json }`, are passed on. */
 export function isReadable(response: Response): boolean {
-  const { body, headers } = response as Foreign;
+  const { headers, body } = response as Foreign;
   return Boolean(headers?.forEach && (body === null || body?.getReader));
 }
 
 /** Converts a response whose body is a Node stream, or missing, to a standard response. */
 async function standard(response: Response): Promise<Response> {
-  const { body, headers, arrayBuffer, status = 0, statusText = '' } = response as Foreign;
+  // The headers come before the body, for the reason in `retainRequests`.
+  const { headers, body, arrayBuffer, status = 0, statusText = '' } = response as Foreign;
   if (isReadable(response) || !headers?.forEach || !arrayBuffer || !isConstructibleStatus(status)) {
     return response;
   }
