@@ -60,8 +60,9 @@ test('a record that no Response can be made of is a miss', async (t) => {
 
 test('a record with a damaged range or id fails no purge', async (t) => {
   const { line, openWith } = await stored(t);
-  const part = { is: { toString: 7 }, asked: 'bytes=0-3' };
-  for (const change of [{ part }, ...['\0', '', '..', 'a'.repeat(300)].map((id) => ({ id }))]) {
+  const parts = [null, {}, { is: { toString: 7 }, asked: 'bytes=0-3' }].map((part) => ({ part }));
+  const ids = ['\0', '', '..', 'a'.repeat(300)].map((id) => ({ id }));
+  for (const change of [...parts, ...ids]) {
     const cache = openWith(`${JSON.stringify({ put: { ...JSON.parse(line).put, ...change } })}\n`);
     assert.equal(await cache.purge({ tag: 'a' }), 0, JSON.stringify(change));
     await cache.close();
@@ -79,7 +80,10 @@ test('with a damaged record, fetch returns the body, and no call fails', async (
   await forMutations(60, make, async (bytes) => {
     const cache = openWith(bytes);
     const get = (from) => cache.fetch(from)(ADDRESS, { headers: { accept: 'a/b' } });
-    assert.equal(await (await get(network)).text(), 'body');
+    // The journal has no checksum, so a status that has become another valid one may be served.
+    const response = await get(network);
+    const isBodiless = [204, 205, 304].includes(response.status);
+    assert.equal(await response.text(), isBodiless ? '' : 'body');
     await cache.settled();
     await cache.purge({ tag: 'other' });
     await cache.purge({ prefix: 'http://origin.test/' });
