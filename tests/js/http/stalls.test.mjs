@@ -13,8 +13,7 @@ const JUDGED_FROM_MS = STALL_MS + 3 * PATIENCE_MS;
 const END_MS = JUDGED_FROM_MS + 2 * PATIENCE_MS;
 
 /** Draws when the calls are made, regularly or not, and how long the origin takes for each. */
-function drawPlan(random) {
-  const gapMs = 150 + random.below(800);
+function drawPlan(random, gapMs = 150 + random.below(800)) {
   const isRegular = random.happens(0.5);
   const gaps = [];
   for (let at = 0; at < END_MS; at += gaps.at(-1)) {
@@ -24,7 +23,7 @@ function drawPlan(random) {
 }
 
 /** Resolves with a response of which the head or the body takes `ms`, unless `signal` aborts. */
-async function respond(signal, ms, isBodySlow) {
+async function respond(signal, ms, { isBodySlow = false, cacheControl = 'max-age=600' } = {}) {
   const work = new Promise((resolve, reject) => {
     signal.throwIfAborted();
     signal.addEventListener('abort', () => reject(signal.reason));
@@ -38,17 +37,17 @@ async function respond(signal, ms, isBodySlow) {
       stream.close();
     },
   });
-  return new Response(body, { headers: { 'cache-control': 'max-age=600' } });
+  return new Response(body, { headers: { 'cache-control': cacheControl, etag: '"1"' } });
 }
 
 /** Counts the `calls` well after the stall, how many have `failed`, and how many were `sent`. */
-async function makeCalls({ gaps, originMs, isBodySlow }, wrap) {
+async function makeCalls({ gaps, originMs, ...reply }, wrap) {
   const start = performance.now();
   const now = () => performance.now() - start;
   let sent = 0;
   const get = wrap(({ signal }) => {
     if (now() >= JUDGED_FROM_MS) sent++;
-    return respond(signal, Math.max(0, STALL_MS - now()) + originMs, isBodySlow);
+    return respond(signal, Math.max(0, STALL_MS - now()) + originMs, reply);
   });
   const judged = [];
   for (const gapMs of gaps) {
@@ -85,6 +84,20 @@ for (const [name, wrap] of Object.entries({
     }));
 }
 
+test('HttpSemantics: callers also recover if no response can answer another call', () =>
+  forSeeds(longer(amount(2, 6), 60), async (random) => {
+    // Such a call may wait for one request before it sends its own, so it needs time for both.
+    const originMs = 800 + random.below(100);
+    const plan = {
+      ...drawPlan(random, 150),
+      originMs,
+      isBodySlow: false,
+      cacheControl: 'no-cache',
+    };
+    const cached = cachedBy(whole, new whole.HttpSemantics());
+    assert.equal((await simulate(plan, cached)).failed, 0);
+  }));
+
 atScale(test)('the simulation finds that the callers of 0.8.0 keep timing out', async () => {
   const plan = { gaps: Array(45).fill(300), originMs: 1000, isBodySlow: false };
   const { calls, failed } = await simulate(plan, cachedBy(await loadReleased('0.8.0', 'http')));
@@ -101,7 +114,7 @@ for (const [aborts, expected] of [
       const sent = [];
       const get = cachedBy(whole)(({ headers, signal }) => {
         sent.push(headers.get('x-caller'));
-        return respond(signal, 1000, false);
+        return respond(signal, 1000);
       });
       async function call(name, signal) {
         await (await get('http://origin.test/', { headers: { 'x-caller': name }, signal })).text();
