@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import test from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { write } from '../../lib/projects/project.mjs';
 import { load, project } from '../lib/apps.mjs';
 import { compare, FILLER, KEEP, PUBLIC, ROOT, SECRET } from '../lib/comparison.mjs';

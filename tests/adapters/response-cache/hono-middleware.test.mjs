@@ -1,6 +1,7 @@
 /** A Hono app answers alike with and without the response cache, between its usual middleware. */
 import test from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { load } from '../lib/apps.mjs';
 import { compare, FILLER, KEEP, PUBLIC, ROOT, SECRET } from '../lib/comparison.mjs';
 import { serveHono } from '../../lib/servers/hono-server.mjs';

@@ -4,6 +4,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
+import '../../lib/untracked.mjs';
 import { untilCollected } from '../../lib/garbage.mjs';
 import { forSeeds } from '../../lib/random.mjs';
 import { packageOf, releasedProject, THIRD } from '../../lib/releases/packages.mjs';

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import process from 'node:process';
 import { after, before, describe, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { longer } from '../../lib/random.mjs';

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { TTLCache, withCache } from '../../../pkg/index.js';
 import { keysOf } from '../../lib/cluster/listed-rows.mjs';
 import { forSeeds, longer, told } from '../../lib/random.mjs';

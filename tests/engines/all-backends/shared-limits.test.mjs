@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { CacheConnectionError } from '../../../pkg/cluster.js';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisEngine } from '../../../pkg/redis.js';

@@ -11,6 +11,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { forSeeds, longer, Random } from '../../lib/random.mjs';
 import { requireApp } from '../../lib/servers/postgres.mjs';

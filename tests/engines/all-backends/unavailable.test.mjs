@@ -4,6 +4,7 @@ import { after, before, describe, test } from 'node:test';
 
 import { createCluster, createSentinel } from 'redis';
 
+import '../../lib/untracked.mjs';
 import { CacheConnectionError } from '../../../pkg/cluster.js';
 import { TTLCache } from '../../../pkg/index.js';
 import { natsEngine } from '../../../pkg/nats.js';

@@ -5,6 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { reservePorts } from '../../lib/ports.mjs';

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { natsEngine } from '../../../pkg/nats.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';

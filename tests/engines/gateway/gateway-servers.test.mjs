@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { until } from '../../lib/wait.mjs';
 import { all, gateway, mapOf, one, open, pushed, reached } from '../lib/gateway-client.mjs';

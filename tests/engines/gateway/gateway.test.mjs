@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { Client } from '../../lib/cluster/node-clients.mjs';
 import { freeze } from '../../lib/servers/freeze.mjs';
 import { of, startGateway } from '../../lib/servers/gateway.mjs';

@@ -5,6 +5,7 @@ import { after, before, test } from 'node:test';
 import { wsconnect } from '@nats-io/nats-core';
 import { WebSocket } from 'ws';
 
+import '../../lib/untracked.mjs';
 import { natsEngine } from '../../../pkg/nats.js';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { forSeeds } from '../../lib/random.mjs';

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';

@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 
 import { WebSocket } from 'ws';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { natsEngine } from '../../../pkg/nats.js';
 import { redisEngine } from '../../../pkg/redis.js';

@@ -11,6 +11,7 @@ import { createClient } from 'redis';
 import { createClient as createOldestClient } from 'redis-oldest';
 import { WebSocket } from 'ws';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { natsEngine } from '../../../pkg/nats.js';
 import { redisEngine } from '../../../pkg/redis.js';

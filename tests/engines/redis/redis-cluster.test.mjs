@@ -11,6 +11,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { redisEngine } from '../../../pkg/redis.js';
 import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';

@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 
 import { createClientPool } from 'redis';
 
+import '../../lib/untracked.mjs';
 import { CacheConnectionError } from '../../../pkg/cluster.js';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisEngine } from '../../../pkg/redis.js';

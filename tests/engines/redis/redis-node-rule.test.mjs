@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { redisNode } from '../../../pkg/redis-node.js';
 import { initSync, NodeCore } from '../../../target/wasm/node/node.js';
 import { commands, replies } from '../../lib/cluster/resp.mjs';

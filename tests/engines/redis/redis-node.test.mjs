@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { redisNode } from '../../../pkg/redis-node.js';
 import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../../lib/cluster/load.mjs';
 import { aclCommandsOf } from '../../lib/manual/manual.mjs';

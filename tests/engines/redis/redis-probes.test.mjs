@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 
 import { createSentinel } from 'redis';
 
+import '../../lib/untracked.mjs';
 import { redisEngine } from '../../../pkg/redis.js';
 import { aclCommandsOf } from '../../lib/manual/manual.mjs';
 import { TcpProxy } from '../../lib/proxy.mjs';

@@ -8,6 +8,7 @@ import OldestIoValkey from 'iovalkey-oldest';
 import { createCluster } from 'redis';
 import { createClient as createOldestClient } from 'redis-oldest';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { TcpProxy } from '../../lib/proxy.mjs';

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { keysOf } from '../../lib/cluster/listed-rows.mjs';

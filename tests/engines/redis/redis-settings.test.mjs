@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 
 import { RESP_TYPES } from 'redis';
 
+import '../../lib/untracked.mjs';
 import { jsonCodec } from '../../../pkg/cluster.js';
 import { TTLCache } from '../../../pkg/index.js';
 import { redisNode } from '../../../pkg/redis-node.js';

@@ -8,6 +8,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../lib/untracked.mjs';
 import { amount, forSeeds, longer, Random } from '../../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../../lib/time/virtual-time.mjs';
 import {

@@ -1,4 +1,5 @@
 /** Each option of nodes, of their clients and of engines makes a difference. */
+import '../../lib/untracked.mjs';
 import { CLUSTER } from '../options/cluster.mjs';
 import { ENGINES } from '../options/engines.mjs';
 import { testStories } from '../options/table.mjs';

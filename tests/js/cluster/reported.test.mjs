@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 
+import '../../lib/untracked.mjs';
 import { withCluster } from '../../lib/cluster/in-process.mjs';
 import { load } from '../../lib/package.mjs';
 import { timeOf, virtualTest as test } from '../../lib/time/virtual-time.mjs';

@@ -9,6 +9,7 @@ import test from 'node:test';
 import nodeFetch from 'node-fetch';
 import * as undici from 'undici';
 
+import '../../lib/untracked.mjs';
 import { runFinalizers, untilCollected } from '../../lib/garbage.mjs';
 import { load } from '../../lib/package.mjs';
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';

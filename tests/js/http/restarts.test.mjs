@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
+import '../../lib/untracked.mjs';
 import { packageFile } from '../../lib/package.mjs';
 import { amount, forSeeds } from '../../lib/random.mjs';
 import { loadSource } from '../../lib/source.mjs';

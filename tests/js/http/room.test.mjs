@@ -1,6 +1,7 @@
 /** What the caches of one name do when the browser has little room, or a route allows few. */
 import assert from 'node:assert/strict';
 
+import '../../lib/untracked.mjs';
 import { Browser } from '../../lib/caches/fake-browser.mjs';
 import { load } from '../../lib/package.mjs';
 import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';

@@ -1,6 +1,7 @@
 /** `tidecache/http` in Node: the standard's rules as a caller meets them, against a real origin. */
 import assert from 'node:assert/strict';
 
+import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
 import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';

@@ -9,6 +9,7 @@ import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
+import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
 import { packageOf, releasedProject } from '../../lib/releases/packages.mjs';

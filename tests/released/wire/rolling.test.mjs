@@ -7,6 +7,7 @@ import { describe, test } from 'node:test';
 
 import * as ws from 'ws';
 
+import '../../lib/untracked.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { longer } from '../../lib/random.mjs';
 import { VERSIONS } from '../../lib/releases/packages.mjs';

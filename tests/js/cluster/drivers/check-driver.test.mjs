@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, mock, test } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { checkDriver } from '../../../../pkg/engine.js';
 import { virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { MemoryDriver, MISTAKES } from '../../lib/memory-driver.mjs';

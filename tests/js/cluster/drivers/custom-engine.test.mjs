@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { CacheConnectionError, DistributedCache } from '../../../../pkg/cluster.js';
 import { customEngine } from '../../../../pkg/engine.js';
 import { TTLCache } from '../../../../pkg/index.js';

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { loadFresh } from '../../../lib/package.mjs';
 import { atScale, forSeeds, longer } from '../../../lib/random.mjs';
 import { elapse, inVirtualTime } from '../../../lib/time/virtual-time.mjs';

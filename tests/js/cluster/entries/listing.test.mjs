@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { keysOf, ListedRows } from '../../../lib/cluster/listed-rows.mjs';
 import { MapRows } from '../../../lib/cluster/map-rows.mjs';
 import { load, loadFresh } from '../../../lib/package.mjs';

@@ -1,6 +1,7 @@
 /** Near copies: used by reads of consistency `one` alone, and dropped when they are outdated. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
 import { load } from '../../../lib/package.mjs';
 import { loadSource } from '../../../lib/source.mjs';

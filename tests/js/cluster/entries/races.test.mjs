@@ -1,6 +1,7 @@
 /** Calls that overlap, at each moment of the several round trips that tags and refreshes take. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { slow, test } from '../../lib/two-clients.mjs';
 

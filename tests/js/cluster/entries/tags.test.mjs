@@ -1,6 +1,7 @@
 /** Tags, namespaces and the other members that a distributed cache shares with `TTLCache`. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse } from '../../../lib/time/virtual-time.mjs';
 import { until } from '../../../lib/wait.mjs';

@@ -1,6 +1,7 @@
 /** Removing some results of a cached function, in both classes and in their namespaces. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { deferred } from '../../../lib/tools.mjs';
 import { test } from '../../lib/two-clients.mjs';

@@ -5,6 +5,7 @@ import { inspect } from 'node:util';
 
 import fc from 'fast-check';
 
+import '../../../lib/untracked.mjs';
 import { amount, seeds } from '../../../lib/random.mjs';
 import { loadSource } from '../../../lib/source.mjs';
 

@@ -1,6 +1,7 @@
 /** `fresh: true` on every kind of storage, and refreshes whose value is too large. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';

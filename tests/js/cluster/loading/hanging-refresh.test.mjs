@@ -1,6 +1,7 @@
 /** A load in the background that has no timeout, in a local cache and in a cluster. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { collectGarbage } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse } from '../../../lib/time/virtual-time.mjs';

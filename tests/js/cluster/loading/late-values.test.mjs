@@ -1,6 +1,7 @@
 /** `continueAfterTimeout` in both classes, and the warning for a late value without it. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { collectGarbage } from '../../../lib/garbage.mjs';
 import { load, loadFresh } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';

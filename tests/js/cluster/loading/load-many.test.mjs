@@ -1,6 +1,7 @@
 /** `getOrSetMany`: one load of each key in the whole cluster, and no client blocks another. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
 import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { deferred } from '../../../lib/tools.mjs';

@@ -1,6 +1,7 @@
 /** What callers get when something happens in one phase of a load, such as during its write. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { cutOff, test } from '../../../lib/cluster/outages.mjs';
 import { load } from '../../../lib/package.mjs';
 import { loadSource } from '../../../lib/source.mjs';

@@ -1,6 +1,7 @@
 /** `getOrSet`: one load in the whole cluster, and what becomes of it. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
 import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { deferred, turn } from '../../../lib/tools.mjs';

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { elapse, inVirtualTime, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';

@@ -1,6 +1,7 @@
 /** Stale values, refreshes and timeouts among several clients. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { slow, test } from '../../lib/two-clients.mjs';
 

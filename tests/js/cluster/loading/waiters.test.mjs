@@ -1,6 +1,7 @@
 /** Clients that wait for a load which stores nothing, and the note that frees them. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { reservedEntry } from '../../lib/reserved.mjs';
 import { slow, test } from '../../lib/two-clients.mjs';

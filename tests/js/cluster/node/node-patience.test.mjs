@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
+import '../../../lib/untracked.mjs';
 import { Client } from '../../../lib/cluster/node-clients.mjs';
 import { commands } from '../../../lib/cluster/resp.mjs';
 import { load } from '../../../lib/package.mjs';

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import net from 'node:net';
 
+import '../../../lib/untracked.mjs';
 import {
   ask,
   FRAME_BYTES_MAX,

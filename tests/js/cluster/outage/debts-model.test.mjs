@@ -12,6 +12,7 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { test, untilPaid } from '../../../lib/cluster/outages.mjs';
 import { load, loadFresh } from '../../../lib/package.mjs';
 import { amount, forSeeds, longer } from '../../../lib/random.mjs';

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { heapBytes } from '../../../lib/garbage.mjs';
 import { atScale } from '../../../lib/random.mjs';
 import { loadSource } from '../../../lib/source.mjs';

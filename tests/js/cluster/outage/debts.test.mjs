@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { cutOff, test, untilPaid } from '../../../lib/cluster/outages.mjs';
 import { load } from '../../../lib/package.mjs';
 import { atScale } from '../../../lib/random.mjs';

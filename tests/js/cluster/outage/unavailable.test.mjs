@@ -1,6 +1,7 @@
 /** `whenUnavailable` and `consistency` as defaults, and what `'load'` hides and reports. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { cutOff, test } from '../../../lib/cluster/outages.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';

@@ -1,6 +1,7 @@
 /** One bad node of three: it has restarted empty, is unresponsive, or has a wrong clock. */
 import assert from 'node:assert/strict';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
 

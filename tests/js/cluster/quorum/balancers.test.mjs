@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
 
+import '../../../lib/untracked.mjs';
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
 import { load } from '../../../lib/package.mjs';
 import { TcpProxy } from '../../../lib/proxy.mjs';

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
 

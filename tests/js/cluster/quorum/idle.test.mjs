@@ -4,6 +4,7 @@ import { once } from 'node:events';
 
 import * as ws from 'ws';
 
+import '../../../lib/untracked.mjs';
 import { load, loadFresh } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
 import { until } from '../../../lib/wait.mjs';

@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 
 import { WebSocket, WebSocketServer } from 'ws';
 
+import '../../../lib/untracked.mjs';
 import { initSync as initNode, NodeCore } from '../../../../target/wasm/node/node.js';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
 import { until } from '../../../lib/wait.mjs';

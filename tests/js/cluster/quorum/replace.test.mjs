@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
+import '../../../lib/untracked.mjs';
 import { Cluster } from '../../../lib/cluster/in-process.mjs';
 import { loadSources } from '../../../lib/source.mjs';
 import { elapse, virtualTest as test } from '../../../lib/time/virtual-time.mjs';

@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 
 import * as ws from 'ws';
 
+import '../../../lib/untracked.mjs';
 import { patientClient, warm } from '../../../lib/cluster/in-process.mjs';
 import { load, project } from '../../../lib/package.mjs';
 import { reservePorts } from '../../../lib/ports.mjs';

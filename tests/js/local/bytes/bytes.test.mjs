@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import vm from 'node:vm';
 
+import '../../../lib/untracked.mjs';
 import { load, loadFresh, packageFile } from '../../../lib/package.mjs';
 import { amount } from '../../../lib/random.mjs';
 import { elapse, inVirtualTime, virtualTest } from '../../../lib/time/virtual-time.mjs';

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { loadFresh } from '../../../lib/package.mjs';
 import { amount, forSeeds, Random } from '../../../lib/random.mjs';
 import { byteSetup } from '../../lib/byte-values.mjs';

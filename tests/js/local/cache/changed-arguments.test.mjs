@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { atScale } from '../../../lib/random.mjs';
 import { turn } from '../../../lib/tools.mjs';

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { runInNewContext, runInThisContext } from 'node:vm';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { forSeeds, longer } from '../../../lib/random.mjs';
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { promises, readFileSync } from 'node:fs';
 import path from 'node:path';
 
+import '../../../lib/untracked.mjs';
 import { copyOf, fillUp, journalOf, newFile } from '../../../lib/caches/persist-files.mjs';
 import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-time.mjs';

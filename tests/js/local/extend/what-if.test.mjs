@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { seeded } from '../../../../examples/demo/random.mjs';
 import { compare, fill, idsFor, usesFor } from '../../../lib/caches/cache-uses.mjs';
 import { untilCollected } from '../../../lib/garbage.mjs';

@@ -6,6 +6,7 @@ import test from 'node:test';
 import fc from 'fast-check';
 import { LRUCache as Original } from 'lru-cache';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { amount, longer } from '../../../lib/random.mjs';
 import { deferred, turn } from '../../../lib/tools.mjs';

@@ -5,6 +5,7 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { amount, forSeeds } from '../../../lib/random.mjs';
 

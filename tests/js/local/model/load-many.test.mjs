@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import sinon from 'sinon';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
 import { amount, forSeeds, longer, Random } from '../../../lib/random.mjs';
 import { deferred, turn } from '../../../lib/tools.mjs';
