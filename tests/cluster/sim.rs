@@ -226,7 +226,7 @@ fn the_memory_of_forgotten_keys_costs_little() {
     }
 }
 
-/// The reason for the default policy. It prints a table of docs/benchmarks.md.
+/// The reason for the default policy. A long search prints a table of docs/benchmarks.md.
 #[test]
 fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
     use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};
@@ -236,8 +236,10 @@ fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
         let Cost { hit_rate, requests, stats } = run(None);
         let third = stats.widened as f64 / stats.reads as f64;
         let waiting = stats.blocking_repairs as f64 / requests as f64;
-        let row = [hit_rate, run(Some(2)).hit_rate, third, waiting].map(|share| 100.0 * share);
-        println!("{policy:?}: {row:.2?}");
+        if longer(false, true) {
+            let row = [hit_rate, run(Some(2)).hit_rate, third, waiting].map(|share| 100.0 * share);
+            println!("{policy:?}: {row:.2?}");
+        }
         third + waiting
     };
     let default = disagreements(ReplicaConfig::default().policy);

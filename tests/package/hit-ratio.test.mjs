@@ -6,6 +6,8 @@ import path from 'node:path';
 import test, { after } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
+import { longer } from '../lib/random.mjs';
+
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 const POLICIES = ['fifo', 'lru', 'lfu', 'sieve', 's3-fifo', 'w-tinylfu', 'adaptive'];
 
@@ -83,15 +85,26 @@ test('a result that differs from reference.csv is reported, with exit code 1', (
 });
 
 test('a curve is written as a table and as a picture', () => {
+  const ids = Uint32Array.from({ length: 6_000 }, (_, at) => at % 2_000);
+  const loop = longer(['--traces', folderOf('curve', { 'loop.u32': ids })], ['--generate', 'loop']);
   for (const [file, expected] of [
     ['curve.csv', /^trace,size,percent,policy,miss_ratio\nloop,2,0\.1000,lru,1\.000000\n/],
     ['curve.svg', /^<svg [^]*prefers-color-scheme: dark[^]*<\/svg>\n$/],
   ]) {
     const written = path.join(folder, file);
-    const { status, stderr } = run('--generate', 'loop', '--policies', 'lru', '--curve', written);
+    const { status, stderr } = run(...loop, '--policies', 'lru', '--curve', written);
     assert.equal(status, 0, stderr);
     assert.match(readFileSync(written, 'utf8'), expected);
   }
+});
+
+test('LRU hits nothing in a generated loop that is longer than the cache', () => {
+  const json = path.join(folder, 'loop.json');
+  const asked = ['--policies', 'lru', '--sizes', '20', '--json', json];
+  const { status, stderr } = run('--generate', 'loop', ...asked);
+  assert.equal(status, 0, stderr);
+  const [{ trace, hitRatio }] = JSON.parse(readFileSync(json, 'utf8')).cells;
+  assert.deepEqual({ trace, hitRatio }, { trace: 'loop', hitRatio: 0 });
 });
 
 for (const [what, args, says] of [

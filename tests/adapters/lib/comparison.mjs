@@ -13,7 +13,7 @@ import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 
 import { write } from '../../lib/projects/project.mjs';
-import { amount, forSeeds, longer, Random, told } from '../../lib/random.mjs';
+import { forSeeds, longer, Random, told } from '../../lib/random.mjs';
 import { load, project } from './apps.mjs';
 
 const { createCache } = await load('tidecache/http');
@@ -44,7 +44,7 @@ const WRITES = ['/list', '/tagged', '/sign-in', '/sign-out'];
  */
 export async function compare({ plugins, start, mayDiffer }) {
   const counts = { requests: 0, hits: 0 };
-  await forSeeds(amount(3, longer(4, 8)), async (random, seed) => {
+  await forSeeds(longer(2, 8), async (random, seed) => {
     const chosen = plugins.filter(() => seed === 1 || random.happens(0.6));
     const order = [...chosen, 'cache']
       .map((name) => [random.next(), name])

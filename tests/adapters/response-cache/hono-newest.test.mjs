@@ -10,7 +10,7 @@ const { program, version } = NODES.at(-1);
 
 for (const name of [
   'response-cache/hono',
-  'response-cache/hono-middleware',
+  ...longer([], ['response-cache/hono-middleware']),
   'response-cache/sharing',
   'route-cache/routes-edges',
 ]) {

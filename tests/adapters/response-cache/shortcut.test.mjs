@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 
-import { amount, forSeeds } from '../../lib/random.mjs';
+import '../../lib/untracked.mjs';
+import { forSeeds, longer } from '../../lib/random.mjs';
 import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
 
@@ -87,7 +88,7 @@ async function traceOf(steps, start, options, wrap) {
 
 for (const [name, start] of Object.entries(FRAMEWORKS)) {
   test(`${name}: responses, events and counters are the same without the shortcut`, async () => {
-    await forSeeds(amount(1, 3), async (random) => {
+    await forSeeds(longer(1, 3), async (random) => {
       for (const options of OPTIONS) {
         const steps = Array.from({ length: 80 }, (_, step) => stepOf(random, step));
         const actual = await traceOf(steps, start, options, (cache) => cache);

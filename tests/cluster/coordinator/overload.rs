@@ -7,6 +7,7 @@ use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Ou
 use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
 use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello, version};
+use crate::search::amount;
 
 /// A client whose three nodes are behind lines that queue what they cannot carry.
 struct Lines {
@@ -107,7 +108,8 @@ fn the_window_follows_a_round_trip_that_grows_under_load() {
 
 #[test]
 fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
-    for (round_trip_ms, message_us) in [(1, 5_000), (100, 2_000), (100, 20_000), (500, 5_000)] {
+    let speeds = [(1, 5_000), (100, 20_000), (100, 2_000), (500, 5_000)];
+    for (round_trip_ms, message_us) in speeds.into_iter().take(amount(2, usize::MAX)) {
         // Five requests are eleven messages, on three lines.
         let fits = 3 * 5 * 1_000_000 / (11 * message_us);
         for times in [1, 3, 10] {

@@ -15,7 +15,7 @@ const postgres = await Postgres.start();
 after(() => postgres.stop());
 
 for (const [who, library] of [
-  ['Tidecache', 'redis'],
+  ...longer([], [['Tidecache', 'redis']]),
   ['Tidecache, near', 'ioredis'],
 ]) {
   for (const seed of seeds(1)) {

@@ -1,5 +1,6 @@
 /**
  * Today's package against each released one: nothing may go or become narrower.
+ * The last release offers all that the earlier ones did, so CI takes only the first and the last.
  *
  * What is new is listed in added.txt, which `BLESS=1` writes; it holds that until it is released.
  */
@@ -13,6 +14,7 @@ import {
   todaysProject,
   VERSIONS,
 } from '../../lib/releases/packages.mjs';
+import { ends } from '../../lib/releases/releases.mjs';
 import { WIDENED } from './corrections.mjs';
 import { additionsBetween, breaksBetween } from './lib/api.mjs';
 
@@ -24,7 +26,7 @@ function isAccepted(sentence) {
   return WIDENED.some((one) => one.sentence === sentence) && / can be .+ now: /.test(sentence);
 }
 
-for (const version of VERSIONS) {
+for (const version of ends(VERSIONS)) {
   test(`a program written for ${version} finds all that it uses`, () => {
     const sentences = breaksBetween(packageOf(releasedProject(version)), today);
     const breaks = sentences.filter((sentence) => !isAccepted(sentence));

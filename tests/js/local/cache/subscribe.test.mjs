@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';
-import { amount, forSeeds } from '../../../lib/random.mjs';
+import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { elapse, virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 import { ScheduledChannel } from '../../lib/scheduled-channel.mjs';
@@ -50,7 +51,7 @@ const KINDS = {
 
 for (const [kind, optionsOf] of Object.entries(KINDS)) {
   test(`listeners hear of all changes and of nothing else, with ${kind}`, () =>
-    forSeeds(amount(2, 20), async (random) => {
+    forSeeds(longer(amount(2, 5), 20), async (random) => {
       const root = new TTLCache({ maxSize: 4, clock: manualClock(), ...optionsOf() });
       const places = [root, root.namespace('n')].flatMap((cache) =>
         ['a', 'b', 'c'].map((key) => ({ cache, key, seen: watch(cache, key) })),

@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import test from 'node:test';
 
+import '../../../lib/untracked.mjs';
 import {
   copyOf,
   filesBeside,
@@ -23,7 +24,7 @@ import {
 import { drawCalls, searchPersisted } from '../../../lib/caches/persist-search.mjs';
 import { hasLinks } from '../../../lib/files.mjs';
 import { load } from '../../../lib/package.mjs';
-import { amount, forSeeds } from '../../../lib/random.mjs';
+import { amount, forSeeds, longer } from '../../../lib/random.mjs';
 import { block, elapse, inVirtualTime } from '../../../lib/time/virtual-time.mjs';
 import { deferred, stopClock, turn } from '../../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
@@ -325,7 +326,7 @@ test('flush resolves without persist, and rejects once the cache is closed', asy
 });
 
 test('after any calls, a removal or flush leaves the files with exactly what the cache has', () =>
-  forSeeds(amount(2, 4), async (chance, seed) => {
+  forSeeds(longer(2, 4), async (chance, seed) => {
     const name = newFile();
     const kind = () => (seed % 2 === 0 ? { storage: bytes() } : {});
     const make = (options) => open(name, { ...options, ...kind() });
@@ -346,7 +347,7 @@ function pauseAtReads(t, chance) {
 }
 
 test('loadTimeout: with the default, the files match the cache after a pause in a read', (t) =>
-  forSeeds(amount(1, 3), async (chance) => {
+  forSeeds(longer(1, 3), async (chance) => {
     const name = newFile();
     const timing = { loadTimeout: undefined };
     const make = (options) => open(name, options, timing);
