@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import { until } from '../../lib/wait.mjs';
 import '../../lib/untracked.mjs';
+import { until } from '../../lib/wait.mjs';
 import { Browser } from '../../lib/caches/fake-browser.mjs';
 import { load } from '../../lib/package.mjs';
 import { amount, Random, seeds } from '../../lib/random.mjs';

@@ -269,7 +269,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
-        name: "js-cluster", about: "the distributed cache in Node; the model of `routeCache`",
+        name: "js-cluster", about: "the distributed cache in Node; in --all also `routeCache`",
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
@@ -529,7 +529,7 @@ pub(super) const STEPS: &[Step] = &[
     },
 ];
 
-/// Long searches, and tests of load, memory and kills, below tests/js. Like the files
+/// Long searches, and tests of load, limits, memory and kills, below tests/js. Like the files
 /// `*-packed.test.mjs` they run only on a release, unless they are named.
 pub(super) const LONG_FILES: &[&str] = &[
     "adapters/route-cache-model",
