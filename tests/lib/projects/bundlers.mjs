@@ -32,8 +32,8 @@ async function bundleByWebpack({ project, entry, to, target, format }) {
     entry: `./${entry}`,
     experiments: { outputModule: esm },
     mode: 'production',
-    // Terser takes most of the time. CI runs what esbuild and Vite have minified.
-    optimization: { minimize: longer(false, true) },
+    // Terser takes most of the time.
+    optimization: { minimize: longer(target === 'browser', true) },
     output: { filename, module: esm, path: path.join(project, to) },
     target: target === 'node' ? 'node20' : 'web',
   });
