@@ -187,7 +187,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package, ENGINES, FRAMEWORKS],
+        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters"]],
         commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
