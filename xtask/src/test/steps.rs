@@ -144,7 +144,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
-            "{node-test} --test-concurrency=3 \
+            "{offline-test} --test-concurrency=3 \
              {tests:tests/engines!gateway,pgbouncer}",
         ],
     },
@@ -159,7 +159,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
-            "{node-test} --test-concurrency=3 \
+            "{offline-test} --test-concurrency=3 \
              {tests:tests/engines/gateway}",
         ],
     },
@@ -167,7 +167,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
         affected_by: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/cluster"]],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
+        commands: &["{offline-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
     },
     Step {
         name: "browser", about: "the packed package in Chromium and Firefox",
@@ -189,7 +189,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
+        commands: &["{offline-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
@@ -237,7 +237,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{node-test} --test-concurrency=3 \
+            "{offline-test} --test-concurrency=3 \
              {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/local/slots} \
              {tests:tests/js/local/store} {tests:tests/js/local/cache} \
              {tests:tests/js/local/extend}",
@@ -248,7 +248,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{node-test} --test-concurrency=3 \
+            "{offline-test} --test-concurrency=3 \
              {tests:tests/js/local/model} {tests:tests/js/local/bytes} \
              {tests:tests/js/local/lru}",
         ],
@@ -266,14 +266,15 @@ pub(super) const STEPS: &[Step] = &[
         name: "js-http", about: "the response cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
-        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
+        commands: &["{offline-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
         name: "js-cluster", about: "the distributed cache in Node; in --all also `routeCache`",
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{node-test} --test-concurrency=3 {tests:tests/js/cluster} {tests:tests/js/adapters}",
+            "{offline-test} --test-concurrency=3 \
+             {tests:tests/js/cluster} {tests:tests/js/adapters}",
         ],
     },
     Step {
@@ -584,6 +585,9 @@ pub(super) static PROGRAMS: Step = Step {
 
 /// What several steps share; later ones may stand in earlier ones.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
+    // For tests that download nothing. Where the variable is set, as behind a company's proxy,
+    // Node 20 parses all certificates at each start, which takes longer than the start itself.
+    ("{offline-test}", "NODE_EXTRA_CA_CERTS= {node-test}"),
     ("{node-test}", "node --test --test-reporter=spec"),
     // The dependencies stay those of `cargo test`.
     (
