@@ -21,10 +21,6 @@ export function summaryOf({ stampede, loading, single, sql, outages, routes, wor
       '[Hot keys expire](#hot-keys-that-expire) in 8 processes: database queries',
       versus(down(stampede, 'queries'), 'Tidecache', [hand, bento]),
     ),
-    rowOf(
-      'The same, with stale values: p99 latency, ms',
-      versus(down(stampede, 'p99, ms'), 'Tidecache, stale', [hand, `${bento}, stale`]),
-    ),
     ...loadingRows(loading),
     rowOf(
       '[A miss on Redis](#single-calls-on-redis), one call at a time: µs of CPU',

@@ -153,7 +153,6 @@ test('the summary has the best rival of each job, and only steady cases', async 
     rows.map((row) => row.slice(1).join('|')),
     [
       '40|800 (BentoCache)|0.050',
-      '5|4 (BentoCache)|1.25',
       '100|200 (one)|0.50',
       '300|400 (other)|0.75',
       '3,000|1,000 (other)|3.00',
