@@ -111,28 +111,26 @@ function reportOf(results, { measuredMs }) {
   const shown = (who, field) =>
     field === 'oldestS' ? results[who][field].toFixed(1) : figure(results[who][field]);
   const rows = CONTESTANTS.map((who) => [who, ...Object.keys(HEADS).map((of) => shown(who, of))]);
-  const panelOf = (title, field) => ({
-    title,
-    note: `Without a cache: ${shown(NONE, field)}`,
-    bars: CONTESTANTS.filter((who) => who !== NONE).map((who) => ({
-      name: who,
-      value: results[who][field],
-      isOurs: who.startsWith('Tidecache'),
-    })),
-  });
-  const panels = [
-    panelOf(`Database queries in ${seconds} s`, 'queries'),
-    panelOf('p99 latency, ms', 'p99Ms'),
-  ];
-  const notes = [...SETTING, 'Lower is better. "Stale" serves the old value during a refresh.'];
   const queries = (who) => shown(who, 'queries');
+  // The chart has only the queries: they repeat from run to run, and one run's p99 does not.
+  const charted = CONTESTANTS.filter((who) => who !== NONE && !who.endsWith('stale'));
+  const panel = {
+    title: `Database queries in ${seconds} s`,
+    note: `Without a cache: ${queries(NONE)}`,
+    bars: charted.map((who) => ({
+      name: who,
+      value: results[who].queries,
+      isOurs: who === 'Tidecache',
+    })),
+  };
+  const notes = [...SETTING, 'Lower is better.'];
   const described =
     `Queries in ${seconds} seconds: ${queries(NONE)} without a cache, ${queries('GET and SET')} with ` +
     `GET and SET, ${queries('BentoCache')} with BentoCache and ${queries('Tidecache')} with Tidecache`;
   return {
     tables: [printTable([`in ${seconds} s`, ...Object.values(HEADS)], rows)],
     cases: casesOf([{ name: 'hot keys', contestants: CONTESTANTS }], [[results]]),
-    chart: barChart({ title: described, panels, notes }),
+    chart: barChart({ title: described, panels: [panel], notes }),
     headline: `\n\n![${described}](docs/data/stampede.svg)\n\n`,
   };
 }
