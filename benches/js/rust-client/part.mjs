@@ -49,7 +49,7 @@ export async function runRustClient(options) {
   ]);
   const { redis } = await crateVersions(['redis']);
   return {
-    tables: [printTable(['1,000 calls a second', ...contestants], rows)],
+    tables: [printTable(['thousands of calls a second', ...contestants], rows)],
     cases: casesOf(cells, results),
     versions: { 'redis-server': await redisVersion(), 'crate redis': redis },
   };

@@ -93,11 +93,11 @@ export interface PolicyObject {
   readonly rescc: Record<string, string | true>;
   /** The request's method. */
   readonly m: string;
-  /** Its URL. */
+  /** The URL of the request. */
   readonly u: string | undefined;
-  /** Its `Host`. */
+  /** The `Host` header of the request. */
   readonly h: string | undefined;
-  /** Whether it had no `Authorization`. */
+  /** Whether the request had no `Authorization`. */
   readonly a: boolean;
   /** Its headers, if the response has a `Vary`. */
   readonly reqh: PolicyHeaders | null;
