@@ -9,7 +9,7 @@
 import { setsAvailability } from './availability.js';
 import { isItemOf } from './mapped-calls.js';
 import { isA } from './platform.js';
-import { warnOnce } from './warning.js';
+import { isTemporal, warnOnce } from './warning.js';
 
 /** Which extra arguments of a method are mistakes, and what to do instead. */
 type Rule = readonly [isMistake: (surplus: unknown) => boolean, remedy: string];
@@ -29,6 +29,7 @@ const isTtl = (surplus: unknown): boolean =>
   typeof surplus === 'number' ||
   typeof surplus === 'string' ||
   isA(surplus, 'Date') ||
+  isTemporal(surplus) ||
   'ttl' in Object(surplus);
 
 const LISTING: Rule = [always, 'it lists everything, so filter the result or use a namespace'];
