@@ -24,7 +24,7 @@ impl Reference {
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        let mut lines = text.lines().zip(1..);
+        let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
         let columns = lines.next().map(|(line, _)| fields(line)).unwrap_or_default();
         if columns.len() < 3 || columns[0] != "trace" || columns[1] != "size" {
             return Err("line 1 must begin with `trace,size,` and name a policy".to_string());
@@ -92,6 +92,12 @@ mod tests {
         assert_eq!(reference.value("a", 5, "best_by"), None);
         assert_eq!(reference.value("a", 6, "lru"), None);
         assert_eq!(reference.sizes("a"), [5]);
+    }
+
+    #[test]
+    fn blank_lines_are_skipped() {
+        let reference = Reference::parse("trace,size,lru\n\na,5,0.25\n \na,6,0.5\n\n");
+        assert_eq!(reference.map(|reference| reference.sizes("a")), Ok(vec![5, 6]));
     }
 
     #[test]
