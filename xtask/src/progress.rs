@@ -23,10 +23,10 @@ pub(crate) fn run_step(
 ) -> Result<(), Failure> {
     let started = Instant::now();
     let outcome = running(name, || project.lock(name).and_then(|_lock| work()));
-    // Said at once: other parts may go on for minutes.
     let result = outcome.as_deref().unwrap_or("failed");
     say(&format!("{name}: {result} ({:.1} s)", started.elapsed().as_secs_f64()));
-    outcome.map(drop)
+    // Other parts may go on for minutes before the command ends with this failure.
+    outcome.map(drop).inspect_err(|failure| say(&format!("  {failure}")))
 }
 
 /// Runs `work` for all `items` in parallel, and returns the first failure once all have ended.
