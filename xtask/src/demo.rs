@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::progress::run_step;
 use crate::project::Project;
 use crate::release;
-use crate::setup::{self, Packages, Prerequisite};
+use crate::setup::{self, NodeUse, Packages, Prerequisite};
 use crate::shell::{Tool, last_lines};
 use crate::stamp::Stamp;
 
@@ -18,14 +18,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     if options.page {
         return page(project, options.once);
     }
-    // The examples of engines use clients of Redis.
-    let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
-    if release::unpack_if_current(project)? {
-        setup::node_packages(project, packages)?;
-        playground(project)?;
-    } else {
-        build::with_playground(project, Flavour::Development, packages)?;
-    }
+    prepare(project, &options)?;
     if options.board {
         return board(project, options.once);
     }
@@ -43,6 +36,23 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     if options.once { Ok(()) } else { Tool::new(project, "node").arg(SERVER).inherited() }
 }
 
+/// Unpacks or builds the package, and builds the playground if the demonstration has one.
+fn prepare(project: &Project, options: &Options<'_>) -> Result<(), Failure> {
+    let has_playground = !options.board && options.engine.is_none();
+    let node = if has_playground { NodeUse::Playground } else { NodeUse::Package };
+    node.require(project)?;
+    // The examples of engines use clients of Redis.
+    let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
+    if release::unpack_if_current(project)? {
+        setup::node_packages(project, packages)?;
+        if has_playground { playground(project) } else { Ok(()) }
+    } else if has_playground {
+        build::with_playground(project, Flavour::Development, packages)
+    } else {
+        build::package(project, Flavour::Development, packages)
+    }
+}
+
 /// Builds the playground on the unpacked package.
 fn playground(project: &Project) -> Result<(), Failure> {
     run_step(project, "build: playground", || {
@@ -56,7 +66,7 @@ fn playground(project: &Project) -> Result<(), Failure> {
 /// Compiles the page in Rust, and serves it unless `once`. It needs nothing of the npm package.
 fn page(project: &Project, once: bool) -> Result<(), Failure> {
     compile_page(project, "page", "examples/page/pkg")?;
-    let server = Tool::new(project, "node").args([SERVER, "8080", "examples/page/"]);
+    let server = Tool::new(project, "node").args([SERVER, "--page=examples/page/"]);
     if once { Ok(()) } else { server.inherited() }
 }
 

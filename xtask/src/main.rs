@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use crate::build::Flavour;
 use crate::failure::Failure;
 use crate::project::Project;
-use crate::setup::{Packages, Prerequisite};
+use crate::setup::{NodeUse, Packages, Prerequisite};
 use crate::shell::Tool;
 
 fn main() -> ExitCode {
@@ -50,7 +50,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
             return Err(Failure::new(format!("no argument `{}`\n{USAGE}", arguments[0])));
         }
         "setup" => setup::everything(&project)?,
-        "build" => build::with_playground(&project, Flavour::Release, Packages::Basic)?,
+        "build" => build_release(&project, Packages::Basic)?,
         // For npm's `prepare`, which has installed the packages of the root's manifest.
         "package" => build::package(&project, Flavour::Release, Packages::Installed)?,
         "test" => return test::run(&project, arguments),
@@ -80,9 +80,15 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Builds the release and the playground.
+fn build_release(project: &Project, packages: Packages) -> Result<(), Failure> {
+    NodeUse::Playground.require(project)?;
+    build::with_playground(project, Flavour::Release, packages)
+}
+
 /// Builds the release, and runs a script of Node that uses it.
 fn on_release(project: &Project, script: &str, arguments: &[String]) -> Result<(), Failure> {
-    build::with_playground(project, Flavour::Release, Packages::All)?;
+    build_release(project, Packages::All)?;
     Tool::new(project, "node").arg(script).args(arguments).inherited()
 }
 

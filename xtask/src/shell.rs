@@ -158,14 +158,12 @@ pub(crate) fn is_root(project: &Project) -> bool {
     Tool::new(project, "id").arg("-u").output().is_ok_and(|id| id == "0")
 }
 
-/// Returns the folders in which programs are looked up, as a PATH.
+/// Returns the folders in which programs are looked up, as a PATH. No folder of the machine may
+/// come before the user's PATH, because it could hold another Node.
 fn search_path(project: &Project) -> std::ffi::OsString {
     let own = [project.path("node_modules/.bin"), project.work_dir("tools/bin")];
     let machine = env::var_os("PATH").unwrap_or_default();
-    // wasm-pack looks for the drivers by name.
-    let given = ["CHROMEDRIVER", "GECKODRIVER"].into_iter().filter_map(env::var_os);
-    let drivers = given.filter_map(|driver| Some(Path::new(&driver).parent()?.to_path_buf()));
-    env::join_paths(own.into_iter().chain(drivers).chain(env::split_paths(&machine)))
+    env::join_paths(own.into_iter().chain(env::split_paths(&machine)))
         .expect("our folders hold no colon, and PATH was one already")
 }
 

@@ -85,7 +85,7 @@ fn build_std(project: &Project) -> Result<PathBuf, Failure> {
         .arg("-Zbuild-std=std,panic_abort,panic_unwind,proc_macro,test")
         .env("RUSTC", "/usr/bin/rustc")
         .env("RUSTC_BOOTSTRAP", "1")
-        .env("RUSTFLAGS", "-Cembed-bitcode=yes")
+        .env("CARGO_ENCODED_RUSTFLAGS", "-Cembed-bitcode=yes")
         .env("CARGO_TARGET_DIR", folder.join("target"))
         .folder(&folder)
         .logged(project, "debian-std")?;

@@ -38,12 +38,19 @@ impl WasmCompiler {
 
     /// Returns cargo, set to compile for wasm32.
     pub(crate) fn cargo(self, project: &Project) -> Tool {
-        let cargo = Tool::new(project, "cargo");
+        let cargo = without_host_flags(Tool::new(project, "cargo"));
         match self.rustup_toolchain() {
             Some(toolchain) => cargo.env("RUSTUP_TOOLCHAIN", toolchain),
             None => cargo,
         }
     }
+}
+
+/// Keeps the user's compiler flags from a program that compiles for wasm32: they are meant for the
+/// machine's own processor and linker. Even if it is empty, this variable overrides `RUSTFLAGS`,
+/// `CARGO_BUILD_RUSTFLAGS` and cargo's configuration.
+pub(crate) fn without_host_flags(tool: Tool) -> Tool {
+    tool.env("CARGO_ENCODED_RUSTFLAGS", "")
 }
 
 /// Returns the compiler to use and, in words, how it came to have the target. Debian's is installed

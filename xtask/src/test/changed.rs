@@ -24,13 +24,13 @@ pub(super) fn steps(project: &Project, base: &str) -> Result<Vec<&'static Step>,
     Ok(chosen)
 }
 
-/// Returns a fingerprint of `commands` and of the files that `step` depends on, or nothing if git
+/// Returns a fingerprint of `settings` and of the files that `step` depends on, or nothing if git
 /// cannot list them.
-pub(super) fn state(project: &Project, step: &Step, commands: &[String]) -> Option<String> {
+pub(super) fn state(project: &Project, step: &Step, settings: &[String]) -> Option<String> {
     let git = Tool::new(project, "git").args(["ls-files", "--cached", "--others"]);
     let listed = git.arg("--exclude-standard").output().ok()?;
     let files: Vec<&str> = listed.lines().filter(|file| can_break(file, step)).collect();
-    Some(fingerprint(project, &files, &[&commands.join("\n")]))
+    Some(fingerprint(project, &files, &[&settings.join("\n")]))
 }
 
 /// Returns whether `step` depends on `file`: whether in one of its groups, or in [`SHARED`], the

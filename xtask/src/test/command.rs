@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use super::steps::{LONG_FILES, SHORTHANDS};
 use crate::failure::Failure;
 use crate::project::Project;
-use crate::setup::{WasmCompiler, browser_environment};
+use crate::setup::{WasmCompiler, browser_environment, without_host_flags};
 use crate::shell::Tool;
 use crate::stamp::files_below;
 
@@ -80,6 +80,9 @@ impl Invocation {
     /// our own programs.
     pub(super) fn tool(&self, project: &Project) -> Tool {
         let tool = Tool::new(project, &self.words[0]).args(&self.words[1..]);
+        // It changes what npm installs, and how bundlers and frameworks behave.
+        let tool = tool.without_env("NODE_ENV");
+        let tool = if compiles_for_wasm(&self.shown) { without_host_flags(tool) } else { tool };
         let tool = own_programs(project)
             .filter(|(name, _)| env::var_os(name).is_none())
             .fold(tool, |tool, (name, path)| tool.env(name, path));

@@ -33,7 +33,7 @@ use crate::failure::Failure;
 use crate::progress::{running, say};
 use crate::project::Project;
 use crate::release::TESTS_LOCK;
-use crate::setup::{self, Packages};
+use crate::setup::{self, NodeUse, Packages};
 use crate::shell::{Printed, require_unix};
 use crate::stamp::Stamp;
 
@@ -51,10 +51,15 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     if request.is_all || request.steps.iter().any(|step| step.needs.contains(&Wait::Programs)) {
         require_unix()?;
     }
+    if request.steps.iter().any(|step| step.needs.contains(&Wait::Package)) {
+        let node = if request.needs_release() { NodeUse::Playground } else { NodeUse::Package };
+        node.require(project)?;
+    }
+    let node = setup::node_version(project);
     let _testing = project.lock_shared(TESTS_LOCK)?;
     // Read before anything is built, so that an edit during the run counts as untested.
-    let states =
-        request.steps.iter().filter_map(|step| Some((step.name, request.state(project, step)?)));
+    let state = |step| request.state(project, step, node.as_deref().unwrap_or_default());
+    let states = request.steps.iter().filter_map(|step| Some((step.name, state(step)?)));
     let run = Run { project, states: states.collect(), request, outcome: Mutex::default() };
     // More than there are cores: many steps wait for servers, browsers and cargo's lock.
     let most = available_parallelism().map_or(1, NonZero::get) + 2;
@@ -74,7 +79,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     }
     let minutes = started.elapsed().as_secs_f64() / 60.0;
     let cpu = cpu::own_seconds().map(|seconds| format!(", and {:.1} of CPU time", seconds / 60.0));
-    say(&format!("all of it took {minutes:.1} minutes{}", cpu.unwrap_or_default()));
+    let node = node.map(|version| format!(" with Node {version}")).unwrap_or_default();
+    say(&format!("all of it took {minutes:.1} minutes{node}{}", cpu.unwrap_or_default()));
     say(&format!("{} passed, {} failed", total.passed, total.failed));
     if run.request.is_whole && !run.request.is_all {
         let wide = names(STEPS.iter().filter(|step| step.tier == Tier::Wide));
@@ -130,7 +136,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Runs a step. `--all` leaves out what `cargo xtask test` has just passed on the same files.
+    /// Runs a step. `--all` leaves out what has just passed on the same files and the same Node.
     fn step(&self, step: &Step) {
         let mut lines = self.request.commands(self.project, step);
         let stamp = Stamp::of(self.project, &format!("passed-{}", step.name));

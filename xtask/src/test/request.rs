@@ -62,13 +62,16 @@ impl Request {
             || self.files.iter().any(|file| is_packed(file))
     }
 
-    /// Returns a fingerprint of what `step` runs on, if `--all` may rely on its result.
-    pub(super) fn state(&self, project: &Project, step: &Step) -> Option<String> {
+    /// Returns a fingerprint of what `step` runs on, if `--all` may rely on its result. `node` is
+    /// the version of Node, which counts for the steps of `npm test`.
+    pub(super) fn state(&self, project: &Project, step: &Step, node: &str) -> Option<String> {
         let is_remembered =
             !step.tier.is_thorough() && !step.affected_by.is_empty() && self.files.is_empty();
         // A long search also lengthens files that `--all` does not repeat, by their helpers.
         let is_remembered = is_remembered && env::var_os("LONG_SEARCHES").is_none();
-        is_remembered.then(|| changed::state(project, step, &self.commands(project, step)))?
+        let mut settings = self.commands(project, step);
+        settings.extend((step.tier == Tier::Npm).then(|| node.to_string()));
+        is_remembered.then(|| changed::state(project, step, &settings))?
     }
 
     /// Returns the commands to run of `step`.
@@ -163,6 +166,17 @@ mod tests {
             names("--all").map(|names| names.len()),
             Some(STEPS.len() - 1 - super::super::matrix().split(',').count())
         );
+    }
+
+    #[test]
+    fn all_repeats_the_steps_of_npm_test_on_another_node_but_not_the_rust_tests() {
+        let state = |name: &str, node| {
+            let request = parse(&format!("--only {name}")).expect("there is such a step");
+            request.state(&Project::locate(), request.steps[0], node).expect("it is remembered")
+        };
+        assert_eq!(state("demo", "v20.19.0"), state("demo", "v20.19.0"));
+        assert_ne!(state("demo", "v20.19.0"), state("demo", "v26.0.0"));
+        assert_eq!(state("rust", "v20.19.0"), state("rust", "v26.0.0"));
     }
 
     #[test]

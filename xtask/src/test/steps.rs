@@ -55,7 +55,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             // Only the programs that a feature changes: the server's adds commands to `wire`.
             "{linted} cargo test --quiet --no-fail-fast {programs} --lib --test released \
-             --test wire --bin xtask --bin hit-ratio --bin tidecache-axum",
+             --test wire --test user_node --bin xtask --bin hit-ratio --bin tidecache-axum",
             "{linted} cargo test --quiet {programs} --doc",
             "{linted} cargo test --quiet {programs} --test fuzz",
             // The others are long without optimisation, and left to `searches`.
@@ -66,7 +66,10 @@ pub(super) const STEPS: &[Step] = &[
         name: "wasm-chrome-page", about: "tests/wasm.rs in a Chromium page, by wasm-pack",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         affected_by: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{linted} wasm-pack test --headless --chrome {runner-by-name}"],
+        commands: &[
+            "{linted} wasm-pack test --headless --chrome --chromedriver {CHROMEDRIVER} \
+             {runner-by-name}",
+        ],
     },
     Step {
         name: "clippy-wasm", about: "clippy is silent without std, and about WebAssembly",
@@ -120,7 +123,10 @@ pub(super) const STEPS: &[Step] = &[
         name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         affected_by: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &["{linted} wasm-pack test --headless --firefox {runner-by-name}"],
+        commands: &[
+            "{linted} wasm-pack test --headless --firefox --geckodriver {GECKODRIVER} \
+             {runner-by-name}",
+        ],
     },
     Step {
         name: "no-std", about: "the crate links without std (xtask/no-std)",
@@ -508,6 +514,12 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[NPM],
         affected_by: &[INSTALL, &["tests/package/install-others.test.mjs", "tests/package/lib"]],
         commands: &["{node-test} {tests:tests/package/install-others}"],
+    },
+    Step {
+        name: "machines", about: "the README's commands in a new clone, as on other machines",
+        tier: Matrix, counting: NodeTest, needs: &[Package],
+        affected_by: &[&["tests/soak/machines.test.mjs", "xtask/src", "xtask/js/serve.mjs"]],
+        commands: &["{node-test} {tests:tests/soak/machines}"],
     },
     Step {
         name: "workflows", about: "actionlint is silent about the workflows of GitHub",
