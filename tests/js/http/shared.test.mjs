@@ -46,14 +46,14 @@ for (const [name, Strategy] of Object.entries(strategies)) {
   });
 }
 
-test('a response may say that its cookie is for everybody, or left out of what is stored', async (t) => {
-  for (const [says, second] of [
-    ['public, max-age=60', 'session=1'],
-    ['max-age=60, private="set-cookie"', ''],
-    ['max-age=60, no-cache="Set-Cookie"', ''],
+test('a response that is public, or excludes its cookie, is shared without the cookie', async (t) => {
+  for (const says of [
+    'public, max-age=60',
+    'max-age=60, private="set-cookie"',
+    'max-age=60, no-cache="Set-Cookie"',
   ]) {
     const { origin, visit } = await setUp(t, { 'cache-control': says }, { shared: true });
-    assert.deepEqual([await visit(), await visit()], ['session=1', second], says);
+    assert.deepEqual([await visit(), await visit()], ['session=1', ''], says);
     assert.equal(origin.asked.length, 1);
   }
 });

@@ -257,7 +257,7 @@ export interface HttpCacheOptions {
   evictionPolicy?: HttpEvictionPolicy;
   /**
    * Set it to `true` if several users share the responses, as in a proxy. `private` responses are
-   * then not stored.
+   * then not stored, and hits have no `Set-Cookie` unless `partition` names the user.
    *
    * Responses that set a cookie, and those without a lifetime to requests with `Cookie` or
    * `Authorization`, are stored only if they are `public`. A lifetime of 0 or `no-cache` counts as
