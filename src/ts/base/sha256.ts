@@ -3,27 +3,42 @@
 /** The first 32 bits of the fractions of the square and cube roots of the first primes. */
 let constants: readonly [start: Int32Array, rounds: Int32Array] | undefined;
 
+/** The words of the current block. A new array would cost more than hashing a short text. */
+const words = /* @__PURE__ */ new Int32Array(64);
+
 /** Returns the SHA-256 of bytes in hexadecimal. */
 export function sha256(bytes: Uint8Array): string {
   constants ??= [rootsOfPrimes(8, 2n), rootsOfPrimes(64, 3n)];
   const [start, rounds] = constants;
-  const padded = new Uint8Array(64 * Math.ceil((bytes.length + 9) / 64));
-  const view = new DataView(padded.buffer);
-  padded.set(bytes);
-  padded[bytes.length] = 0x80;
-  view.setBigUint64(padded.length - 8, BigInt(8 * bytes.length));
+  const { length } = bytes;
   const hash = start.slice();
-  const words = new Int32Array(64);
-  for (let block = 0; block < padded.length; block += 64) {
-    for (let at = 0; at < 64; at++) {
-      words[at] = at < 16 ? view.getInt32(block + 4 * at) : nextWord(words, at);
+  // The message is followed by the byte 0x80, by zeros, and by its length in bits as two words.
+  const lastBlock = 64 * Math.floor((length + 8) / 64);
+  for (let block = 0; block <= lastBlock; block += 64) {
+    for (let at = 0, word = 0; at < 64; at++) {
+      const from = block + at;
+      word = (word << 8) | (from < length ? bytes[from]! : from === length ? 0x80 : 0);
+      words[at >> 2] = word;
     }
-    compress(hash, words, rounds);
+    if (block === lastBlock) {
+      words[14] = length / 2 ** 29;
+      words[15] = length << 3;
+    }
+    compress(hash, rounds);
   }
-  return Array.from(hash, (word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
+  return hexOf(hash);
 }
 
-function nextWord(words: Int32Array, at: number): number {
+/** `toString(16)` of the eight words would take longer than the hash. */
+function hexOf(hash: Int32Array): string {
+  const codes = new Array<number>(64);
+  for (let at = 0; at < 64; at++) {
+    codes[at] = '0123456789abcdef'.charCodeAt((hash[at >> 3]! >>> (28 - 4 * (at & 7))) & 15);
+  }
+  return String.fromCharCode(...codes);
+}
+
+function nextWord(at: number): number {
   const x = words[at - 15]!;
   const y = words[at - 2]!;
   const first = rotated(x, 7) ^ rotated(x, 18) ^ (x >>> 3);
@@ -31,8 +46,12 @@ function nextWord(words: Int32Array, at: number): number {
   return words[at - 16]! + first + words[at - 7]! + second;
 }
 
-function compress(hash: Int32Array, words: Int32Array, rounds: Int32Array): void {
-  let [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0, g = 0, h = 0] = hash;
+function compress(hash: Int32Array, rounds: Int32Array): void {
+  for (let at = 16; at < 64; at++) {
+    words[at] = nextWord(at);
+  }
+  // By index, because destructuring as an array would run an iterator.
+  let { 0: a = 0, 1: b = 0, 2: c = 0, 3: d = 0, 4: e = 0, 5: f = 0, 6: g = 0, 7: h = 0 } = hash;
   for (let at = 0; at < 64; at++) {
     const choice = (rotated(e, 6) ^ rotated(e, 11) ^ rotated(e, 25)) + ((e & f) ^ (~e & g));
     const majority = (rotated(a, 2) ^ rotated(a, 13) ^ rotated(a, 22)) + ((a & b) | (c & (a | b)));
@@ -46,7 +65,14 @@ function compress(hash: Int32Array, words: Int32Array, rounds: Int32Array): void
     b = a;
     a = (sum + majority) | 0;
   }
-  hash.set([a, b, c, d, e, f, g, h].map((word, at) => word + hash[at]!));
+  hash[0]! += a;
+  hash[1]! += b;
+  hash[2]! += c;
+  hash[3]! += d;
+  hash[4]! += e;
+  hash[5]! += f;
+  hash[6]! += g;
+  hash[7]! += h;
 }
 
 function rotated(word: number, bits: number): number {
