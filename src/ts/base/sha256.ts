@@ -8,6 +8,19 @@ const words = /* @__PURE__ */ new Int32Array(64);
 
 /** Returns the SHA-256 of bytes in hexadecimal. */
 export function sha256(bytes: Uint8Array): string {
+  return hexOf(hashOf(bytes));
+}
+
+/** Returns the SHA-256 of bytes in Base64. */
+export function sha256Base64(bytes: Uint8Array): string {
+  let text = '';
+  for (const word of hashOf(bytes)) {
+    text += String.fromCharCode(word >>> 24, (word >> 16) & 255, (word >> 8) & 255, word & 255);
+  }
+  return btoa(text);
+}
+
+function hashOf(bytes: Uint8Array): Int32Array {
   constants ??= [rootsOfPrimes(8, 2n), rootsOfPrimes(64, 3n)];
   const [start, rounds] = constants;
   const { length } = bytes;
@@ -26,7 +39,7 @@ export function sha256(bytes: Uint8Array): string {
     }
     compress(hash, rounds);
   }
-  return hexOf(hash);
+  return hash;
 }
 
 /** `toString(16)` of the eight words would take longer than the hash. */

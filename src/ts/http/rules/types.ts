@@ -139,8 +139,8 @@ export interface StrategyOptions {
   fetchOptions?: RequestInit;
   /**
    * How entries are compared with a request. `ignoreSearch` ignores the query of the URL. With
-   * `ignoreVary`, requests share a response even if they differ in a header that `Vary` names, or
-   * in `X-Forwarded-Host`.
+   * `ignoreVary`, requests share a response even if they differ in a header that `Vary` names, in
+   * an API key such as `X-Api-Key`, or in `X-Forwarded-Host`.
    */
   matchOptions?: { ignoreSearch?: boolean; ignoreVary?: boolean };
   /** Allows opaque responses: cross-origin ones without CORS. */
@@ -273,9 +273,12 @@ export interface HttpCacheOptions {
    */
   permissive?: boolean;
   /**
-   * Returns the user to whom a request belongs. Other users never get its response. Without this
-   * function, or if it returns nothing, requests with the same `Authorization` and `Cookie` belong
-   * to one user, unless you set `shared`.
+   * Returns the id of the user to whom a request belongs. Other users never get its response. The
+   * id replaces the request's credentials and is stored as it is, so never return a constant or a
+   * secret.
+   *
+   * Without an id, requests with the same `Authorization` and `Cookie` belong to one user, unless
+   * you set `shared`. Outside browsers, headers such as `X-Api-Key` are then compared too.
    * @defaultValue based on `Authorization` and `Cookie`
    */
   partition?: (request: Request) => string | undefined | Promise<string | undefined>;
