@@ -31,6 +31,27 @@ test('a URL with many variants costs no more for each of them', async () => {
   assert.ok(factor < 20, `${factor} times the work for ten times as much`);
 });
 
+for (const [name, remove] of Object.entries({
+  'a POST': (cache, url) => cache.fetch(answer())(url, { method: 'POST' }),
+  'purge by URL': (cache, url) => cache.purge({ url }),
+})) {
+  test(`${name} does not visit the responses of other URLs`, async () => {
+    const fill = async (count) => {
+      const cache = createCache({ storage: 'memory' });
+      for (let at = 0; at < count; at++) await (await cache.fetch(answer())(ORIGIN + at)).text();
+      await cache.settled();
+      // The first removal builds the index.
+      await remove(cache, `${ORIGIN}0`);
+      return cache;
+    };
+    const factor = await growth(20, fill, async (cache, count) => {
+      await remove(cache, `${ORIGIN}1`);
+      assert.equal(cache.stats().entries, count - 2);
+    });
+    assert.ok(factor < 1.2, `${factor} times the work beside ten times as many`);
+  });
+}
+
 test('UndiciStore: a URL with many variants costs no more for each of them', async () => {
   const factor = await growth(
     50,
