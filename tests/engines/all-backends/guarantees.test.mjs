@@ -178,8 +178,6 @@ rule('an entry has a TTL, which touch extends', async ({ isEngine, minTtlMs, cac
   assert.ok((await other.getEntry('touched')).expiresAt > before + HOUR_MS);
   await cache.set('k', { v: 2 }, minTtlMs);
   await untilExpired('k', [cache, other]);
-  // In the millisecond of its deadline a key of Redis is a miss, but can still be touched.
-  await letTimePass(5);
   assert.equal(await cache.touch('k', '1h'), false);
   assert.equal(await other.has('touched'), true);
 });

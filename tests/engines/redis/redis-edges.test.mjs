@@ -204,3 +204,31 @@ test('a load is stored after its lease expires, but not after a newer, expired s
   });
   assert.equal(await two.get('short'), undefined);
 });
+
+const REVIVALS = {
+  touch: (cache) => cache.touch('k', '2h'),
+  compareAndSet: (cache, version) => cache.compareAndSet('k', version, 'new'),
+};
+
+for (const [method, revive] of Object.entries(REVIVALS)) {
+  test(`${method} does not bring back a stale entry in its last millisecond`, async (t) => {
+    const { client, end } = LIBRARIES.ioredis.single(servers.port);
+    const engine = redisEngine({ client, prefix: `${method}:` });
+    const cache = newCache({ engine });
+    t.after(() => cache.close().finally(end));
+    await cache.set('k', 'old', { ttl: 1, staleIfError: '1h' });
+    await letTimePass(3);
+    const { version } = await cache.getEntry('k', { allowStale: true });
+    // In that millisecond a read finds nothing, while the server still has the key.
+    const store = engine[Symbol.for('tidecache.engine')];
+    t.mock.method(store, 'read', async () => undefined, { times: 1 });
+    assert.equal(await revive(cache, version), false);
+    assert.equal(await cache.get('k'), undefined);
+  });
+}
+
+test("touch leaves the decision about another program's value to the server", async (t) => {
+  await server.ask('SET', 'foreign:k', 'text');
+  assert.equal(await open(t, 'ioredis', { prefix: 'foreign:' }).touch('k', '1h'), true);
+  assert.ok(Number(await server.ask('PTTL', 'foreign:k')) > 0);
+});
