@@ -81,3 +81,14 @@ test('a marker outlives each of many entries that are written at once', async ({
   await elapse(6 * 60_000);
   assert.equal(await a.get('20m'), 1);
 });
+
+test("setMany keeps the last pair of a key beside another client's write", async ({ open }) => {
+  const pairs = ['open', 'paid'].map((state) => ['order', state]);
+  // The clients' random ids decide which write needs a second round.
+  for (let round = 0; round < 20; round++) {
+    const [one, other] = [open(), open()];
+    await Promise.all([one.connect(), other.connect(), elapse(10)]);
+    await Promise.all([other.set('order', 'paid'), one.setMany(pairs)]);
+    assert.equal(await one.get('order'), 'paid');
+  }
+});
