@@ -195,6 +195,20 @@ test('a shared read sees earlier writes, and each caller keeps its timeout and s
     assert.notEqual(await inVirtualTime(() => readAtRandom(random)), 0);
   }));
 
+for (const maxConnections of [1, 10]) {
+  const engineOf = ({ pool }) => postgresEngine({ pool, maxConnections });
+
+  virtualTest(`maxConnections: reads share a statement after ${maxConnections}`, async () => {
+    const { cache, reads } = await setUp(() => 50, {}, engineOf);
+    await inTurns(keysOf(maxConnections + 5), (key) => cache.get(key));
+    const lengths = reads.map(({ length }) => length);
+    assert.deepEqual(lengths, [...Array(maxConnections).fill(1), 5]);
+  });
+
+  test(`maxConnections: a read sees earlier writes with ${maxConnections}`, () =>
+    forSeeds(longer(1, 50), (random) => inVirtualTime(() => readAtRandom(random, engineOf))));
+}
+
 /** Each replaces a text of shared-reads.ts. */
 const MISTAKES = {
   'reads join a statement that was sent': [

@@ -277,6 +277,39 @@ test('a burst takes four connections, which close leaves in the pool', async (t)
   assert.equal((await pool.query('SELECT 1')).rowCount, 1);
 });
 
+for (const maxConnections of [1, 10]) {
+  test(`maxConnections: a burst takes ${maxConnections} of a larger pool`, async (t) => {
+    letSweepsFinish(t);
+    const pool = poolOf(t);
+    const cache = cacheOn(t, newPlace(t).engine({ pool, maxConnections }));
+    await cache.setMany(range(50).map((at) => [`k${at}`, at]));
+    await cache.close();
+    assert.equal(pool.totalCount, maxConnections);
+  });
+}
+
+test("maxConnections is capped at the pool's max, so no call waits in the pool", async (t) => {
+  const pool = poolOf(t, { max: 6 });
+  let mostCallers = 0;
+  pool.on('acquire', () => {
+    mostCallers = Math.max(mostCallers, pool.totalCount - pool.idleCount + pool.waitingCount);
+  });
+  const cache = cacheOn(t, newPlace(t).engine({ pool, maxConnections: 20 }));
+  await cache.setMany(range(50).map((at) => [`k${at}`, at]));
+  assert.equal(mostCallers, 6);
+});
+
+test('maxConnections must be a positive integer', (t) => {
+  const pool = poolOf(t);
+  for (const maxConnections of [0, -1, 1.5, NaN, Infinity, '10', null, 10n]) {
+    assert.throws(() => postgresEngine({ pool, maxConnections }), {
+      name: typeof maxConnections === 'number' ? 'RangeError' : 'TypeError',
+      code: 'ERR_CACHE_INVALID_ARGUMENT',
+      message: /^maxConnections is .*; pass a whole number, at least 1/,
+    });
+  }
+});
+
 test('a locked table fails no load, and no sessions pile up behind it', async (t) => {
   const { table, engine } = newPlace(t);
   const pool = poolOf(t, { application_name: table });

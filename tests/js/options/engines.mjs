@@ -1,4 +1,5 @@
 /** Each option of the engines makes a difference in what their servers are sent. */
+import { MapPool } from '../../lib/cluster/map-pool.mjs';
 import { load, loadFresh } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
 
@@ -271,6 +272,16 @@ const POSTGRES = {
   postgresEngine: {
     table: ofPostgres('mine'),
     maxSize: ofPostgres(1),
+    async maxConnections(option) {
+      const borrowed = [];
+      const slowPool = new MapPool(new Map(), () => (borrowed.push(slowPool.borrowed), 1));
+      const cache = new DistributedCache({
+        engine: postgresEngine({ pool: slowPool, ...option(1) }),
+      });
+      await cache.setMany({ a: 1, b: 2, c: 3, d: 4 });
+      await cache.close();
+      return Math.max(...borrowed);
+    },
     maxValueBytes: (option) => postgresEngine({ pool: pool(), ...option('2MB') }).capabilities,
   },
 };
