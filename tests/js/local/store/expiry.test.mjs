@@ -339,3 +339,41 @@ test('set replaces the TTL of an existing entry', async () => {
   clock.advance(1);
   assert.equal(await cache.get('a'), undefined);
 });
+
+/** Returns a cache whose entry `a` is 5, and expires right after the next reading of the clock. */
+async function aboutToExpire(options) {
+  const times = [0];
+  const clock = { now: () => (times.length > 1 ? times.shift() : times[0]) };
+  const made = makeCache({ clock, notifyOn: ['expired', 'deleted'], ...options });
+  await made.cache.set('a', 5, 100);
+  times.splice(0, 1, 99, 110);
+  return made;
+}
+
+test('increment loses no amount if the TTL ends during the call', async () => {
+  for (const options of [{}, { staleIfError: 50 }]) {
+    const { cache } = await aboutToExpire(options);
+    assert.equal(await cache.increment('a'), 6);
+    assert.equal(await cache.increment('a'), 1);
+  }
+});
+
+test('take does not report the value that it returns as expired', async () => {
+  const { cache, told } = await aboutToExpire();
+  assert.equal(await cache.take('a'), 5);
+  assert.deepEqual(told, [['a', 5, 'deleted']]);
+});
+
+test('getEntry returns no stale entry without allowStale if the TTL ends meanwhile', async () => {
+  const { cache } = await aboutToExpire();
+  assert.equal((await cache.getEntry('a')).state, 'fresh');
+});
+
+test('touch and expire start from the time at which the entry was fresh', async () => {
+  const touched = (await aboutToExpire()).cache;
+  assert.equal(await touched.touch('a', 100), true);
+  assert.equal((await touched.getEntry('a')).expiresAt, 199);
+  const expired = (await aboutToExpire({ staleIfError: 50 })).cache;
+  assert.equal(await expired.expire('a'), true);
+  assert.equal((await expired.getEntry('a', { allowStale: true })).expiresAt, 99);
+});
