@@ -377,3 +377,15 @@ test('touch and expire start from the time at which the entry was fresh', async 
   assert.equal(await expired.expire('a'), true);
   assert.equal((await expired.getEntry('a', { allowStale: true })).expiresAt, 99);
 });
+
+test('onEvicted is called for an entry whose stale window ends during a failed load', async () => {
+  const { cache, clock, told } = makeCache({ defaultTtl: 100, staleIfError: 100 });
+  await cache.set('a', 'old');
+  clock.advance(150);
+  const loader = () => {
+    clock.advance(100);
+    throw new Error('down');
+  };
+  await assert.rejects(cache.getOrSet('a', loader), /down/);
+  assert.deepEqual(told, [['a', 'old', 'expired']]);
+});
