@@ -103,7 +103,7 @@ export class Callbacks<V> {
    * Queues the event of a removal for {@link run}, unless the entry was an error. `slot` is the
    * entry's slot, if it had one.
    */
-  noteRemoval(key: string, value: V, reason: RemovalReason, slot?: number): void {
+  noteRemoval(key: string, value: V | undefined, reason: RemovalReason, slot?: number): void {
     if (this.reports(reason) && value !== undefined) {
       this.queue.push(['remove', { key, value, reason } as Payload]);
     }
