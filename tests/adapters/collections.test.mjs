@@ -1,9 +1,11 @@
 /** A garbage collection takes no body and no abort from an app that uses our middleware. */
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
 import test from 'node:test';
 
-import { runFinalizers } from '../lib/garbage.mjs';
+import { collectGarbage, runFinalizers } from '../lib/garbage.mjs';
 import { reply, startOrigin } from '../lib/servers/origin.mjs';
+import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
 
 const { Hono } = await load('hono');
@@ -43,6 +45,71 @@ for (const [method, headers] of [
     const response = await app.request('/', { method });
     await runFinalizers();
     assert.equal(await response.text(), 'high tide');
+  });
+}
+
+/**
+ * Returns a function that resolves with only the body of a `fetch`, and one that lets Node collect
+ * the first `Response`, which cancels its body.
+ */
+async function downloads(t) {
+  const origin = await startTides(t, {});
+  const responses = [];
+  const bodies = [];
+  const download = async () => {
+    responses.push(await fetch(origin.url));
+    bodies.push(responses.at(-1).body);
+    return bodies.at(-1);
+  };
+  const collectFirst = async () => {
+    if (responses.length > 1) return;
+    responses[0] = undefined;
+    await until('Node has cancelled the body', () => {
+      collectGarbage();
+      return Readable.isDisturbed(bodies[0]);
+    });
+  };
+  return { origin, download, collectFirst };
+}
+
+for (const [name, place] of [
+  ['responseCache', 'the handler'],
+  ['responseCache', 'a hook'],
+  ['routeCache', 'the handler'],
+]) {
+  test(`${name} of Fastify does not store a body that is cancelled in ${place}`, async (t) => {
+    const { origin, download, collectFirst } = await downloads(t);
+    const app = fastify();
+    const preHandler = name === 'routeCache' ? forFastify.routeCache(new TTLCache()) : [];
+    if (name === 'responseCache') await app.register(forFastify[name], { cache: newCache() });
+    if (place === 'a hook') app.addHook('onSend', collectFirst);
+    app.get('/', { preHandler }, async (_, reply) => {
+      const body = await download();
+      if (place === 'the handler') await collectFirst();
+      return reply.headers(FRESH).send(body);
+    });
+    for (const body of ['', 'high tide', 'high tide']) {
+      assert.equal((await app.inject('/')).body, body);
+    }
+    assert.equal(origin.asked.length, 2);
+  });
+}
+
+for (const [control, requests] of [
+  ['s-maxage=600', 2],
+  ['no-store', 3],
+]) {
+  test(`responseCache of Hono sends a cancelled body with ${control} only once`, async (t) => {
+    const { origin, download, collectFirst } = await downloads(t);
+    const app = new Hono();
+    app.use((_, next) => next().then(collectFirst));
+    app.use(forHono.responseCache(app, newCache()));
+    const headers = { 'cache-control': control };
+    app.get('/', async (context) => context.body(await download(), 200, headers));
+    for (const body of ['', 'high tide', 'high tide']) {
+      assert.equal(await (await app.request('/')).text(), body);
+    }
+    assert.equal(origin.asked.length, requests);
   });
 }
 
