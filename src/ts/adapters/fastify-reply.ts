@@ -2,6 +2,7 @@
 
 import { FieldMap } from './field-map.js';
 import type { BodyKind, Head } from './heads.js';
+import { HeldStream, isNodeStream, type NodeStream } from './node-streams.js';
 
 /** The fields of a request of Node. */
 export type RequestFields = Record<string, string | string[] | undefined>;
@@ -42,11 +43,8 @@ export type Hook = (
   payload: unknown,
 ) => unknown;
 
-/** The part of a stream of Node that the plugin uses. */
-export interface NodeStream {
-  prependListener?(event: string, listener: (chunk: unknown) => void): unknown;
-  destroy?(): unknown;
-}
+/** Ends an `onSend` hook that returns no promise. */
+type Done = (error: unknown, payload?: unknown) => void;
 
 /**
  * Ignores `send` until `work` ends. Fastify calls it again when an async handler that has sent its
@@ -60,14 +58,29 @@ export function ignoringSend(reply: FastifyReplyLike, work: Promise<unknown>): P
 
 /** Returns an `onSend` hook that is synchronous unless `work` returns a promise. */
 export function hookOf(work: Hook): Hook {
-  return (request, reply, payload, done?: (error: null, payload: unknown) => void) => {
+  return (request, reply, payload, done?: Done) => {
     const result = work(request, reply, payload);
-    if (done === undefined || result instanceof Promise) {
+    if (done === undefined) {
       return result;
     }
-    done(null, result);
+    if (!(result instanceof Promise)) {
+      done(null, result);
+    } else if (isNodeStream(payload)) {
+      holdUntil(result, payload, done).catch(done);
+    } else {
+      return result;
+    }
     return undefined;
   };
+}
+
+/** Ends a hook with `result`. Fastify listens to the handler's stream only after the last hook. */
+async function holdUntil(result: Promise<unknown>, stream: NodeStream, done: Done): Promise<void> {
+  const held = new HeldStream(stream);
+  const payload = await result;
+  held.release(() => {
+    done(null, payload);
+  });
 }
 
 /** Calls `listener` after each call of a method, if `target` has it. */
