@@ -74,22 +74,25 @@ test('the guides and their former pages have the headings that warnings link to'
 
 test('the recipe for API keys keeps the responses of partners and of users apart', async (t) => {
   const { app, cache } = await setUp('express');
-  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'usageOf'];
-  const addRoute = await fragmentWith("'/usage'", names);
+  const names = ['app', 'cache', 'routeCache', 'requireApiKey', 'sendPrices'];
+  const addRoute = await fragmentWith("'/partners/prices'", names);
+  const warn = t.mock.method(console, 'warn', () => {});
   let user;
   const signIn = (request, response, next) => {
     user = userOf(request.headers);
     if (user === undefined) requireApiKey(request, response, next);
     else next();
   };
-  const usageOf = (key) => key ?? user;
-  addRoute({ app, cache, routeCache: expressCache, requireApiKey: signIn, usageOf });
+  const sendPrices = (request, response) => response.json(request.get('X-Api-Key') ?? user);
+  addRoute({ app, cache, routeCache: expressCache, requireApiKey: signIn, sendPrices });
   const [one, two] = KEYS;
   const server = await started(t, 'express', app);
   assert.deepEqual(
-    await answers(server, '/usage', as('ada'), one, as('bob'), two, STRANGER, one, two),
+    await answers(server, '/partners/prices', as('ada'), one, as('bob'), two, STRANGER, one, two),
     ['"ada"', '"one"', '"bob"', '"two"', '401', '"one" (hit)', '"two" (hit)'],
   );
+  // The warning comes once in a process, so this test precedes those that make the mistake.
+  assert.equal(warn.mock.callCount(), 0);
 });
 
 test("a handler that looks up the session itself stores no user's response", async (t) => {
@@ -126,17 +129,19 @@ test('a deployment that adds a cache for all routes reads no protected response'
   const addRoute = await fragmentWith("'/partners/prices'", names);
   const sendPrices = (_, response) => response.send('prices');
   const cache = new TTLCache();
-  const deploy = async (namespaces) => {
+  const deploy = async (namespaces, check = requireApiKey) => {
     const { app } = await setUp('express');
     for (const name of namespaces) app.use(expressCache(cache.namespace(name), { ttl: '5m' }));
-    addRoute({ app, cache, routeCache: expressCache, requireApiKey, sendPrices });
+    addRoute({ app, cache, routeCache: expressCache, requireApiKey: check, sendPrices });
     const key = { 'x-api-key': 'one' };
     return answers(await started(t, 'express', app), '/partners/prices', {}, key, key, {});
   };
   assert.deepEqual(await deploy([]), ['401', 'prices', 'prices (hit)', '401']);
   assert.deepEqual(await deploy(['all']), ['401', 'prices', 'prices (hit)', '401']);
+  const revoked = (_, response) => response.sendStatus(401);
+  assert.deepEqual(await deploy(['all'], revoked), ['401', '401', '401', '401']);
   // This is why the guide forbids it.
-  assert.equal((await deploy(['partner-prices']))[0], 'prices (hit)');
+  assert.equal((await deploy(['partner-prices'], revoked))[1], 'prices (hit)');
 });
 
 test('the recipe that protects the origin runs one query after a tab is closed', async (t) => {
