@@ -5,8 +5,8 @@
  * A transport does not read frames. It connects, reports that the session is up, forwards received
  * data, and ends the session when the connection is lost.
  *
- * - **WebSockets** and **ports** deliver replies in order. Messages on a port cannot be assigned to
- *   a session, so a lost port is not used again: the next epoch brings new ports.
+ * - **WebSockets** and **ports** deliver replies in order. Sessions can share a port, because each
+ *   message has the id of its connection.
  * - **HTTP** and **the application's transports** have one response for each frame. A few frames
  *   are under way at a time, and requests made meanwhile go with the next. Such a session is up as
  *   soon as there is a token: if the node is down, the greeting fails. A function that returns the
@@ -37,12 +37,12 @@ import {
 import { ANSWER_BYTES_MAX, UNDER_WAY_MAX, ERROR_BYTES_MAX } from '../../wasm/numbers/links.js';
 import type { ClusterMember } from './addresses.js';
 import { NO_TOKEN, statusText, tlsFailure } from './errors.js';
+import { listenToConnection, newConnectionId, postClose, type ListenablePort } from './ports.js';
 import { startTimeout } from './timeout.js';
 import type { Token } from './tokens.js';
-import type { PortLike, TokenTarget, Transport } from './types.js';
+import type { TokenTarget, Transport } from './types.js';
 import {
   HANDSHAKE_MS,
-  listenToPort,
   mainFailure,
   muteSocket,
   newSocket,
@@ -51,7 +51,6 @@ import {
   readBody,
   statusOf,
   type CloseReason,
-  type ListenablePort,
 } from './wire.js';
 
 /** Sends frames over a session that is up. */
@@ -92,6 +91,8 @@ export class Session {
   isOver = false;
   /** Whether the node has accepted the greeting. */
   isProven = false;
+  /** On a port: whether the node has closed this connection, and accepts another. */
+  mayReopen = false;
   /** How far its WebSocket has got; `'none'` on other transports, and until there is a token. */
   socketPhase: 'none' | 'created' | 'opened' = 'none';
   /** Why the node refused the last greeting, or why TLS or HTTP failed. */
@@ -424,19 +425,31 @@ function openRequests(
 }
 
 /** Opens a session over a port. */
-function openPort(session: Session, port: PortLike): void {
+function openPort(session: Session, port: ListenablePort): void {
+  const tidecacheId = newConnectionId();
+  let tidecacheOpens = true;
   const send = (frame: Uint8Array): void => {
-    port.postMessage({ tidecache: frame }, [frame.buffer]);
+    port.postMessage({ tidecache: frame, tidecacheId, tidecacheOpens }, [frame.buffer]);
+    tidecacheOpens = false;
   };
   // A port does not report its unsent bytes.
   session.up({ send, buffered: () => 0 }, ORDERED);
   if (session.isOver) {
     return;
   }
-  const detach = listenToPort(port, session.receive.bind(session), session.end.bind(session));
+  const stopListening = listenToConnection(port, tidecacheId, {
+    receive(frame) {
+      session.mayReopen = frame === null;
+      session.receive(frame);
+    },
+    end: session.end.bind(session),
+  });
   session.close = () => {
-    detach();
-    port.postMessage({ tidecache: null });
+    stopListening();
+    // The node would take this for the end of its last client, and might detach the port.
+    if (!session.mayReopen) {
+      postClose(port, tidecacheId);
+    }
   };
-  (port as ListenablePort).start?.();
+  port.start?.();
 }

@@ -1,9 +1,8 @@
-/** Frame transport helpers for clients, nodes and gateways: constants, bytes, sockets and ports. */
+/** Frame transport helpers for clients, nodes and gateways: constants, bytes and sockets. */
 
 import { base64url } from '../../base/bytes-io.js';
 import type { WebSocketConstructor } from '../../base/platform.js';
 import { PROTOCOL, FRAMES_TYPE } from '../../wasm/numbers/links.js';
-import type { PortLike } from './types.js';
 
 /** The beginning of a second subprotocol, which holds the token. The server never selects it. */
 export const BEARER_PROTOCOL = 'bearer.';
@@ -159,46 +158,4 @@ export function muteSocket(socket: ClientSocket): void {
   // `ws` emits an error if a socket is closed before it is open; without a listener that ends the
   // process.
   socket.onerror = () => undefined;
-}
-
-/** A port with the events of the DOM, or with those of Node's `EventEmitter`. */
-export interface ListenablePort extends PortLike {
-  addEventListener?(name: string, listener: (event: unknown) => void): void;
-  removeEventListener?(name: string, listener: (event: unknown) => void): void;
-  on?(name: string, listener: (data: unknown) => void): void;
-  off?(name: string, listener: (data: unknown) => void): void;
-  /** A `MessagePort` holds messages back until this is called. */
-  start?(): void;
-}
-
-/** The events of ports and of Node's workers after which no messages arrive. */
-const ENDS = ['close', 'exit', 'messageerror'];
-
-/**
- * Listens to a port, and returns a function that stops it. A frame is `{ tidecache: Uint8Array }`,
- * `{ tidecache: null }` closes the link, and other messages are ignored.
- */
-export function listenToPort(
-  port: ListenablePort,
-  onFrame: (frame: unknown) => void,
-  onEnd: () => void,
-): () => void {
-  const isDom = port.addEventListener !== undefined;
-  const onMessage = (message: unknown): void => {
-    const data = isDom ? (message as MessageEvent<unknown>).data : message;
-    const { tidecache: frame } = Object(data) as { readonly tidecache?: unknown };
-    if (frame === null) {
-      onEnd();
-    } else if (frame !== undefined) {
-      onFrame(frame);
-    }
-  };
-  const setListeners = (method: 'addEventListener' | 'removeEventListener' | 'on' | 'off') => {
-    port[method]?.('message', onMessage);
-    ENDS.forEach((name) => port[method]?.(name, onEnd));
-  };
-  setListeners(isDom ? 'addEventListener' : 'on');
-  return () => {
-    setListeners(isDom ? 'removeEventListener' : 'off');
-  };
 }

@@ -4,11 +4,12 @@ import { supportUsing } from '../../base/dispose.js';
 import { kindOf, outOfRange, wrongType } from '../../base/errors.js';
 import { readEpoch } from '../links/addresses.js';
 import type { PortLike } from '../links/types.js';
+import { attachPort } from './attached-port.js';
 import { NodeHost } from './host.js';
 import { respond } from './http.js';
 import { listen, type ListenOptions, type NodeAddressInfo, type RunningServer } from './listen.js';
 import { readIds, readNodeOptions, type CacheNodeOptions } from './options.js';
-import { attachPort, bunHandlers } from './sockets.js';
+import { bunHandlers } from './sockets.js';
 
 /** The type `Response`, if the application's type declarations have it. */
 export type PlatformResponse = typeof globalThis extends { Response: { prototype: infer R } }
@@ -79,7 +80,6 @@ const NOTHING_COUNTED: CacheNodeStats = Object.freeze({
  */
 export class CacheNode implements AsyncDisposable {
   readonly #host: NodeHost;
-  readonly #attached = new Set<PortLike>();
   readonly #servers = new Set<RunningServer>();
 
   /**
@@ -135,15 +135,18 @@ export class CacheNode implements AsyncDisposable {
   }
 
   /**
-   * Talks through a `MessagePort`, a `Worker`, the global scope of a worker, or a port or worker of
-   * `node:worker_threads`, until either end closes the link. The client at the other end needs no
-   * token. A port that is attached already stays as it is. Browsers do not report that a worker has
-   * ended, so its client then shows the node as `suspect` instead of `down`.
+   * Serves the caches at the other end of a `MessagePort`, a `Worker`, the global scope of a
+   * worker, or a port or worker of `node:worker_threads`. They need no token. A second call does
+   * nothing, but a call on another node takes the port over.
+   *
+   * Outside of browsers, the node detaches the port when its last cache closes, so that the thread
+   * can end. {@link reconfigure} detaches it there too. Browsers do not report that a worker has
+   * ended, so its caches then show the node as `suspect` instead of `down`.
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a port.
    */
   attach(port: PortLike): void {
     this.#host.checkOpen();
-    attachPort(this.#host, this.#attached, port);
+    attachPort(this.#host, port);
   }
 
   /**

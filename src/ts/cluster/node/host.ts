@@ -66,6 +66,11 @@ export class NodeHost {
     return this.core ?? this.#start();
   }
 
+  /** Whether the node has neither been closed nor failed. */
+  get isOpen(): boolean {
+    return !this.#closed && !this.#hasFailed;
+  }
+
   /** Throws if the node is closed or its module has failed. */
   checkOpen(): void {
     if (this.#closed) {
@@ -82,7 +87,7 @@ export class NodeHost {
   /** Returns a new connection; its commands wait until the module is compiled. */
   open(socket: FrameSocket, trust: number): ClientConnection {
     const connection = new ClientConnection(this, socket);
-    if (this.#closed || this.#hasFailed) {
+    if (!this.isOpen) {
       connection.close(GOING_AWAY);
     } else if (this.core === undefined) {
       this.#early.set(connection, trust);
@@ -319,6 +324,11 @@ export class ClientConnection {
     this.#socket = socket;
   }
 
+  /** Whether the connection has not ended. */
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   /** Takes one message of the client. */
   receive(bytes: Uint8Array): void {
     if (!this.#isOpen) {
@@ -484,8 +494,8 @@ export class ClientConnection {
 
 /** Close codes: the client has quit. */
 const NORMAL = 1000;
-/** The node closes, or the client is silent. */
-const GOING_AWAY = 1001;
+/** The node closes or changes its epoch, or the client is silent. */
+export const GOING_AWAY = 1001;
 /** A message is not binary. */
 export const NO_BYTES = 1003;
 /** The client does not read, sends too much, or did not authenticate. */

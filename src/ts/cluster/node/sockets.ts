@@ -1,13 +1,8 @@
-/** Connections over ports, and over the WebSockets of Deno, Cloudflare, Bun and `ws`. */
+/** Connections over the WebSockets of Deno, Cloudflare, Bun and `ws`. */
 
 import { plainBytes } from '../../base/bytes-io.js';
 import { unref } from '../../base/clock.js';
-import { kindOf, wrongType } from '../../base/errors.js';
 import { outsideRequest } from '../../base/platform.js';
-import { AUTHENTICATED } from '../../wasm/numbers/node.js';
-import { hasMethods } from '../links/addresses.js';
-import type { PortLike } from '../links/types.js';
-import { listenToPort, type ListenablePort } from '../links/wire.js';
 import { NO_BYTES, type ClientConnection, type FrameSocket, type NodeHost } from './host.js';
 
 /** A WebSocket with the browser's interface. */
@@ -159,51 +154,4 @@ function take(connection: ClientConnection | undefined, data: unknown): void {
   } else {
     connection?.receive(bytes);
   }
-}
-
-/**
- * Opens a connection over a port, unless it is attached already. It needs no token, because the
- * program that hosts the node has attached it.
- */
-export function attachPort(node: NodeHost, attached: Set<PortLike>, port: ListenablePort): void {
-  if (
-    !hasMethods(port, 'postMessage', 'addEventListener') &&
-    !hasMethods(port, 'postMessage', 'on')
-  ) {
-    throw wrongType(
-      `${kindOf(port)} is not a port; pass a MessagePort, a Worker, the global scope of a ` +
-        'worker, or a port or worker of node:worker_threads',
-    );
-  }
-  if (attached.has(port)) {
-    return;
-  }
-  attached.add(port);
-  const onFrame = (frame: unknown): void => {
-    if (ArrayBuffer.isView(frame)) {
-      take(connection, frame);
-    }
-  };
-  const detach = (): void => {
-    stopListening();
-    attached.delete(port);
-  };
-  const stopListening = listenToPort(port, onFrame, () => {
-    connection.end();
-    detach();
-  });
-  const socket: FrameSocket = {
-    isRemote: false,
-    send(frame) {
-      port.postMessage({ tidecache: frame }, [frame.buffer]);
-    },
-    // A port does not report its unsent bytes.
-    unsent: () => 0,
-    close() {
-      detach();
-      port.postMessage({ tidecache: null });
-    },
-  };
-  const connection = node.open(socket, AUTHENTICATED);
-  port.start?.();
 }

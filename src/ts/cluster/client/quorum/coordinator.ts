@@ -452,7 +452,7 @@ export class Coordinator implements SessionListener, FrameSource {
   #updateSession(session: Session, output: TurnOutput | undefined): void {
     const { isOver = false, isProven = false, nodesDiffer = false } = output ?? {};
     session.isProven ||= isProven;
-    // A closed port cannot be reopened, so it stays open and the handshake is repeated.
+    // A node may detach a port whose connection closes, so there only the handshake is repeated.
     if (isOver && !(nodesDiffer && this.links[session.node]?.reconnects === false)) {
       session.end();
     }

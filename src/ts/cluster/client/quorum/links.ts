@@ -26,6 +26,7 @@ import {
 import type { ClusterMember, Endpoint } from '../../links/addresses.js';
 import { NODES_DIFFER, ttlTooLong, WRONG_LOGIN, type Failure } from '../../links/errors.js';
 import { isLongPause, randomPauseMs } from '../../links/idle.js';
+import { newConnectionId, postClose } from '../../links/ports.js';
 import {
   listenToPushes,
   maxTtlOf,
@@ -98,9 +99,9 @@ export class NodeLink {
     return this.#endpoint.kind === 'transport';
   }
 
-  /** Whether it reconnects: a port that is lost stays lost. */
+  /** Whether it reconnects: on a port, only if the node has said that it still listens. */
   get reconnects(): boolean {
-    return this.#endpoint.kind !== 'port';
+    return this.#endpoint.kind !== 'port' || this.session?.mayReopen === true;
   }
 
   /**
@@ -128,11 +129,14 @@ export class NodeLink {
 
   /**
    * Opens a second connection, and replaces the link if the second answers while the first is still
-   * silent. Ports and transports are not checked, because the application owns them.
+   * silent. Ports and transports get no second connection, because the application owns them.
    */
   check(): void {
     const { session } = this;
     const { kind } = this.#endpoint;
+    if (kind === 'port' && session?.isProven === false) {
+      probePort(session);
+    }
     if (session?.isOver !== false || (kind !== 'websocket' && kind !== 'fetch')) {
       return;
     }
@@ -237,14 +241,24 @@ export class NodeLink {
   stop(): void {
     this.#isStopped = true;
     clearTimeout(this.#pause);
+    if (this.#endpoint.kind === 'port' && this.#isReconnecting) {
+      // The node listens for this client, which may keep its thread alive.
+      postClose(this.#endpoint.port, newConnectionId());
+    }
     this.session?.stop();
     for (const end of this.#checks) {
       end();
     }
   }
 
+  /** Whether a connection was lost, and the next one is planned but not up yet. */
+  get #isReconnecting(): boolean {
+    const isOpening = this.session?.isOver === false && this.session.writer === undefined;
+    const hasLostOne = this.#isKnown || this.#attempt > 0;
+    return this.#pause !== undefined || (isOpening && hasLostOne);
+  }
+
   #retry({ isProven: wasGood, socketPhase }: Session): void {
-    // A port is not reopened: late replies could be mistaken for those of the new session.
     if (this.#isStopped || !this.reconnects) {
       return;
     }
@@ -272,6 +286,18 @@ export class NodeLink {
       }, ms),
     );
     unref(this.#pause);
+  }
+}
+
+/**
+ * Sends an empty frame, since the coordinator stops greeting a silent node. A node that was
+ * attached after the greetings rejects the frame, and the link reconnects. Other nodes ignore it.
+ */
+function probePort({ writer }: Session): void {
+  try {
+    writer?.send(new Uint8Array(0));
+  } catch {
+    // The next request fails too, and ends the session.
   }
 }
 
