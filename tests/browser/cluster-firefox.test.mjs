@@ -1,16 +1,17 @@
 /** `tidecache/cluster` in Firefox: nodes in workers of a page, and real nodes over the network. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { after } from 'node:test';
+import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import * as ws from 'ws';
 
 import { startFirefox } from '../lib/browsers/browsers.mjs';
-import { loseWorker, makeClusterSite } from '../lib/browsers/cluster-site.mjs';
+import { loseWorker, makeClusterSite, shareWorkers } from '../lib/browsers/cluster-site.mjs';
 import { PACKAGE } from '../lib/browsers/site.mjs';
 import { serve } from '../lib/browsers/static-server.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
+import { longer, seeds } from '../lib/random.mjs';
 import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 
 const project = await makeClusterSite('cluster-firefox');
@@ -49,6 +50,13 @@ register('a page with a node in each of three workers', async () => {
   assert.ok(seen.before > 100 && seen.after > 100, JSON.stringify(seen));
   assert.ok(seen.misses < (seen.before + seen.after) / 100, JSON.stringify(seen));
 });
+
+for (const kind of ['Worker', 'SharedWorker']) {
+  test(`caches that come and go on a ${kind} read their own keys, and leave no connection`, async () => {
+    const setup = { from: PACKAGE, timeout: LONG_TIMEOUT_MS, kind, seeds: seeds(longer(1, 20)) };
+    assert.deepEqual(await inPage(shareWorkers, setup), []);
+  });
+}
 
 register('a page, by WebSocket to three nodes in Node', async () => {
   const urls = await Promise.all(nodes.map(async (node) => (await node.listen({ ws })).url));

@@ -7,12 +7,13 @@ import { pathToFileURL } from 'node:url';
 import * as ws from 'ws';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
-import { loseWorker, makeClusterSite } from '../lib/browsers/cluster-site.mjs';
+import { loseWorker, makeClusterSite, shareWorkers } from '../lib/browsers/cluster-site.mjs';
 import { PACKAGE } from '../lib/browsers/site.mjs';
 import { serve } from '../lib/browsers/static-server.mjs';
 import { reservePorts } from '../lib/ports.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
 import { TcpProxy } from '../lib/proxy.mjs';
+import { longer, seeds } from '../lib/random.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
 const TOKEN = 'open-sesame-said-the-page';
@@ -99,6 +100,14 @@ register('a page with a node in each of three workers', () =>
     assert.ok(seen.misses < (seen.before + seen.after) / 100, JSON.stringify(seen));
   }),
 );
+
+for (const kind of ['Worker', 'SharedWorker']) {
+  test(`caches that come and go on a ${kind} read their own keys, and leave no connection`, () =>
+    withPage(async (page) => {
+      const setup = { from: PACKAGE, timeout: LONG_TIMEOUT_MS, kind, seeds: seeds(longer(4, 100)) };
+      assert.deepEqual(await page.evaluate(shareWorkers, setup), []);
+    }));
+}
 
 register('a page, by WebSocket to three nodes in Node', () =>
   withPage(async (page) => {

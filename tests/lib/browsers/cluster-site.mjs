@@ -1,4 +1,6 @@
 /** Clusters for pages: the project that they are served from, and what runs in them. */
+import { readFileSync } from 'node:fs';
+
 import { makeProject } from '../projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../wait.mjs';
 import { PACKAGE } from './site.mjs';
@@ -8,6 +10,22 @@ const BLANK = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="dat
 /** A node in a worker whose name is its id. */
 const NODE = `import { CacheNode } from '${PACKAGE}/cluster.js';
 new CacheNode({ id: self.name, maxTimeout: ${LONG_TIMEOUT_MS} }).attach(self);
+`;
+
+/** A node in a worker or shared worker. It takes an epoch, and answers with its connections. */
+const COUNTING_NODE = `import { CacheNode } from '${PACKAGE}/cluster.js';
+const node = new CacheNode({ id: self.name, maxTimeout: ${LONG_TIMEOUT_MS} });
+const serve = (port) => {
+  node.attach(port);
+  port.addEventListener('message', async ({ data: { epoch }, ports: [answer] }) => {
+    if (epoch === undefined) return;
+    await node.start();
+    if (epoch > node.epoch) await node.reconfigure(epoch);
+    answer.postMessage(node.getStats().connections);
+  });
+};
+if ('onconnect' in self) self.onconnect = ({ ports: [port] }) => serve(port);
+else serve(self);
 `;
 
 /** A client in a worker or service worker: uses the cache that it is told of, and says what came. */
@@ -27,7 +45,51 @@ addEventListener('message', ({ data, ports: [port] }) => {
 
 /** Makes the project of that name; its pages are served from its folder. */
 export function makeClusterSite(name) {
-  return makeProject(name, { 'blank.html': BLANK, 'node.js': NODE, 'client.js': CLIENT });
+  const helper = (file) => readFileSync(new URL(`../${file}`, import.meta.url), 'utf8');
+  return makeProject(name, {
+    'blank.html': BLANK,
+    'node.js': NODE,
+    'counting-node.js': COUNTING_NODE,
+    'client.js': CLIENT,
+    'random.mjs': helper('random.mjs'),
+    'cluster/shared-ports.mjs': helper('cluster/shared-ports.mjs'),
+  });
+}
+
+/**
+ * Runs in a page: up to five caches come and go on three workers, or on one shared worker. Before
+ * that, the nodes change their epoch twice: without a cache, and with one. Returns what went wrong.
+ */
+export async function shareWorkers({ from, timeout, kind, seeds }) {
+  const { DistributedCache } = await import(`${from}/cluster.js`);
+  const { comeAndGo, fill } = await import(`${location.origin}/cluster/shared-ports.mjs`);
+  const nodes = (kind === 'Worker' ? ['a', 'b', 'c'] : ['a']).map((id) => {
+    const worker = new globalThis[kind]('/counting-node.js', { type: 'module', name: id });
+    return { id, address: worker.port ?? worker };
+  });
+  const askNode = (address, epoch) =>
+    new Promise((resolve) => {
+      const { port1, port2 } = new MessageChannel();
+      port1.onmessage = ({ data }) => resolve(data);
+      address.postMessage({ epoch }, [port2]);
+    });
+  const askAll = (epoch) => Promise.all(nodes.map(({ address }) => askNode(address, epoch)));
+  const open = (epoch = 3) => new DistributedCache({ nodes, epoch, timeout, defaultTtl: '12h' });
+  await askAll(2);
+  const first = open(2);
+  await first.connect();
+  await askAll(3);
+  await first.reconfigure(nodes, 3);
+  await fill(first);
+  await first.close();
+  for (const seed of seeds) {
+    const { hits, faults } = await comeAndGo({ open, seed, lanes: 5 });
+    const left = await askAll(3);
+    if (hits === 0) faults.push('no read was answered');
+    if (left.some((count) => count > 0)) faults.push(`connections are left: ${left}`);
+    if (faults.length > 0) return [`SEED=${seed}`, ...faults];
+  }
+  return [];
 }
 
 /**
