@@ -83,7 +83,9 @@ test('two tabs share the node of a shared worker, without a bundler', async (t) 
   await write(path.join(project, 'dist'), {
     'tabs.html': '<body><script type="module" src="/tabs.js"></script></body>',
     'tabs.js': unbundled('a page with a shared worker'),
-    'shared-node.js': unbundled('a shared worker'),
+    'shared-node.js': `${unbundled('a shared worker')}
+      const channel = new BroadcastChannel('connections');
+      channel.onmessage = () => channel.postMessage(node.getStats().connections);`,
     'vendor/cluster.js': await readFile(path.join(project, 'node_modules/tidecache/cluster.js')),
   });
   const context = await browser.newContext();
@@ -96,6 +98,22 @@ test('two tabs share the node of a shared worker, without a bundler', async (t) 
   const first = await visit();
   assert.match(first, /^[\da-f-]{36}$/);
   assert.equal(await visit(), first);
+  const [staying, leaving] = context.pages();
+  const countConnections = () =>
+    new Promise((resolve) => {
+      const channel = new BroadcastChannel('connections');
+      channel.onmessage = ({ data }) => {
+        channel.close();
+        resolve(data);
+      };
+      channel.postMessage('count');
+    });
+  assert.equal(await staying.evaluate(countConnections), 2);
+  await leaving.goto('about:blank');
+  await until(
+    'pagehide has closed a connection',
+    async () => (await staying.evaluate(countConnections)) === 1,
+  );
 });
 
 for (const [runtime, { program }, flags] of [
