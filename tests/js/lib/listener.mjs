@@ -13,7 +13,7 @@ export function listenerOf(cache, options) {
   }
   return (request) => {
     let answer;
-    listeners.fetch({ request, respondWith: (given) => (answer = given) });
+    listeners.fetch({ request, respondWith: (given) => (answer = given), waitUntil() {} });
     return answer;
   };
 }

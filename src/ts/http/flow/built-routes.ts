@@ -8,6 +8,7 @@ import { serveFiles, type BuiltOptions } from './built-worker.js';
 import { CacheState } from './cache-state.js';
 import { Exchange } from './exchange.js';
 import { cacheFirst, cacheOnly, networkFirst, networkOnly, staleWhileRevalidate } from './flows.js';
+import { forgetTarget, leavesForm, needsForms } from './forms.js';
 import { isRead } from './responses.js';
 import type { AddListener } from './worker-scope.js';
 
@@ -73,8 +74,12 @@ export function serveRoutes(
     if (route === undefined || !request.url.startsWith('http')) {
       return undefined;
     }
+    const { config } = route;
+    if (leavesForm(request, needsForms(config))) {
+      event?.waitUntil?.(forgetTarget(state, config, request));
+      return undefined;
+    }
     return () => {
-      const { config } = route;
       const incoming = { request, context: event, network: fetch, route };
       const exchange = new Exchange(state, state.bucket(config.cacheName), config, incoming);
       return exchange.run(FLOWS[config.name as keyof typeof FLOWS]);

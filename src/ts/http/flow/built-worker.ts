@@ -11,6 +11,7 @@ import {
   PrecacheStore,
 } from '../storage/precache-store.js';
 import { storedOr } from '../storage/timeouts.js';
+import { leavesForm } from './forms.js';
 import { Pages, type PageOptions } from './pages.js';
 import { isUnwantedRedirect } from './responses.js';
 import { cacheRules, networkRule, type RoutePrefix } from './static-routes.js';
@@ -78,7 +79,7 @@ export function serveFiles(
     // A route's copy of a precached page would outlive the scripts of its version.
     const isListed = file ?? (isGet && request.mode === 'navigate' && list.findSimilar(request));
     const route = isListed ? undefined : findRoute?.(call);
-    if (isListed || route || pages.mayAnswer(call)) {
+    if (isListed || route || (pages.mayAnswer(call) && !leavesForm(request))) {
       const respond = async (): Promise<Response> =>
         file ? serve(file, event, request) : ((await pages.shell(call)) ?? fetch(request));
       event.respondWith(pages.answer(call, route ?? respond));

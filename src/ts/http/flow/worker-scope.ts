@@ -16,3 +16,7 @@ export interface Clients {
   claim(): Promise<void>;
   matchAll(): Promise<{ url: string; navigate(url: string): Promise<unknown> }[]>;
 }
+
+/** Whether this is a browser with a network. The host may still be unreachable. */
+export const isOnline = (): boolean =>
+  (globalThis.navigator as Navigator | undefined)?.onLine === true;

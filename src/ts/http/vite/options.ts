@@ -30,7 +30,8 @@ export interface ServiceWorkerOptions {
    * navigations except those in `except`, so list sign-in links and downloads there. With `false`,
    * there is no such page.
    *
-   * The default shell answers the paths of Vite's `server.proxy` only if the network fails.
+   * The default shell answers the paths of Vite's `server.proxy` only if the network fails; in
+   * Firefox and Safari, only if the device is offline.
    * @defaultValue the page of a build that has exactly one
    */
   readonly appShell?: string | false | { url: string; except?: Matches } | undefined;
