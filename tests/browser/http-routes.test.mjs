@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
-import { build } from 'vite';
+import { build, createLogger } from 'vite';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { findUpdate, firstVisit, startStaticHost } from '../lib/browsers/static-host.mjs';
@@ -245,15 +245,19 @@ async function visitWithProxy(t, options, base = '/', proxy = PROXY) {
   await write(root, { 'index.html': pageOf('app') });
   const config = { base, build: { outDir: `dist${base}` }, root, server: { proxy } };
   const plugins = [serviceWorker(options)];
-  await build({ ...config, configFile: false, logLevel: 'error', plugins });
+  const warnings = [];
+  const customLogger = { ...createLogger('error'), warn: (text) => warnings.push(text) };
+  await build({ ...config, configFile: false, logLevel: 'warn', customLogger, plugins });
   const host = await startStaticHost(t, path.join(root, 'dist'));
   const tab = await firstVisit(t, browser, host.url + base);
   const textAt = (url) => tab.goto(host.url + url).then(() => tab.innerText('body'));
-  return { host, root, textAt };
+  return { host, root, textAt, warnings: warnings.filter((one) => one.includes('server.proxy')) };
 }
 
 test("the default shell leaves the paths of Vite's proxy to the host, unless that is down", async (t) => {
-  const { host, root, textAt } = await visitWithProxy(t);
+  const { host, root, textAt, warnings } = await visitWithProxy(t);
+  assert.equal(warnings.length, 1, 'only the pattern that is no fixed path has a warning');
+  assert.match(warnings[0], /links to '\^\/\(a\|b\)' of server.proxy.*except/);
   await write(root, { 'dist/api/login.html': pageOf('sign in') });
   assert.equal(await textAt('/api/login?provider=one'), 'sign in');
   const proxied = ['/api', '/api/', '/auth/in', '/files/7', '/häfen/1', '/unset', '/null'];
@@ -267,7 +271,8 @@ test("the default shell leaves the paths of Vite's proxy to the host, unless tha
 });
 
 test('a given shell answers the paths of the proxy', async (t) => {
-  const { textAt } = await visitWithProxy(t, { appShell: '/index.html' });
+  const { textAt, warnings } = await visitWithProxy(t, { appShell: '/index.html' });
+  assert.deepEqual(warnings, []);
   assert.equal(await textAt('/api/login'), 'app');
 });
 
