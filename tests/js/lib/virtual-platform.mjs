@@ -42,6 +42,12 @@ export class VirtualPlatform {
     this.now = end;
   }
 
+  /** Ends this turn and drops all timers, so that the next case starts without them. */
+  reset() {
+    this.#endTurn();
+    this.#timers.clear();
+  }
+
   #endTurn() {
     this.#immediates.splice(0).forEach((callback) => callback());
   }

@@ -578,6 +578,7 @@ pub(super) const LONG_FILES: &[&str] = &[
     "local/lru/model",
     "local/model/grown-memory",
     "local/model/platform",
+    "local/model/swarm/drawn",
     "local/slots/adaptive",
     "local/slots/growth",
     "local/slots/samples",

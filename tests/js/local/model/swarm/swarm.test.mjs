@@ -1,0 +1,17 @@
+/**
+ * The swarm test of `TTLCache`. Each seed draws a subset of the features and calls (`plan.mjs`),
+ * and uses them on a tiny cache that is mostly full. A model (`model.mjs`) notes what each call
+ * should do, and `invariants.mjs` compares the cache with it after each step.
+ *
+ * It does not check which victim a policy picks, nor when exactly a caller times out. The models
+ * in the folder above do that.
+ */
+import test from 'node:test';
+
+import '../../../../lib/untracked.mjs';
+import { amount, longer } from '../../../../lib/random.mjs';
+import { runSwarm } from '../../../../lib/swarm.mjs';
+import { SEEDS_IN_CI, swarmOf } from './run.mjs';
+
+test('TTLCache keeps its invariants with any subset of its features', () =>
+  runSwarm(amount(20, longer(SEEDS_IN_CI, 10_000)), swarmOf()));
