@@ -66,7 +66,7 @@ export function check(project) {
   const texts = new Map(
     written().map(({ name, text }) => [path.join(project, `programs/${name}.mts`), text]),
   );
-  const program = ts.createProgram([...texts.keys()], COMPILER_OPTIONS, hostOf(project, texts));
+  const program = compile(project, texts);
   const sources = [...texts.keys()].map((name) => program.getSourceFile(name));
   const diagnostics = sources.flatMap((source) => [
     ...program.getSyntacticDiagnostics(source),
@@ -79,6 +79,11 @@ export function check(project) {
     return `${path.basename(file?.fileName ?? '')}:${line}: ${text}`;
   });
   return { program, complaints, files: [...texts.keys()] };
+}
+
+/** Returns the compiler's program of files in a project. `texts` has their texts by path. */
+export function compile(project, texts) {
+  return ts.createProgram([...texts.keys()], COMPILER_OPTIONS, hostOf(project, texts));
 }
 
 /** Compiles the programs in a project with the newest TypeScript; returns what it prints. */
