@@ -354,6 +354,8 @@ impl ClientCore {
         for link in &self.links {
             writer.word(link.pending_bytes() as u32);
         }
+        // In a burst, the coordinator holds the values of all writes that wait.
+        crate::index::grow_ahead();
         writer.finish()
     }
 }
