@@ -17,6 +17,8 @@ const BATCH = 100;
 export const OURS = 'Tidecache';
 
 const load = async (key) => ({ key });
+const queryOf = (key) => ({ key, page: 1, sort: 'name' });
+const loadQuery = ({ key }) => load(key);
 /** A query for many rows, which come in any order and so have to be indexed. */
 export const loadAll = async (keys) => new Map(keys.map((key) => [key, { key }]));
 
@@ -113,6 +115,23 @@ export const MANY = 'getOrSetMany';
 export const JOBS = {
   getOrSet: { ...job(byGetOrSet()), '(Promises in a plain lru-cache)': byPromises },
   withCache: job((ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' })),
+  'withCache, object argument': {
+    [OURS](ours) {
+      const search = ours.withCache(cacheOf(ours), loadQuery, { ttl: '1h' });
+      return (key) => search(queryOf(key));
+    },
+    async 'lru-cache'() {
+      const cache = await lruOf({ fetchMethod: (text, stale, { context }) => loadQuery(context) });
+      return (key) => {
+        const context = queryOf(key);
+        return cache.fetch(JSON.stringify(context), { context });
+      };
+    },
+    async 'async-cache-dedupe'() {
+      const search = await byDedupe({ loader: loadQuery })();
+      return (key) => search(queryOf(key));
+    },
+  },
   'stale windows': job(byGetOrSet(WINDOWS), STALE_LRU, { stale: 600 }),
   [ALL_STALE]: job(
     byGetOrSet({ ...WINDOWS, defaultTtl: 1 }),

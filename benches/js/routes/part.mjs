@@ -11,10 +11,12 @@ const [NONE, PEER, OURS] = ['no cache', 'apicache', 'routeCache'];
 /** The build of `--before`. */
 const EARLIER = 'earlier build';
 const REQUESTS = 1_000;
+const ORIGIN = { origin: 'https://shop.example' };
 
 let urls = 0;
 const CASES = [
   { name: 'hit', target: () => '/stored', isHit: true },
+  { name: 'hit with Vary', target: () => '/varied', isHit: true, headers: ORIGIN },
   { name: 'hit, handler of 5 ms', target: () => '/slow', isHit: true, requests: 400 },
   { name: 'not stored', target: () => '/plain' },
   { name: 'not stored, new URL, browser', target: () => `/plain?${urls++}`, headers: BROWSER },

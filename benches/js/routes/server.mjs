@@ -13,6 +13,7 @@ const load = (file) => import(pathToFileURL(path.join(folder, file)).href);
 
 const ITEMS = Array.from({ length: 40 }, (_, id) => ({ id, name: `item ${id}`, price: id * 3 }));
 const STORED = { 'cache-control': 'public, max-age=3600' };
+const VARIED = { ...STORED, vary: 'Origin' };
 const PRIVATE = { 'cache-control': 'private' };
 /** Above the number of connections. More runs of a cached handler show that nothing hits. */
 const RUNS_MAX = 100;
@@ -35,9 +36,9 @@ let runs = 0;
 const stored = () => (who !== 'no cache' && ++runs > RUNS_MAX ? process.exit(1) : ITEMS);
 
 /** Returns the middleware of a route as a list. */
-async function cacheFor(entry) {
+async function cacheFor(entry, ofApicache) {
   if (who === 'no cache') return [];
-  if (who === 'apicache') return [require('apicache').middleware('1 hour')];
+  if (who === 'apicache') return [require('apicache').middleware('1 hour', null, ofApicache)];
   const [{ TTLCache }, { routeCache }] = await Promise.all(['index.js', entry].map(load));
   return [routeCache(new TTLCache({ maxSize: 10_000 }), { tags: () => ['items'] })];
 }
@@ -46,6 +47,9 @@ const START = {
   async Express() {
     const [app, cached] = [require('express')(), await cacheFor('express.js')];
     app.get('/stored', ...cached, (_, response) => response.set(STORED).json(stored()));
+    // apicache ignores `Vary`, so its users put the header into the key.
+    const varied = await cacheFor('express.js', { appendKey: ({ headers }) => headers.origin });
+    app.get('/varied', ...varied, (_, response) => response.set(VARIED).json(stored()));
     app.get('/slow', ...cached, (_, response) => response.set(STORED).json(render(stored())));
     app.get('/plain', ...cached, (_, response) => response.set(PRIVATE).json(ITEMS));
     return app.listen(0, '127.0.0.1');
@@ -54,6 +58,7 @@ const START = {
   async Hono() {
     const [app, cached] = [new (require('hono').Hono)(), await cacheFor('hono.js')];
     app.get('/stored', ...cached, (context) => context.json(stored(), 200, STORED));
+    app.get('/varied', ...cached, (context) => context.json(stored(), 200, VARIED));
     app.get('/slow', ...cached, (context) => context.json(render(stored()), 200, STORED));
     app.get('/plain', ...cached, (context) => context.json(ITEMS, 200, PRIVATE));
     return require('@hono/node-server').serve({ fetch: app.fetch, hostname: '127.0.0.1', port: 0 });
@@ -62,6 +67,7 @@ const START = {
   async Fastify() {
     const [app, preHandler] = [require('fastify')(), await cacheFor('fastify.js')];
     app.get('/stored', { preHandler }, async (_, reply) => (reply.headers(STORED), stored()));
+    app.get('/varied', { preHandler }, async (_, reply) => (reply.headers(VARIED), stored()));
     app.get('/slow', { preHandler }, async (_, reply) => (reply.headers(STORED), render(stored())));
     app.get('/plain', { preHandler }, async (_, reply) => (reply.headers(PRIVATE), ITEMS));
     await app.listen({ host: '127.0.0.1', port: 0 });
