@@ -151,6 +151,9 @@ export class Namespace {
 /** Counters since the cache was made, and its current size. */
 export type Counts = Omit<CacheStats, 'hitRate'>;
 
+/** The counts that may have to visit all entries. They may be 0 unless they are wanted. */
+export const COSTLY_COUNTS: readonly string[] = ['items', 'weight'];
+
 /** The counters of an unused cache. */
 export const NO_COUNTS: Counts = {
   hits: 0,
