@@ -156,6 +156,40 @@ test('two pages that cache by themselves share one request by a lock', () =>
     assert.equal(site.asked.filter((path) => path === '/direct/a').length, 1);
   }));
 
+test('an abort ends the wait for another page, and leaves no lock behind', () =>
+  visit(async (page) => {
+    const seen = await page.evaluate(async () => {
+      // Two caches of one name take the same locks as two pages.
+      const [first, second] = [0, 1].map(() => globalThis.http.createCache({ name: 'pages' }));
+      const [asked, answer] = [Promise.withResolvers(), Promise.withResolvers()];
+      const slow = first.fetch(() => (asked.resolve(), answer.promise))('/report');
+      await asked.promise;
+      const caller = new AbortController();
+      const waiting = second.fetch(fetch)('/report', { signal: caller.signal });
+      const pending = async () => (await navigator.locks.query()).pending.length;
+      while ((await pending()) === 0);
+      caller.abort();
+      // The request for the lock is still pending, so it is not its time limit that ended the wait.
+      const seen = [await waiting.catch(({ name }) => name), await pending()];
+      answer.resolve(new Response('report'));
+      await (await slow).text();
+      return seen;
+    });
+    assert.deepEqual(seen, ['AbortError', 1]);
+    await untilInPage(page, async () => {
+      const { held, pending } = await navigator.locks.query();
+      return ![...held, ...pending].some(({ name }) => name.endsWith('/report'));
+    });
+  }));
+
+test('a renewed API key keeps the offline data of a browser', () =>
+  visit(async (page) => {
+    const seen = await get(page, '/data/a', { headers: { 'x-api-key': 'old' } });
+    await ask(page);
+    site.isDown = true;
+    assert.equal((await get(page, '/data/a', { headers: { 'x-api-key': 'new' } })).body, seen.body);
+  }));
+
 test('a part is cut from the stored body, as a video asks for it', () =>
   visit(async (page) => {
     const body = Buffer.from(Array.from({ length: 300_000 }, (_, at) => 65 + (at % 26)));

@@ -1,5 +1,6 @@
 /** The cache takes any function like `fetch`, and returns responses as that does. */
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { Agent } from 'node:http';
 import { createServer } from 'node:net';
 import { Readable, Stream } from 'node:stream';
@@ -12,7 +13,7 @@ import { load } from '../../lib/package.mjs';
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
 import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
-const { CacheFirst, createCache, NetworkFirst } = await load('tidecache/http');
+const { CacheFirst, createCache, HttpSemantics, NetworkFirst } = await load('tidecache/http');
 
 const FRESH = { 'cache-control': 'max-age=60' };
 const look = ({ url, redirected, type, status, statusText }) =>
@@ -252,3 +253,25 @@ test("a call that sets only referrerPolicy keeps the wrapped function's referrer
     assert.deepEqual(await response.json(), { referrer: 'http://a.test/page', ...init });
   }
 });
+
+for (const [name, network] of Object.entries({ fetch, 'undici from npm': undici.fetch })) {
+  test(`integrity with ${name} rejects a damaged file, and never a sound one`, async (t) => {
+    const origin = await startOrigin(t, ({ url, headers }, response) => {
+      const status = headers['if-none-match'] ? 304 : 200;
+      reply(response, { 'cache-control': 'no-cache', etag: '"1"' }, url, status);
+    });
+    const options = {
+      integrity: `sha256-${createHash('sha256').update('/sound').digest('base64')}`,
+    };
+    const cached = createCache().fetch(network);
+    for (const get of [
+      (url) => cached(url, options),
+      createCache().fetch(network, new HttpSemantics({ fetchOptions: options })),
+    ]) {
+      await assert.rejects(get(`${origin.url}/damaged`), TypeError);
+      for (const round of ['new', 'stale']) {
+        assert.equal(await (await get(`${origin.url}/sound`)).text(), '/sound', round);
+      }
+    }
+  });
+}

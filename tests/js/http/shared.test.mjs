@@ -46,7 +46,7 @@ for (const [name, Strategy] of Object.entries(strategies)) {
   });
 }
 
-test('a response that is public, or excludes its cookie, is shared without the cookie', async (t) => {
+test('a response that is public or excludes its cookie is shared without it', async (t) => {
   for (const says of [
     'public, max-age=60',
     'max-age=60, private="set-cookie"',
@@ -67,6 +67,38 @@ test('the cookie of a 304 reaches only its own client, and is not stored', async
   now += 100_000;
   assert.equal(await visit(), 'session=2');
   assert.equal(await visit(), '');
+});
+
+for (const [name, Strategy] of Object.entries(strategies)) {
+  test(`${name}: waiting requests get a public response without its cookie`, async (t) => {
+    const says = { 'cache-control': 'public, max-age=60' };
+    const { origin, visit } = await setUp(t, says, { shared: true, strategy: new Strategy() });
+    assert.deepEqual(await Promise.all([visit(), visit(), visit()]), ['session=1', '', '']);
+    assert.equal(origin.asked.length, 1);
+  });
+}
+
+test('a stale public response has only the cookie of its own revalidation', async (t) => {
+  const says = { 'cache-control': 'public, max-age=0' };
+  const { origin, visit } = await setUp(t, says, { shared: true });
+  assert.deepEqual([await visit(), await visit()], ['session=1', 'session=2']);
+  assert.equal(await visit({ 'cache-control': 'max-stale' }), '');
+  await origin.stop();
+  assert.equal(await visit(), '');
+});
+
+test('a HEAD, a range and a 304 from a shared cache have no stored cookie', async (t) => {
+  const says = { 'cache-control': 'public, max-age=60' };
+  const { cache, origin, visit } = await setUp(t, says, { shared: true });
+  await visit();
+  for (const [init, status] of [
+    [{ method: 'HEAD' }, 200],
+    [{ headers: { range: 'bytes=0-1' } }, 206],
+    [{ headers: { 'if-none-match': '"1"' } }, 304],
+  ]) {
+    const response = await cache.fetch(fetch)(origin.url, init);
+    assert.deepEqual([response.status, response.headers.getSetCookie()], [status, []]);
+  }
 });
 
 test('a page without a lifetime that was made for one user is not kept for the next', async (t) => {

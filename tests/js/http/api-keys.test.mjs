@@ -1,0 +1,148 @@
+/** A response that was fetched with a header such as `X-Api-Key` answers only the same values. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import test, { mock } from 'node:test';
+
+import '../../lib/untracked.mjs';
+import { load, loadFresh } from '../../lib/package.mjs';
+
+const http = await load('tidecache/http');
+const lite = await load('tidecache/http/lite');
+
+const warn = mock.method(console, 'warn', () => undefined);
+
+const ORDERS = 'https://api.test/orders';
+const MINUTE = { 'cache-control': 'max-age=60' };
+
+/** A cache before an API that answers with the value of the header `name`, or with `guest`. */
+function setUp({ fields = MINUTE, name = 'x-api-key', library = http, strategy, ...options } = {}) {
+  const api = { fields, requests: 0, isDown: false };
+  const fetch = async ({ headers }) => {
+    api.requests++;
+    if (api.isDown) throw new TypeError('fetch failed');
+    const status = headers.has('if-none-match') ? 304 : 200;
+    const body = status === 304 ? null : (headers.get(name) ?? 'guest');
+    return new Response(body, { status, headers: api.fields });
+  };
+  const cache = library.createCache({ fetch, ...options });
+  const get = async (key, more) => {
+    const headers = { ...(key !== 'guest' && { [name]: key }), ...more };
+    return (await cache.fetch(fetch, strategy)(ORDERS, { headers })).text();
+  };
+  /** Asks with each key in turn, and resolves with the answers. */
+  const answers = async (...keys) => {
+    const got = [];
+    for (const key of keys) got.push(await get(key).catch(() => 'error'));
+    return got.join(' ');
+  };
+  return { api, cache, get, answers };
+}
+
+for (const [name, options] of Object.entries({
+  HttpSemantics: { fields: {} },
+  CacheFirst: { strategy: new http.CacheFirst() },
+  NetworkFirst: { strategy: new http.NetworkFirst() },
+  StaleWhileRevalidate: { strategy: new http.StaleWhileRevalidate() },
+  'CacheFirst of http/lite': { library: lite, strategy: new lite.CacheFirst() },
+})) {
+  test(`${name} serves a response only to its own API key when the network fails`, async () => {
+    const { api, answers } = setUp(options);
+    await answers('ada');
+    api.isDown = true;
+    assert.equal(await answers('bob', 'guest', 'ada'), 'error error ada');
+  });
+}
+
+test('concurrent requests share a download only if they have the same API key', async () => {
+  const { api, get } = setUp();
+  await Promise.all(['1', '2', '3'].map((id) => get('ada', { 'x-request-id': id })));
+  assert.equal(api.requests, 1);
+  const keys = ['bob', 'eve', 'guest', 'bob', 'eve'];
+  assert.deepEqual(await Promise.all(keys.map((key) => get(key))), keys);
+});
+
+test('all API keys of a request count, also beside Authorization', async () => {
+  const { api, get } = setUp({ name: 'stripe-account' });
+  const platform = { authorization: 'Bearer a', 'x-api-key': 'a' };
+  for (const account of ['ada', 'ada', 'bob']) assert.equal(await get(account, platform), account);
+  assert.equal(api.requests, 2);
+});
+
+test('the names that count are those that the manual lists', async () => {
+  const page = await readFile(new URL('../../../docs/http/fetch.md', import.meta.url), 'utf8');
+  const endings = /name ends in (.*?), with or without/s.exec(page)[1].match(/(?<=`)[a-z-]+(?=`)/g);
+  assert.equal(endings.length, 22);
+  for (const name of [...endings.map((end) => `x-${end}`), 'apikey', 'x-user-id', 'tenant_id']) {
+    assert.equal(await setUp({ name }).answers('ada', 'bob'), 'ada bob', name);
+  }
+  const ofHosts = ['sec-fetch-user', 'x-nf-account-id', 'x-vercel-oidc-token'];
+  for (const name of [
+    ...ofHosts,
+    'x-csrf-token',
+    'x-xsrf-token',
+    'idempotency-key',
+    'user-agent',
+  ]) {
+    assert.equal(await setUp({ name }).answers('ada', 'bob'), 'ada ada', name);
+  }
+});
+
+test('public shares a response with all API keys, but not with max-age=0', async () => {
+  for (const [control, expected] of [
+    ['Public, max-age=60', 'ada ada'],
+    ['public, max-age=0', 'ada bob'],
+    ['public, private, max-age=60', 'ada bob'],
+  ]) {
+    const { answers } = setUp({ fields: { 'cache-control': control, etag: '"1"' } });
+    assert.equal(await answers('ada', 'bob'), expected, control);
+  }
+});
+
+test('shared, ignoreVary and a user from partition switch the comparison off', async () => {
+  const strategy = new http.CacheFirst({ matchOptions: { ignoreVary: true } });
+  for (const options of [{ shared: true }, { strategy }, { partition: () => 'ada' }]) {
+    assert.equal(await setUp(options).answers('old', 'new', 'guest'), 'old old old');
+  }
+  assert.equal(await setUp({ partition: () => undefined }).answers('ada', 'bob'), 'ada bob');
+});
+
+test('Vary keeps a response for each API key', async () => {
+  const { api, answers } = setUp({ fields: { ...MINUTE, vary: 'x-api-key' } });
+  assert.deepEqual(
+    [await answers('ada', 'bob', 'ada', 'bob'), api.requests],
+    ['ada bob ada bob', 2],
+  );
+});
+
+test("a guest's response answers everybody, unless it replaces one for an API key", async () => {
+  assert.equal(await setUp().answers('guest', 'ada'), 'guest guest');
+  assert.equal(await setUp().answers('ada', 'guest', 'ada'), 'ada guest ada');
+  const { get } = setUp();
+  await Promise.all([get('ada'), get('guest')]);
+  assert.equal(await get('ada'), 'ada', 'also if both were on their way together');
+});
+
+test('warm stores a response for all API keys', async () => {
+  const { cache, answers } = setUp();
+  await answers('ada');
+  await cache.warm([ORDERS]);
+  assert.equal(await answers('ada', 'bob'), 'guest guest');
+});
+
+test('a 304 for an API key reserves the response for that key', async () => {
+  const { api, answers } = setUp({ fields: { etag: '"1"' } });
+  await answers('guest');
+  api.fields = { ...MINUTE, etag: '"1"' };
+  assert.equal(await answers('ada', 'bob'), 'guest bob');
+});
+
+test('the cache warns once of another API key, and names partition but no key', async () => {
+  const { answers } = setUp({ library: await loadFresh('http.js') });
+  warn.mock.resetCalls();
+  await answers('ada', 'ada');
+  assert.equal(warn.mock.callCount(), 0);
+  await answers('bob', 'ada');
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0].arguments[0], /partition/);
+  assert.doesNotMatch(warn.mock.calls[0].arguments[0], /ada|bob/);
+});
