@@ -1,4 +1,4 @@
-/** What a 206, a 200 or a 304 says about the stored responses of its URL. */
+/** What a new response says about the stored responses of its URL. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import '../../lib/untracked.mjs';
 import { load } from '../../lib/package.mjs';
 import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
-const { CacheFirst, createCache } = await load('tidecache/http');
+const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
 const FILE = 'https://files.test/archive';
 const NO_CACHE = { cache: 'no-cache' };
@@ -167,4 +167,17 @@ test('a response that collects ever more tags is downloaded again', async () => 
   }
   assert.deepEqual(origin.statuses, [200, 304, 304, 304, 304, 304, 304, 200, 304]);
   assert.deepEqual([await cache.purge({ tag: '0-0' }), await cache.purge({ tag: '7-0' })], [0, 1]);
+});
+
+test('a 404 removes a stale page, also if a plugin reads it before it refuses', async () => {
+  const cacheWillUpdate = async ({ response }) =>
+    (await response.clone().text()) === 'gone' ? null : response;
+  const responses = [new Response('page'), new Response('gone', { status: 404 })];
+  const cache = createCache();
+  const strategy = new HttpSemantics({ plugins: [{ cacheWillUpdate }] });
+  const get = cache.fetch(async () => responses.shift(), strategy);
+  for (const body of ['page', 'gone']) assert.equal(await (await get(FILE)).text(), body);
+  await cache.settled();
+  const { entries, refused, errors } = cache.stats();
+  assert.deepEqual({ entries, refused, errors }, { entries: 0, refused: 1, errors: 0 });
 });
