@@ -275,3 +275,14 @@ for (const [name, network] of Object.entries({ fetch, 'undici from npm': undici.
     }
   });
 }
+
+test('a function that takes a URL gets options such as referrer and cache', async (t) => {
+  const origin = await startOrigin(t, ({ headers }, response) =>
+    reply(response, {}, `${headers.referer} ${headers.pragma}`),
+  );
+  const init = { referrer: 'http://a.test/page', referrerPolicy: 'unsafe-url', cache: 'no-store' };
+  for (const network of [undici.fetch, (url, given) => undici.fetch(url, { ...given })]) {
+    const response = await createCache().fetch(network)(origin.url, init);
+    assert.equal(await response.text(), 'http://a.test/page no-cache');
+  }
+});
