@@ -39,7 +39,8 @@ export class VirtualPlatform {
       first.callback();
       this.#endTurn();
     }
-    this.now = end;
+    // A callback may have taken time.
+    this.now = Math.max(this.now, end);
   }
 
   /** Ends this turn and drops all timers, so that the next case starts without them. */
