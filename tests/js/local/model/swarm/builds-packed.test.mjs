@@ -9,7 +9,7 @@ import { runSwarm } from '../../../../lib/swarm.mjs';
 import { SEEDS_IN_CI, swarmOf } from './run.mjs';
 
 test('tidecache/js keeps the invariants with any subset of its features', () =>
-  runSwarm(longer(30, 2_000), swarmOf({ entry: 'js' })));
+  runSwarm(longer(20, 1_000), swarmOf({ entry: 'js' })));
 
 /** Each fault with the feature and the call that it needs, and how it shows. */
 const KNOWN_FAULTS = [

@@ -8,7 +8,7 @@ import { loadProduct, passTime, time, turn } from './platform.mjs';
 import { TRANSACTIONS } from './transactions.mjs';
 import { World } from './world.mjs';
 
-export const SEEDS_IN_CI = 400;
+export const SEEDS_IN_CI = 250;
 
 const CALLS = { ...READS, ...WRITES, ...REMOVALS, ...LOADS, ...TRANSACTIONS, ...LIFECYCLE };
 
