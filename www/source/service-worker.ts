@@ -26,5 +26,8 @@ listen('activate', (event) => {
   event.waitUntil(cache.prunePrecache());
 });
 listen('fetch', (event) => {
-  event.respondWith(handler(event.request, event));
+  // Firefox and WebKit change a form that a worker passes on.
+  if (event.request.method === 'GET') {
+    event.respondWith(handler(event.request, event));
+  }
 });
