@@ -162,3 +162,15 @@ test('no time passes in a hidden page or in a pause, and leaving ends the worker
     await page.getByRole('link', { name: 'See it stop a stampede' }).click();
     await untilFilled(page, 'stampede');
   }));
+
+test('on a phone the buttons cover no lane, and the labels and keywords are all there', () =>
+  withPanel(async (page) => {
+    await page.setViewportSize({ width: 390, height: 664 });
+    const buttons = await page.locator('.incidents').boundingBox();
+    const lanes = await page.locator('.lanes').boundingBox();
+    assert.ok(buttons.y + buttons.height <= lanes.y);
+    assert.equal(await page.getByText('slow requests').count(), 3);
+    const keywords = await page.locator('.lane .keyword').allTextContents();
+    for (const word of ['function', 'let', 'if', 'return'])
+      assert.ok(keywords.includes(word), word);
+  }));

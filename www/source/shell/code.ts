@@ -11,7 +11,8 @@ export const CODE_BOX = `<div class="code">
   <span class="note" role="status"></span></div>`;
 
 /** Strings, comments and keywords. The group makes `split` return them at the odd positions. */
-const TOKEN = /('.*?'|\/\/.*|\b(?:import|from|const|new|await|async|export)\b)/;
+const TOKEN =
+  /('.*?'|\/\/.*|\b(?:import|from|const|new|await|async|export|let|if|return|function)\b)/;
 
 /** Writes JavaScript into `pre`, highlighted. */
 export function showCode(pre: Element, code: string): void {

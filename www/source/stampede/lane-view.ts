@@ -4,7 +4,7 @@ import { showCode } from '../shell/code';
 import { LiveChart, type Scale } from '../shell/live-chart';
 import { fillTable, write } from '../shell/table';
 import { codeOf, type Lane } from './lanes';
-import { SAMPLE_MS, SLOW_MS, type Counts } from './protocol';
+import { SAMPLE_MS, type Counts } from './protocol';
 
 /** The time that one row of the table covers. */
 const ROW_SECONDS = 5;
@@ -19,7 +19,7 @@ export function laneMarkup({ title }: Lane, at: number): string {
     <p class="note">Queries running or waiting, over 30 seconds</p>
     <div class="chart" role="img" aria-label="The queries over the last half minute"></div>
     <dl class="counts">
-      ${figure('queries', 'queries sent')}${figure('slow', `slow, over ${SLOW_MS} ms`)}
+      ${figure('queries', 'queries sent')}${figure('slow', 'slow requests')}
       ${figure('failed', 'failed requests')}${figure('oldestMs', 'oldest answer')}
     </dl>
     <details class="program"><summary>Code</summary><div class="code"><pre></pre></div></details>

@@ -38,12 +38,12 @@ export class StampedePanel extends Panel {
         they share one load. Three real caches get the same requests. Their databases and the
         clock are simulated.</p>
     </header>
-    <div class="lanes">${LANES.map(laneMarkup).join('')}</div>
     <div class="buttons incidents">
       <button type="button" class="expire">Expire the hot keys</button>
       ${toggle('slow', 'Slow database')}${toggle('down', 'Database down')}
       ${toggle('pause', 'Pause')}
     </div>
+    <div class="lanes">${LANES.map(laneMarkup).join('')}</div>
     <form class="traffic" autocomplete="off">
       ${SLIDERS.map(slider).join('')}
     </form>
