@@ -1,4 +1,4 @@
-//! A table that has become too large shrinks, so that the hit rate returns.
+//! A table that has become too large shrinks, so that the hit rate returns. It grows at any time.
 
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -8,7 +8,7 @@ use std::thread;
 use tidecache::RemovalReason;
 use tidecache::sync::{Cache, CacheBuilder};
 
-use crate::search::{amount, chosen_seed, longer};
+use crate::search::{amount, chosen_seed, longer, seeds};
 
 fn mix(number: u64) -> u64 {
     let mixed = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -204,22 +204,49 @@ impl Hash for Counted {
 }
 
 #[test]
-fn the_table_of_a_cache_that_has_filled_during_a_walk_grows_afterwards() {
+fn insert_grows_the_table_while_an_iterator_exists() {
     let builder = Cache::builder().with_capacity(5_000).max_weight(1_000_000);
     let cache: Cache<Counted, u64> = builder.weigher(|_, weight| *weight).build().unwrap();
     // One heavy entry fills the cache, so that its table shrinks.
     cache.insert(Counted(0), 1_000_000);
     cache.resize(5_000).unwrap();
     cache.remove(&Counted(0));
-    let walk = cache.iter();
+    let _walk = cache.iter();
+    HASHED.store(0, SeqCst);
     for key in 0..5_000 {
         cache.insert(Counted(key), 1);
     }
-    drop(walk);
-    HASHED.store(0, SeqCst);
-    for key in 5_000..5_100 {
-        cache.insert(Counted(key), 1);
-    }
     assert_eq!(cache.len(), 5_000);
-    assert!(HASHED.load(SeqCst) > 5_000, "only {HASHED:?} keys were hashed");
+    // The inserts hash 5,000 keys, and the splits at least as many.
+    assert!(HASHED.load(SeqCst) > 10_000, "only {HASHED:?} keys were hashed");
+}
+
+#[test]
+fn iter_returns_each_entry_once_however_far_the_table_grows_between_its_steps() {
+    for seed in seeds(1..=amount(20, longer(100, 5_000))) {
+        let cache: Cache<u64, u64> = Cache::builder().build().unwrap();
+        let residents = 1 + mix(seed) % 250;
+        (0..residents).for_each(|key| _ = cache.insert(key, 0));
+        let (mut new_keys, mut seen) = (residents..3_000, Vec::new());
+        for (key, _) in &cache {
+            seen.push(key);
+            let count = mix(seed << 32 | seen.len() as u64) % (2 << (seed % 8));
+            new_keys.by_ref().take(count as usize).for_each(|key| _ = cache.insert(key, 0));
+        }
+        seen.sort_unstable();
+        assert!(seen.is_sorted_by(|one, two| one < two), "SEED={seed}: a key is repeated");
+        assert!((0..residents).all(|key| seen.contains(&key)), "SEED={seed}: a key is missed");
+    }
+}
+
+#[test]
+fn iter_ends_although_each_step_inserts_new_keys() {
+    let cache: Cache<u64, u64> = Cache::builder().build().unwrap();
+    (0..20).for_each(|key| _ = cache.insert(key, 0));
+    let mut new_keys = 20..;
+    // Each of the four sets is read once, and its steps multiply the entries by about three.
+    for (step, _) in cache.iter().enumerate() {
+        new_keys.by_ref().take(8).for_each(|key| _ = cache.insert(key, 0));
+        assert!(step < 2_000, "the iterator follows the growing table");
+    }
 }

@@ -1,5 +1,6 @@
-//! The table shrinks while other threads use it.
+//! The table shrinks and grows while other threads use it.
 
+use std::collections::HashSet;
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
@@ -212,7 +213,9 @@ fn evictions_by_weight_end_within_the_limit_while_the_table_shrinks_and_grows_ag
             same.resize(usize::MAX).unwrap();
         });
         // The table grows to eight sets again, and the new ones are closed.
-        (300..).take_while(|_| cache.entry_count() <= 56).for_each(|key| _ = cache.insert(key, 0));
+        (300..1_000)
+            .take_while(|_| cache.entry_count() <= 56)
+            .for_each(|key| _ = cache.insert(key, 0));
         let same = cache.clone();
         three(move |number| assert!(same.insert(500 + number, 150) && same.weight() <= 200));
         let weights: Vec<u64> = cache.iter().map(|(_, weight)| weight.into()).collect();
@@ -220,4 +223,65 @@ fn evictions_by_weight_end_within_the_limit_while_the_table_shrinks_and_grows_ag
         assert_eq!(cache.entry_count(), weights.len());
     };
     check(evictions, 50);
+}
+
+/// Runs `walk` while another thread grows a table of eight sets. Four of these sets are
+/// closed at the start. The cache holds the keys below 57, and the thread adds keys from 100 on.
+fn while_growing(walk: impl FnOnce(&Cache<u32, u32>)) -> Cache<u32, u32> {
+    // The listener runs between the sets of a walk that removes entries.
+    let cache = Cache::builder().on_removal(|_, _, _| pause()).build().unwrap();
+    (0..57).for_each(|key| _ = cache.insert(key, 0));
+    let same = cache.clone();
+    let other = thread::spawn(move || (100..300).for_each(|key| _ = same.insert(key, 0)));
+    walk(&cache);
+    other.join().unwrap();
+    cache
+}
+
+/// Gives the other thread time for a few inserts.
+fn pause() {
+    (0..thread_rng().gen_range(0..80)).for_each(|_| thread::yield_now());
+}
+
+#[test]
+fn iter_returns_each_entry_once_while_the_table_grows() {
+    let walk = |cache: &Cache<u32, u32>| {
+        let mut keys: Vec<u32> = cache.iter().map(|(key, _)| key).inspect(|_| pause()).collect();
+        keys.sort_unstable();
+        assert!(keys.is_sorted_by(|one, two| one < two), "a key is repeated");
+        assert!((0..57).all(|key| keys.contains(&key)), "a key is missed");
+    };
+    check(move || drop(while_growing(walk)), 15);
+}
+
+#[test]
+fn retain_meets_each_entry_once_while_the_table_grows() {
+    let walks = || {
+        let mut met = HashSet::new();
+        let cache = while_growing(|cache| {
+            cache.retain(|key, _| {
+                assert!(met.insert(*key), "a key is repeated");
+                *key >= 100
+            });
+        });
+        assert!((0..57).all(|key| !cache.contains(&key)), "a key is missed");
+        assert_eq!((cache.iter().count(), cache.entry_count()), (200, 200));
+    };
+    check(walks, 15);
+}
+
+#[test]
+fn clear_removes_all_older_entries_and_loads_while_the_table_grows() {
+    let clears = || {
+        let clear_during_a_load = |cache: &Cache<u32, u32>| {
+            cache.get_or_insert_with(57, || {
+                cache.clear();
+                0
+            });
+        };
+        let cache = while_growing(clear_during_a_load);
+        assert!((0..=57).all(|key| !cache.contains(&key)));
+        assert_eq!(cache.iter().count(), cache.entry_count());
+    };
+    check(clears, 15);
 }
