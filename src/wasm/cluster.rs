@@ -216,7 +216,7 @@ impl ClientCore {
                 REFUSED => coordinator.handle(now, Input::Stranger { node }),
                 FULL => coordinator.handle(now, Input::Congested { node, is_full: number == 1 }),
                 RECEIVED => report = link.receive(&mut reader, bytes),
-                PUSHED => reader.pushes(bytes),
+                PUSHED => reader.report_pushes(bytes),
                 FRAME_DONE => report = link.take_answer(&mut reader, number, status, bytes),
                 WAKE => coordinator.handle(now, Input::Wake),
                 _ => unreachable!("unknown event"),

@@ -50,7 +50,7 @@ pub(super) struct Health {
 
 impl Health {
     /// Records an answer at `now` after `round_trip`, and closes the breaker.
-    pub(super) fn answered(&mut self, now: Instant, round_trip: Duration) {
+    pub(super) fn record_answer(&mut self, now: Instant, round_trip: Duration) {
         let us = u32::try_from(round_trip.as_micros()).unwrap_or(u32::MAX).max(1);
         self.round_trips[self.next] = us;
         self.next = (self.next + 1) % SAMPLES;
@@ -66,7 +66,7 @@ impl Health {
     }
 
     /// Records a failure. The fifth in a row opens the breaker.
-    pub(super) fn failed(&mut self, now: Instant, random: &mut SeededRandom) {
+    pub(super) fn record_failure(&mut self, now: Instant, random: &mut SeededRandom) {
         self.failures += 1;
         if self.failures < FAILURES_MAX || (self.is_open() && !self.is_probing) {
             return;
@@ -74,7 +74,7 @@ impl Health {
         let longest = BACKOFF_MS_MAX.min(BACKOFF_MS_MIN << self.openings.min(16));
         self.openings += 1;
         self.is_probing = false;
-        self.probe_at = Some(now + Duration::from_millis(1 + random.below(longest)));
+        self.probe_at = Some(now + Duration::from_millis(1 + random.draw_below(longest)));
     }
 
     pub(super) const fn is_open(&self) -> bool {
@@ -87,7 +87,7 @@ impl Health {
     }
 
     /// Records that a probe is sent. If it fails, the breaker stays open for longer.
-    pub(super) const fn probing(&mut self) {
+    pub(super) const fn record_probe(&mut self) {
         self.is_probing = true;
     }
 
@@ -106,7 +106,7 @@ impl Health {
     }
 
     /// Records that an answer takes at least `waited`.
-    pub(super) fn late(&mut self, waited: Duration) {
+    pub(super) fn record_delay(&mut self, waited: Duration) {
         let us = u32::try_from(waited.as_micros()).unwrap_or(u32::MAX);
         self.mean_us = self.mean_us.max(us);
     }
@@ -167,7 +167,7 @@ pub(super) struct SeededRandom(pub(super) u64);
 
 impl SeededRandom {
     /// Returns a random number below `limit`; 0 if that is 0. O(1).
-    pub(super) fn below(&mut self, limit: u64) -> u64 {
+    pub(super) fn draw_below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut word = self.0;
         word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -184,12 +184,12 @@ mod tests {
     fn five_failures_open_the_breaker_and_one_answer_closes_it() {
         let (mut health, mut random) = (Health::default(), SeededRandom(1));
         for _ in 0..4 {
-            health.failed(Instant::ORIGIN, &mut random);
+            health.record_failure(Instant::ORIGIN, &mut random);
         }
         assert!(!health.is_open());
-        health.failed(Instant::ORIGIN, &mut random);
+        health.record_failure(Instant::ORIGIN, &mut random);
         assert!(health.is_open());
-        health.answered(Instant::ORIGIN, Duration::from_millis(1));
+        health.record_answer(Instant::ORIGIN, Duration::from_millis(1));
         assert!(!health.is_open());
     }
 
@@ -199,14 +199,14 @@ mod tests {
         let mut longest = [0; 12];
         for seed in 0..300 {
             let (mut health, mut random) = (Health::default(), SeededRandom(seed));
-            (0..4).for_each(|_| health.failed(Instant::ORIGIN, &mut random));
+            (0..4).for_each(|_| health.record_failure(Instant::ORIGIN, &mut random));
             for longest in &mut longest {
-                health.failed(Instant::ORIGIN, &mut random);
+                health.record_failure(Instant::ORIGIN, &mut random);
                 let at = health.probe_at().expect("it is open");
                 *longest = at.saturating_since(Instant::ORIGIN).as_millis().max(*longest);
-                health.failed(Instant::ORIGIN, &mut random);
+                health.record_failure(Instant::ORIGIN, &mut random);
                 assert_eq!(health.probe_at(), Some(at), "only a probe opens it for longer");
-                health.probing();
+                health.record_probe();
                 assert_eq!(health.probe_at(), None, "one probe at a time");
             }
         }

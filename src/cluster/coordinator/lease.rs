@@ -120,12 +120,12 @@ impl Load {
                 if version > self.known && version < exchange.tick() {
                     self.known = version;
                 }
-                self.after_read(exchange, outcome?)
+                self.handle_read(exchange, outcome?)
             }
             (&mut LoadPhase::Leasing(replica, _), Event::Answer(to, result))
                 if to.tag == TAG_LEASE + self.asked % TAGS =>
             {
-                self.after_lease(exchange, replica, &result)
+                self.handle_lease_reply(exchange, replica, &result)
             }
             (&mut LoadPhase::Leasing(replica, asked), Event::Wake)
                 if now >= asked + exchange.replica_timeout() =>
@@ -138,14 +138,14 @@ impl Load {
     }
 
     /// Handles the answer of `replica` to the request for a lease.
-    fn after_lease(
+    fn handle_lease_reply(
         &mut self,
         exchange: &mut Exchange,
         replica: usize,
         result: &Result<Reply, Cause>,
     ) -> Option<Outcome> {
         match *result {
-            Ok(Reply::Granted) => self.after_grant(exchange),
+            Ok(Reply::Granted) => self.handle_grant(exchange),
             Ok(Reply::Denied { .. }) if self.mode != LoadMode::Wait => {
                 self.phase = LoadPhase::Done;
                 Some(Outcome::Miss)
@@ -163,7 +163,7 @@ impl Load {
     }
 
     /// Returns the lease, after another read if the key may have changed since the last one.
-    fn after_grant(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+    fn handle_grant(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let is_read = match self.mode {
             LoadMode::Wait => self.denied.is_none(),
             LoadMode::Claim => false,
@@ -200,11 +200,13 @@ impl Load {
         self.handle(exchange, Event::Start)
     }
 
-    fn after_read(&mut self, exchange: &mut Exchange, read: Outcome) -> Option<Outcome> {
+    fn handle_read(&mut self, exchange: &mut Exchange, read: Outcome) -> Option<Outcome> {
         match read {
             Outcome::Miss if self.is_granted => Some(self.grant(exchange)),
             Outcome::Miss => match self.beside.take() {
-                Some((replica, _, Some(answer))) => self.after_lease(exchange, replica, &answer),
+                Some((replica, _, Some(answer))) => {
+                    self.handle_lease_reply(exchange, replica, &answer)
+                }
                 Some((replica, asked, None)) => {
                     self.phase = LoadPhase::Leasing(replica, asked);
                     None
@@ -224,7 +226,7 @@ impl Load {
     fn ask(&mut self, exchange: &mut Exchange, replica: usize) -> Option<Outcome> {
         match self.send(exchange, replica) {
             Some(replica) => self.phase = LoadPhase::Leasing(replica, exchange.now.instant),
-            None if self.mode == LoadMode::Claim => return self.after_grant(exchange),
+            None if self.mode == LoadMode::Claim => return self.handle_grant(exchange),
             None => return Some(self.grant(exchange)),
         }
         None
@@ -339,7 +341,7 @@ impl Release {
 /// Returns the pause before the next read while another client loads until `until_ms`: a quarter of
 /// the time `waited` so far, so that a long load causes few reads, but no longer than the lease.
 fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
-    let least = Duration::from_millis(10 + exchange.random.below(20));
+    let least = Duration::from_millis(10 + exchange.random.draw_below(20));
     let left = Duration::from_millis(until_ms.saturating_sub(exchange.wall_ms()) + 1);
     let longest = left.max(PAUSE_MIN).min(exchange.replica_timeout());
     (waited / 4).clamp(least, PAUSE_MAX).min(longest)

@@ -98,7 +98,7 @@ impl NodeLink {
         if !self.is_up {
             return Err(WireError::Request);
         }
-        // Caps the greetings that pile up on a silent link, since a port is never replaced.
+        // Caps the greetings that pile up on a silent link, since a silent port is not replaced.
         let mut last = self.awaited.sent.iter().rev().take(2 * GREETINGS_MAX);
         if sent.is_hello
             && last.len() == 2 * GREETINGS_MAX
@@ -304,17 +304,17 @@ impl ReplyReader<'_> {
     }
 
     /// Passes on a push. Unknown ones, which later versions may send, are ignored.
-    fn push(&mut self, message: Frame<'_>) {
+    fn report_push(&mut self, message: Frame<'_>) {
         if let Ok(push) = Push::decode(message) {
             self.coordinator.handle(self.now, Input::Push { node: self.node, push });
         }
     }
 
     /// Passes on the pushes in `bytes` and ignores everything else.
-    pub(crate) fn pushes(&mut self, mut bytes: &[u8]) {
+    pub(crate) fn report_pushes(&mut self, mut bytes: &[u8]) {
         let mut decoder = Decoder::of_replies();
         while let Ok(Some(frame)) = decoder.decode(&mut bytes) {
-            self.push(frame);
+            self.report_push(frame);
         }
     }
 }
@@ -334,7 +334,7 @@ impl Awaited {
         let mut report = LinkReport::default();
         while let Ok(Some(frame)) = self.decoder.decode(&mut bytes) {
             if frame.is_push() {
-                reader.push(frame);
+                reader.report_push(frame);
                 continue;
             }
             let (Ok(reply), Some(&sent)) = (Reply::decode(frame), self.sent.front()) else {

@@ -129,19 +129,19 @@ impl Coordinator {
             | Input::Congested { node, .. }
                 if node >= self.node_count() => {}
             Input::Up { node } => {
-                self.exchange.link_up(node);
+                self.exchange.record_link_up(node);
                 self.greet(node);
                 if self.exchange.nodes[node as usize].has_dialer {
                     self.wake_requests();
                 }
             }
             Input::Down { node } | Input::Lost { node } => {
-                for id in self.exchange.link_down(node, is_lost) {
+                for id in self.exchange.record_link_down(node, is_lost) {
                     let cause = if self.is_apart() { Cause::Nodes } else { Cause::Down };
                     self.settle(node, id, Err(cause));
                 }
             }
-            Input::Stranger { node } => self.exchange.link_refused(node, Cause::Auth),
+            Input::Stranger { node } => self.exchange.record_refusal(node, Cause::Auth),
             Input::Congested { node, is_full } => {
                 self.exchange.nodes[node as usize].is_full = is_full;
             }
@@ -569,7 +569,7 @@ impl Coordinator {
         (state.conflict, state.is_linked) = (conflict, conflict.is_none() && !is_up);
         let is_linked = state.is_linked;
         if conflict.is_some() {
-            self.exchange.link_refused(node, Cause::Refused);
+            self.exchange.record_refusal(node, Cause::Refused);
         }
         if !is_linked {
             self.run_maintenance(false);
@@ -610,7 +610,7 @@ impl Coordinator {
         }
         let is_due = |node: &Node| node.probe_at().is_some_and(|at| at <= now);
         while let Some(node) = self.exchange.nodes.iter().position(is_due) {
-            self.exchange.nodes[node].health.probing();
+            self.exchange.nodes[node].health.record_probe();
             self.greet(node as u32);
         }
         if mem::take(&mut self.exchange.wants_time) {

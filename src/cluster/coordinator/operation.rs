@@ -94,7 +94,9 @@ impl Task {
                 _ = exchange.send(*node, Correlation { index: 0, tag: 0 }, Purpose::Hello, message);
             }
             (Self::Hints(delivery), Event::Start) => delivery.start(exchange),
-            (Self::Hints(delivery), Event::Answer(to, result)) => delivery.answer(to, &result),
+            (Self::Hints(delivery), Event::Answer(to, result)) => {
+                delivery.record_answer(to, &result);
+            }
             (Self::Release(_) | Self::Hello(_) | Self::Hints(_), _) => {}
         }
         None
@@ -176,7 +178,7 @@ impl HintDelivery {
         }
     }
 
-    fn answer(&mut self, to: Correlation, result: &Result<Reply, Cause>) {
+    fn record_answer(&mut self, to: Correlation, result: &Result<Reply, Cause>) {
         match result {
             Ok(Reply::Clock { .. }) | Err(Cause::Busy | Cause::Auth) => self.waits = true,
             // The node has applied it, or would refuse it again.

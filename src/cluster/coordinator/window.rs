@@ -26,7 +26,12 @@ impl Default for Window {
 
 impl Window {
     /// Records the answer to a message that was one of `in_flight`, for a call with `timeout`.
-    pub(super) fn answered(&mut self, in_flight: usize, round_trip: Duration, timeout: Duration) {
+    pub(super) fn record_answer(
+        &mut self,
+        in_flight: usize,
+        round_trip: Duration,
+        timeout: Duration,
+    ) {
         // With 48 bits, which are three days, nothing overflows.
         let nanos = |span| (Instant::ORIGIN + span).as_nanos().clamp(1, 1 << 48);
         let (took, timeout) = (nanos(round_trip), nanos(timeout));
@@ -48,7 +53,7 @@ impl Window {
     }
 
     /// Records an answer that came after its call had ended, while `in_flight` others wait.
-    pub(super) fn answered_too_late(&mut self, in_flight: usize) {
+    pub(super) fn record_late_answer(&mut self, in_flight: usize) {
         self.approach(in_flight.min(self.size - 1));
     }
 

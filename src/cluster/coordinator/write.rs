@@ -135,7 +135,7 @@ impl Write {
                 if to.tag != self.tag() {
                     return None;
                 }
-                self.answer(exchange, to.index as usize, &result);
+                self.record_answer(exchange, to.index as usize, &result);
             }
             Event::Wake => self.send_early(exchange),
         }
@@ -156,7 +156,12 @@ impl Write {
         self.send_all(exchange);
     }
 
-    fn answer(&mut self, exchange: &mut Exchange, replica: usize, result: &Result<Reply, Cause>) {
+    fn record_answer(
+        &mut self,
+        exchange: &mut Exchange,
+        replica: usize,
+        result: &Result<Reply, Cause>,
+    ) {
         self.replicas[replica].at = exchange.now.instant;
         self.replicas[replica].state = match *result {
             Ok(Reply::Applied | Reply::Removed) => WriteState::Applied,
@@ -220,12 +225,13 @@ impl Write {
 
     fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         self.dial(exchange);
-        let outcome = self.verdict(exchange)?;
+        let outcome = self.advance(exchange)?;
         self.is_done = true;
         Some(outcome)
     }
 
-    fn verdict(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+    /// Evaluates the answers, and may start another round. Returns the outcome once there is one.
+    fn advance(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
         let rules = exchange.config.rules;
         let counts_superseded = self.round > 1 || !rules.holds(Rule::SupersededNoAck);
         // Counts replicas, not answers, so that repeated answers cannot make a quorum.
@@ -267,11 +273,11 @@ impl Write {
         if may_wait {
             return None;
         }
-        self.next_round(exchange, tally)
+        self.try_next_round(exchange, tally)
     }
 
     /// Starts another round, if the answers include every acknowledged write.
-    fn next_round(&mut self, exchange: &mut Exchange, tally: AckCount) -> Option<Outcome> {
+    fn try_next_round(&mut self, exchange: &mut Exchange, tally: AckCount) -> Option<Outcome> {
         let exact = tally.applied + tally.superseded;
         let open = if exchange.is_past(self.patience()) { 0 } else { tally.open };
         // Floors are only observed if the acknowledgements or the N − W + 1 answers would not be
