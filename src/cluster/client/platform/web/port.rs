@@ -1,8 +1,8 @@
 //! Frames over a `MessagePort`, a `Worker`, or any other object with `postMessage`.
 //!
 //! A message is `{ tidecache: Uint8Array }`, its buffer transferred. `{ tidecache: null }` closes
-//! the link, and other messages are ignored. Messages of one connection look the same as those of
-//! the next, so a port that is lost is not used again.
+//! the link, and other messages are ignored. Unlike the JavaScript client, this one sends no
+//! connection ids. So it cannot share a port, and does not use a lost port again.
 
 use core::cell::RefCell;
 use core::task::{Context, Poll, ready};
