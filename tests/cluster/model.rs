@@ -1,8 +1,8 @@
-//! Every state of a small cluster: two clients, three replicas, one key.
+//! A model checker for a small cluster: two clients, three replicas and one key.
 //!
-//! The simulator draws its faults; here nothing is drawn. Within the bounds that each story states
-//! every order of every message is tried, a message that is never delivered included, with our own
-//! `Coordinator::handle` and `Replica::handle` as the actors. A rule that is left out must show.
+//! Unlike the simulator, it uses no randomness. Within the bounds of a [`Story`], it tries every
+//! order of the messages, including those in which a message never arrives. The actors are the real
+//! `Coordinator::handle` and `Replica::handle`. `model/history.rs` has the checks.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "model/history.rs"]
@@ -48,9 +48,8 @@ impl Model for Story {
     }
 }
 
-/// Goes through the states of `story`, those of the fewest steps first, until it has come to `most`
-/// of them, or with `ALL_STATES=1` through every one, as `cargo xtask sim --states` does. Returns
-/// how many there were.
+/// Explores up to `most` states of `story` breadth first, and returns the number of distinct ones.
+/// `ALL_STATES=1`, which `cargo xtask sim --states` sets, removes the limit.
 fn check(name: &str, story: Story, most: usize) -> usize {
     let started = Instant::now();
     let most = if is_exhaustive() { usize::MAX } else { amount(FEW_STATES, most) };
@@ -72,13 +71,13 @@ fn is_exhaustive() -> bool {
     env::var_os("ALL_STATES").is_some()
 }
 
-/// How far a story is followed: beyond what the rules that are left out below need to show.
+/// The limits of a search. They are high enough to find the violations of the disabled rules below.
 const STATES: usize = 60_000;
 const STATES_OF_WRITERS: usize = 700_000;
-/// How far it is followed without `ALL_SEEDS=1`.
+/// The limit without `ALL_SEEDS=1`.
 const FEW_STATES: usize = 3_000;
 
-/// Returns what goes wrong first when `rule` is left out, within as many states as a test looks at.
+/// Disables `rule`, and returns the first violation within `most` states.
 fn caught(rule: Rule, story: Story, most: usize) -> Option<String> {
     let story = Story { rules: Rules::without(rule), ..story };
     let only = HasDiscoveries::AnyOf(["promises hold"].into());
@@ -89,16 +88,16 @@ fn caught(rule: Rule, story: Story, most: usize) -> Option<String> {
     Some(path.last_state().wrong().join(", "))
 }
 
-/// A writer and a reader that meet in every way.
+/// One client writes while the other reads twice.
 const READ_WHILE_WRITTEN: Story = Story::of([&[Do::Put], &[Do::Get, Do::Get]]);
 
-/// Two writers; one reads what both have left.
+/// Both clients write, and one of them then reads.
 const TWO_WRITERS: Story = Story::of([&[Do::Put], &[Do::Put, Do::Get]]);
 
-/// A writer and a reader, and once a deadline comes first: failover, or a second round.
+/// A write and a read during which one timer fires, which can cause a failover or a second round.
 const LATE: Story = Story { waits: 1, ..Story::of([&[Do::Put], &[Do::Get]]) };
 
-/// A value is removed while one replica loses its memory.
+/// A value is written and deleted, and one replica restarts empty at any moment.
 const FORGOTTEN: Story = Story { restarts: 1, ..Story::of([&[Do::Put, Do::Delete], &[Do::Get]]) };
 
 #[test]

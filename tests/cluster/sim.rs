@@ -1,7 +1,8 @@
-//! The cluster under everything that can go wrong, seed by seed.
+//! Runs the simulator of the cluster with many seeds. `sim/history.rs` defines the guarantees G1 to
+//! G4 that a failure names.
 //!
-//! `cargo xtask sim --seeds 10000` runs more of them; `SEED=`, `SEEDS=`, `SWARM=` and `WITHOUT=`
-//! are what it sets. A failure prints the one command that replays it.
+//! `cargo xtask sim --seeds 10000` runs more seeds, by setting `SEED`, `SEEDS`, `SWARM` and
+//! `WITHOUT`. A failure prints the command that replays it.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "../lib/search.rs"]
@@ -71,7 +72,8 @@ fn no_seed_of_the_simulation_violates_a_guarantee() {
     assert!(failures.is_empty(), "{} of {seeds} seeds break a promise", failures.len());
 }
 
-/// A read that waited through a stall, times measured in a stall, and a link that stayed silent.
+/// These seeds have a read that waits through a stall, clock samples during a stall, and a link
+/// that stays silent.
 #[test]
 fn guarantees_hold_for_seeds_that_once_found_faults() {
     for seed in [416, 2738, 3009, 6047, 8532, 9153] {
@@ -79,7 +81,7 @@ fn guarantees_hold_for_seeds_that_once_found_faults() {
     }
 }
 
-/// Swarm testing finds what a mixture of all faults hides.
+/// A few frequent faults find defects that a mixture of all faults hides.
 #[test]
 fn guarantees_hold_in_swarm_simulations() {
     for seed in 1..=amount(3, longer(25, 200)) {
@@ -90,7 +92,7 @@ fn guarantees_hold_in_swarm_simulations() {
     }
 }
 
-/// Whatever is evicted, and whatever is asked for.
+/// Checks G4 for all kinds of requests, while the nodes also evict and reject values.
 #[test]
 fn no_call_fails_while_the_tolerated_number_of_nodes_is_unresponsive() {
     for seed in 1..=amount(3, longer(25, 200)) {
@@ -99,7 +101,7 @@ fn no_call_fails_while_the_tolerated_number_of_nodes_is_unresponsive() {
     }
 }
 
-/// Each found something that was wrong with the core once.
+/// Each of these seeds has found a defect in the core.
 #[test]
 fn guarantees_hold_for_swarm_seeds_that_once_failed() {
     for seed in BROKEN_ONCE {
@@ -121,7 +123,7 @@ fn a_dead_link_is_replaced_although_an_older_reply_comes_after_its_last_call_has
     assert!(!world.wire(0, 0).loses_requests(), "it is still the dead link");
 }
 
-/// A rule that no scenario misses when it is left out would be superstition.
+/// Shows that each rule is needed, and that the simulator would notice its absence.
 #[test]
 fn disabling_any_protocol_rule_causes_a_violation_within_200_seeds() {
     for (name, rule) in Rule::NAMES {
@@ -200,7 +202,7 @@ fn markers_stay_invalidated_whatever_goes_wrong() {
     assert!(renewed > 0 || number("SEED").is_some());
 }
 
-/// What nodes evict by unless told otherwise, on five loads, and LRU on one.
+/// Measures the default policy of the nodes on five workloads, and LRU on one.
 #[test]
 fn the_memory_of_forgotten_keys_costs_little() {
     let policy = ReplicaConfig::default().policy;
@@ -248,7 +250,8 @@ fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
     }
 }
 
-/// 3324: an answer to a load's first read was taken for one to its second, by another replica.
+/// In seed 3324, a reply to a load's first read can be mistaken for another replica's reply to its
+/// second read.
 const BROKEN_ONCE: [u64; 2] = [1_059, 3_324];
 
 fn print_failure(seed: u64, report: &Report) {
@@ -265,7 +268,7 @@ fn print_failure(seed: u64, report: &Report) {
     }
 }
 
-/// Runs a seed. Random plans miss some rules seldom, so one that is left out has its own scenario
+/// Runs a seed. A random plan seldom needs certain rules, so the scenario for a disabled rule runs
 /// too.
 fn report_of(seed: u64, left_out: Option<Rule>) -> Report {
     let rules = left_out.map_or(Rules::ALL, Rules::without);
@@ -276,7 +279,7 @@ fn report_of(seed: u64, left_out: Option<Rule>) -> Report {
     report
 }
 
-/// Returns the plan of a seed, drawn as `--swarm` says.
+/// Returns the plan of a seed; with `--swarm`, its swarm plan.
 fn plan_of(seed: u64, rules: Rules) -> Plan {
     if is_swarm() { Plan::of_swarm(seed, rules) } else { Plan::of_seed(seed, rules) }
 }

@@ -1,5 +1,7 @@
-//! What was promised, kept so that worlds which differ only in their past are one state: sets of
-//! requests instead of times.
+//! Checks that a replica's version never falls, and the guarantee G1: no hit is older than a write
+//! that was acknowledged before the read began. `sim/history.rs` lists all four guarantees.
+//!
+//! The history has sets of requests instead of times, so that more orders lead to the same state.
 
 use tidecache::cluster::{KnownVersion, Outcome};
 use tidecache::wire::Version;
@@ -8,10 +10,10 @@ use tidecache::wire::Version;
 #[derive(Debug, Clone, Hash)]
 pub(crate) struct History {
     requests: Vec<Request>,
-    /// The writes that are acknowledged, a bit each, and the highest of their versions.
+    /// The acknowledged writes, one bit each. `acked_version` is the highest of their versions.
     acked: u32,
     acked_version: Version,
-    /// The highest version that each replica has known, over all its lives.
+    /// The highest version that each replica has known, across restarts.
     known: Vec<Version>,
     pub(crate) has_hit: bool,
     pub(crate) wrong: Vec<String>,
@@ -19,7 +21,7 @@ pub(crate) struct History {
 
 #[derive(Debug, Clone, Hash)]
 struct Request {
-    /// What was acknowledged when it began.
+    /// The writes that were acknowledged when this request began, one bit each.
     acked: u32,
     acked_version: Version,
 }
@@ -36,15 +38,15 @@ impl History {
         }
     }
 
-    /// Notes a request and returns its number, which is also the value it writes.
+    /// Records a request and returns its number. A write uses that number as its value.
     pub(crate) fn begin(&mut self) -> u64 {
         let (acked, acked_version) = (self.acked, self.acked_version);
         self.requests.push(Request { acked, acked_version });
         self.requests.len() as u64 - 1
     }
 
-    /// Notes an outcome and checks it: no hit is older, by version or in time, than a write that
-    /// was acknowledged before the read began.
+    /// Records an outcome. Checks a hit against G1, both by its version and by the order of the
+    /// writes.
     pub(crate) fn end(&mut self, id: u64, outcome: &Outcome) {
         match outcome {
             Outcome::Stored { version, .. } => {
@@ -69,7 +71,7 @@ impl History {
         }
     }
 
-    /// Notes what a replica knows: it never falls, not even over a restart.
+    /// Records a replica's version, and checks that it has not fallen, even across a restart.
     pub(crate) fn note_known(&mut self, node: usize, know: KnownVersion) {
         if know.version() < self.known[node] {
             self.wrong.push(format!("node {node} knew {:?}, now {know:?}", self.known[node]));

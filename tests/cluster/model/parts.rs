@@ -1,10 +1,9 @@
-//! Clients and nodes as parts of a state.
+//! Clients and nodes as immutable *parts* of a state.
 //!
-//! A coordinator cannot be copied, and must not be: two would draw the same versions. So a part is
-//! all that ever happened to it, walked again to take one step more; what two equal parts have in
-//! common is the hash of all that their fields say. The cluster has a thousand times more states
-//! than its parts have, so each step of a part is walked once and remembered, and a message is
-//! hashed once, when it is written.
+//! A coordinator cannot be cloned, because two copies would draw the same versions. So a part
+//! stores its inputs, and replays them to take another step. Two parts are equal if the hashes of
+//! their `Debug` output are. The cluster has about a thousand times more states than its parts, so
+//! each step of a part is memoized, and each message is hashed only once.
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug, Write};
@@ -29,7 +28,7 @@ pub(crate) struct Client {
     rules: Rules,
     inputs: Vec<(u64, Input)>,
     pub(crate) digest: [u64; 2],
-    /// When it wants to be woken.
+    /// When the coordinator's timer is due.
     pub(crate) deadline_ms: Option<u64>,
 }
 
@@ -49,7 +48,7 @@ pub(crate) struct Letter<T> {
     digest: [u64; 2],
 }
 
-/// What a client does for an input.
+/// An output of a client.
 #[derive(Debug)]
 pub(crate) enum Did {
     Send { node: usize, id: u64, message: Letter<Message> },
@@ -63,12 +62,12 @@ impl Client {
         Self { at, nodes, rules, inputs: Vec::new(), digest, deadline_ms: None }
     }
 
-    /// Returns the client after an input, and what it does for it.
+    /// Returns the client's next state after an input, and its outputs.
     pub(crate) fn after(&self, ms: u64, input: &Letter<Input>) -> (Arc<Self>, Arc<[Did]>) {
         CLIENTS.after((self.digest, ms, input.digest), || self.walk(ms, &input.body))
     }
 
-    /// Returns the client after the answer of a node to its message `id`.
+    /// Like [`Client::after`], for a node's reply to the message `id`.
     pub(crate) fn answered(
         &self,
         ms: u64,
@@ -113,7 +112,7 @@ impl Node {
         node
     }
 
-    /// Returns the node after a message, its answer, and what it knows then.
+    /// Returns the node's next state after a message, its reply, and its version of the key.
     pub(crate) fn after(
         &self,
         wall_ms: u64,
@@ -132,7 +131,7 @@ impl Node {
         (Arc::new(after), (Letter::of(reply), replica.know(wall_ms, KEY)))
     }
 
-    /// Returns what it knows of the one key.
+    /// Returns the node's version of the key.
     pub(crate) fn know(&self) -> KnownVersion {
         self.replica().know(self.started_ms, KEY)
     }
@@ -167,7 +166,7 @@ impl<T: Debug> Letter<T> {
     }
 }
 
-// Not derived: that would ask for bodies that can be cloned and hashed.
+// Deriving `Clone` and `Hash` would require them of `T`.
 impl<T> Clone for Letter<T> {
     fn clone(&self) -> Self {
         Self { body: Arc::clone(&self.body), digest: self.digest }
@@ -180,10 +179,10 @@ impl<T> Hash for Letter<T> {
     }
 }
 
-/// The steps that were walked: a part and what came to it, to the part after it and what it did.
+/// The memoized steps: a map from a part and an input to the next part and its outputs.
 struct Walked<Part, Effect>(LazyLock<Mutex<Walks<Part, Effect>>>);
 
-/// By the hash of the part, the time and the hash of the input.
+/// The key is the hash of the part, the time, and the hash of the input.
 type Walks<Part, Effect> = HashMap<Walk, (Arc<Part>, Effect)>;
 type Walk = ([u64; 2], u64, [u64; 2]);
 
@@ -202,21 +201,21 @@ impl<Part, Effect: Clone> Walked<Part, Effect> {
 static CLIENTS: Walked<Client, Arc<[Did]>> = Walked::new();
 static NODES: Walked<Node, (Letter<Reply>, KnownVersion)> = Walked::new();
 
-/// Returns the hash of all that the fields of `value` say.
+/// Returns the hash of the `Debug` output of `value`.
 fn digest_of(value: &impl Debug) -> [u64; 2] {
     let mut digest = Digest::new();
     write!(digest, "{value:?}").expect("a digest takes everything");
     digest.0
 }
 
-/// Returns two hashes of `value`.
+/// Returns a 128-bit hash of `value`.
 pub(crate) fn hash_of(value: &impl Hash) -> [u64; 2] {
     let mut digest = Digest::new();
     value.hash(&mut digest);
     digest.0
 }
 
-/// Two hashes of what is written, none of which is kept.
+/// A streaming 128-bit hash.
 struct Digest([u64; 2]);
 
 impl Digest {

@@ -1,4 +1,4 @@
-//! The cluster as a state: everything in it, and what may happen next.
+//! A state of the whole cluster, and the steps that lead to the next states.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -11,18 +11,18 @@ use tidecache::wire::{Reply, Request as Message};
 use super::history::History;
 use super::parts::{Client, Did, Letter, Node, hash_of};
 
-/// What clients do, one thing after the other, and how much may go wrong.
+/// A scenario: the requests of each client in their order, and the limits on faults.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Story {
     pub(crate) clients: [&'static [Do]; CLIENTS],
-    /// So many replicas lose their memory, at any moment.
+    /// How many times a replica may restart empty.
     pub(crate) restarts: u32,
-    /// So often a client's next deadline comes while it waits.
+    /// How many times a client's timer may fire during a request.
     pub(crate) waits: u32,
     pub(crate) rules: Rules,
 }
 
-/// What a client does.
+/// A request of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Do {
     Put,
@@ -30,22 +30,22 @@ pub(crate) enum Do {
     Get,
 }
 
-/// What may happen.
+/// A transition between two states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A client begins what it does next.
+    /// A client begins its next request.
     Begin(usize),
-    /// A message of a client arrives.
+    /// A client's message with this id arrives at its node.
     Deliver(usize, u64),
-    /// The answer to it arrives.
+    /// The reply to that message arrives at the client.
     Answer(usize, u64),
-    /// A replica starts anew, empty.
+    /// A replica restarts empty.
     Restart(usize),
-    /// A client's deadline comes.
+    /// Time advances until a client's timer fires.
     Wait(usize),
 }
 
-/// Everything, and the hash of it by which the checker knows a state again.
+/// A state of the cluster. The checker compares states by their `digest`.
 #[derive(Debug, Clone)]
 pub(crate) struct World {
     clients: [Arc<Client>; CLIENTS],
@@ -54,13 +54,13 @@ pub(crate) struct World {
     digest: [u64; 2],
 }
 
-/// What is neither a client nor a node.
+/// The state outside of the clients and nodes.
 #[derive(Debug, Clone, Hash)]
 struct Rest {
     requests: BTreeMap<(usize, u64), (usize, Letter<Message>)>,
     replies: BTreeMap<(usize, u64), (usize, Letter<Reply>)>,
     history: History,
-    /// How many things each client has begun, and whether one is under way.
+    /// For each client, how many requests it has begun, and whether one is in flight.
     progress: [(usize, bool); CLIENTS],
     ms: u64,
     restarts: u32,
@@ -68,18 +68,18 @@ struct Rest {
 }
 
 impl Story {
-    /// Returns the story of `clients` in which nothing goes wrong but what messages do.
+    /// Returns a story whose only faults are reordered and lost messages.
     pub(crate) const fn of(clients: [&'static [Do]; CLIENTS]) -> Self {
         Self { clients, restarts: 0, waits: 0, rules: Rules::ALL }
     }
 }
 
 impl World {
-    /// Returns the world before the first step: everybody has greeted everybody.
+    /// Returns the initial state, in which each client has greeted each node.
     pub(crate) fn new(story: &Story) -> Self {
         let Story { rules, restarts, waits, .. } = *story;
         let client = |at| Arc::new(Client::new(at, REPLICAS, rules));
-        // Empty since long ago.
+        // The nodes started long ago, so their startup floors refuse no write.
         let node = |_| Arc::new(Node::new(WALL_MS - 1_000_000, rules));
         let mut world = Self {
             clients: std::array::from_fn(client),
@@ -106,7 +106,7 @@ impl World {
         world
     }
 
-    /// Returns what may happen.
+    /// Returns the steps that are possible in this state.
     pub(crate) fn steps(&self, story: &Story) -> Vec<Step> {
         let Rest { requests, replies, progress, restarts, waits, .. } = &self.rest;
         let mut steps = Vec::new();
@@ -160,7 +160,7 @@ impl World {
                 let know = started.know();
                 self.nodes[node] = Arc::new(started);
                 self.note(node, know);
-                // What is on its connections ends with it.
+                // The messages to and from this node are lost.
                 self.rest.requests.retain(|_, (to, _)| *to != node);
                 self.rest.replies.retain(|_, (from, _)| *from != node);
             }
@@ -181,7 +181,7 @@ impl World {
         self.rest.history.has_hit
     }
 
-    /// Whether every client has done everything.
+    /// Whether all requests of the story have ended.
     pub(crate) fn is_done(&self, story: &Story) -> bool {
         let progress = self.rest.progress.iter().zip(story.clients);
         progress.into_iter().all(|(progress, all)| *progress == (all.len(), false))

@@ -1,14 +1,14 @@
-//! Messages as bytes: what is sent is what arrives, and what is broken is noticed.
+//! Encodes and decodes messages with the real wire format, and corrupts some of them.
 //!
-//! A transport has checksums, so bytes that decode to another message than was sent count as broken
-//! too: here it matters that they do not panic and that the link is closed.
+//! Real transports have checksums, so bytes that decode to a different message count as corrupt
+//! too. The decoder must not panic on them, and the caller closes the link.
 
 use tidecache::wire::limits::DECODER_BYTES_MAX;
 use tidecache::wire::{Command, Decoder, Encoder, Frame, Protocol, Push, Reply, Request};
 
 use super::dice::Dice;
 
-/// Returns the request that arrives; `None` if its bytes were broken.
+/// Returns the decoded request; `None` if it was corrupted.
 pub(crate) fn request(sent: &Request, breaks: Option<&mut Dice>) -> Option<Request> {
     let mut bytes = Vec::new();
     sent.encode(&mut bytes).expect("the simulator's keys and values are short");
@@ -18,14 +18,14 @@ pub(crate) fn request(sent: &Request, breaks: Option<&mut Dice>) -> Option<Reque
     })
 }
 
-/// Returns the answer that arrives; `None` if its bytes were broken.
+/// Returns the decoded reply; `None` if it was corrupted.
 pub(crate) fn reply(sent: &Reply, breaks: Option<&mut Dice>) -> Option<Reply> {
     let mut bytes = Vec::new();
     sent.encode(&mut Encoder::new(&mut bytes, Protocol::Resp3));
     carry(sent, bytes, breaks, Decoder::of_replies(), |frame| Reply::decode(frame).ok())
 }
 
-/// Returns the push that arrives; `None` if its bytes were broken.
+/// Returns the decoded push; `None` if it was corrupted.
 pub(crate) fn push(sent: &Push, breaks: Option<&mut Dice>) -> Option<Push> {
     let mut bytes = Vec::new();
     sent.encode(&mut Encoder::new(&mut bytes, Protocol::Resp3));
@@ -53,7 +53,8 @@ fn carry<T: PartialEq>(
     arrived
 }
 
-/// Breaks bytes as a fuzzer does: another byte, one more, one less, a part twice, the end missing.
+/// Makes one to four edits. Each replaces, removes or inserts a byte, truncates the message, or
+/// appends a copy of a part.
 fn break_bytes(bytes: &mut Vec<u8>, dice: &mut Dice) {
     for _ in 0..dice.between(1, 4) {
         let at = dice.below(bytes.len() as u64 + 1) as usize;

@@ -1,4 +1,4 @@
-//! What the rules cost a cache at capacity that nothing goes wrong with.
+//! Measures the hits and the extra messages of a full cluster, to show what the rules cost.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::network::MS;
 use super::plan::Plan;
 use super::world::World;
 
-/// What a run of reads, each miss followed by a write, came to.
+/// The results of a run of reads, in which a write follows each miss.
 #[derive(Debug)]
 pub(crate) struct Cost {
     pub(crate) hit_rate: f64,
@@ -19,19 +19,19 @@ pub(crate) struct Cost {
     pub(crate) stats: Stats,
 }
 
-/// What is asked for: keys by Zipf's law, four times as many as a node has room for.
+/// A workload. Its keys follow Zipf's law, and are four times as many as a node can hold.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Load {
-    /// With this exponent.
+    /// The popularity is fixed, and has this exponent.
     Zipf(f64),
-    /// Of 0.9, and every 30 requests each key becomes a little less popular than the one before it.
+    /// The exponent is 0.9, and the keys move up by one rank every 30 requests.
     Drift,
-    /// Of 0.9, and each fourth request is for a key that nobody asks for again.
+    /// The exponent is 0.9, and every fourth request is for a key that is used only once.
     Scan,
 }
 
-/// Runs `requests` reads of `load` against nodes that evict by `policy`; `down` is a node that is
-/// cut off.
+/// Runs `requests` reads of `load` against nodes that evict by `policy`. The node `down` is stopped
+/// first.
 pub(crate) fn at_capacity(
     (policy, load): (PolicyKind, Load),
     rules: Rules,
@@ -79,7 +79,7 @@ fn ask(world: &mut World, action: Action) -> Outcome {
 }
 
 impl Load {
-    /// Returns the sums of the keys' weights.
+    /// Returns the cumulative weights of the ranks.
     fn cumulated(self) -> Vec<f64> {
         let exponent = if let Self::Zipf(exponent) = self { exponent } else { 0.9 };
         let mut sum = 0.0;

@@ -1,4 +1,4 @@
-//! Chance from a seed.
+//! Seeded random numbers.
 
 /// The generator `SplitMix64`.
 #[derive(Debug, Clone)]
@@ -32,7 +32,7 @@ impl Dice {
         self.below(2 * reach + 1) as i64 - reach as i64
     }
 
-    /// Whether something happens that does so `ppm` times in a million.
+    /// Returns true with a probability of `ppm` in a million.
     pub(crate) fn chance(&mut self, ppm: u64) -> bool {
         self.below(1_000_000) < ppm
     }

@@ -1,8 +1,13 @@
-//! What was asked and answered, and whether it was right.
+//! Records the requests of a simulation, and checks each outcome against the cluster's guarantees.
 //!
-//! Everything is checked as it happens. What a later check needs of the past is kept as a maximum
-//! at the moment when a request begins, so each check is O(1). What replicas do is checked by
-//! `memory`, and replacements by `replace`.
+//! A violation names its guarantee by the number in `docs/nodes/quorum-cluster.md`:
+//! - G1: no hit is older than a write that was acknowledged before the read began.
+//! - G2: once a reader has seen a new value, no later reader gets the old one.
+//! - G3: no value is served after its deadline, or after a delete that followed its write.
+//! - G4: no call fails while at most N − max(R, W) nodes are unavailable. `trouble` checks this.
+//!
+//! When a request begins, it copies the highest versions that were acknowledged and read so far. So
+//! these checks need no search through the history. `memory` checks the replicas.
 
 use std::collections::BTreeMap;
 
@@ -24,32 +29,32 @@ pub(crate) struct Op {
     pub(crate) begun: u64,
     pub(crate) ended: Option<u64>,
     pub(crate) outcome: Option<Outcome>,
-    /// The highest version that was acknowledged before it began.
+    /// The highest version that was acknowledged before this request began.
     acked: Version,
-    /// When the latest of the writes that were acknowledged before it began was begun.
+    /// The latest start time among the writes that were acknowledged before this request began.
     pub(super) acked_begun: u64,
-    /// The highest version that a quorum read had returned before it began.
+    /// The highest version that a quorum read had returned before this request began.
     seen: Version,
-    /// What each node had known of its key before it began.
+    /// For each node, the highest version of the key that it had known before this request began.
     known: Vec<Version>,
     /// For a fill, when its load began.
     loading_since: Option<u64>,
     pub(super) replacement: Option<Replacement>,
 }
 
-/// What is known of one key.
+/// The results so far of the requests for one key.
 #[derive(Debug, Clone, Default)]
 struct Key {
     acked: Version,
     acked_begun: u64,
-    /// When the latest of its acknowledged deletes was begun and was acknowledged.
+    /// The start time and the end time of its latest acknowledged delete.
     deleted: Option<(u64, u64)>,
     seen: Version,
-    /// When which request's value was first read by a quorum.
+    /// For each write, by request number, when its value was first read.
     seen_values: BTreeMap<usize, u64>,
-    /// The latest end that a touch may have given.
+    /// The latest expiry time that a touch or a fill may have set.
     touched_until_ms: u64,
-    /// Which request wrote a version, as readers saw it.
+    /// For each version that was read, the number of the request that wrote its value.
     writers: BTreeMap<Version, usize>,
 }
 
@@ -57,7 +62,7 @@ struct Key {
 #[derive(Debug)]
 pub(crate) struct History {
     pub(crate) ops: Vec<Op>,
-    /// What is wrong; the run ends with the first.
+    /// The violations so far. The run ends at the first one.
     pub(crate) violations: Vec<String>,
     pub(crate) counts: BTreeMap<&'static str, u64>,
     pub(super) memory: Memory,
@@ -77,7 +82,7 @@ impl History {
         }
     }
 
-    /// Notes a request and returns its number, which is also the value it writes.
+    /// Records a request and returns its number. A write uses that number as its value.
     pub(crate) fn begin(&mut self, now: u64, client: u32, action: &Action) -> usize {
         self.note_touch(now, action);
         let key = key_of(action).map(|key| &*self.keys.entry(key.to_vec()).or_default());
@@ -108,13 +113,13 @@ impl History {
         self.ops.len() - 1
     }
 
-    /// Notes that the fill `id` replaces an entry. Its value is as old as the read of that.
+    /// Notes that the fill `id` replaces an entry. Its load begins when that entry has been read.
     pub(super) fn note_replacement(&mut self, id: usize, replacement: Replacement) {
         self.ops[id].loading_since = self.ops[replacement.read].ended;
         self.ops[id].replacement = Some(replacement);
     }
 
-    /// Notes an outcome and checks it.
+    /// Records an outcome and checks it.
     pub(crate) fn end(&mut self, now: u64, id: usize, outcome: &Outcome) {
         let op = &mut self.ops[id];
         if op.ended.is_some() {
@@ -133,7 +138,7 @@ impl History {
         }
     }
 
-    /// Counts something that happened.
+    /// Increments the counter `name`.
     pub(crate) fn count_one(&mut self, name: &'static str) {
         *self.counts.entry(name).or_default() += 1;
     }
@@ -155,7 +160,7 @@ impl History {
         });
     }
 
-    /// A write that is acknowledged binds every read that begins from now on.
+    /// Records an acknowledged write. No read that begins from now on may return an older version.
     fn acknowledge(&mut self, now: u64, op: &Op, version: Version) {
         let begun = op.begun;
         if let Action::Clear { namespace } = &op.action {
@@ -172,7 +177,7 @@ impl History {
         }
         let state = self.keys.entry(key).or_default();
         state.acked = state.acked.max(version);
-        // What was loaded is as old as its load: it binds by its version only.
+        // A fill stores data from the start of its load, so its own start time orders nothing.
         if op.loading_since.is_none() {
             state.acked_begun = state.acked_begun.max(begun);
         }
@@ -181,13 +186,14 @@ impl History {
         }
     }
 
-    /// A touch may move the end until its own deadline, even if it fails, and what was loaded lives
-    /// from when it is stored; of a client whose clock was set, as far as the nodes allow.
+    /// Raises the latest expiry time that a hit of this key may have. A touch or a fill starts its
+    /// TTL at any moment up to its timeout, even if it fails. If clients' clocks may jump, only the
+    /// nodes' maximum TTL limits that time.
     fn note_touch(&mut self, now: u64, action: &Action) {
         if let Action::Touch { key, ttl }
         | Action::Fill { ticket: LoadLease { key, .. }, ttl, .. } = action
         {
-            // Three stalls of two timeouts each may extend it.
+            // Three stalls of two timeouts each may extend the request's timeout.
             let timeouts = if self.plan.excuses_stalls { 7 } else { 1 };
             let until_ms = EPOCH_MS + now / MS + timeouts * self.plan.timeout_ms;
             let until_ms = until_ms + ttl.as_millis() as u64 + self.slack_ms();
@@ -221,8 +227,9 @@ impl History {
             if hit.version < op.acked {
                 wrong.push(format!("G1: {:?} is older than the ack {:?}", hit.version, op.acked));
             }
-            // A put that failed may act at any time. What was loaded is as old as its load, give or
-            // take the clocks; a version may be ahead of its clock by as much again.
+            // `done` is the latest time at which the value can have been written. A failed put has
+            // none, since it may still be applied. For a fill it is the start of the load, plus a
+            // margin for wrong clocks and for versions that are ahead of their clock.
             let done = match by.loading_since {
                 Some(since) => Some(since + 3 * slack_ms * MS),
                 None => by.ended.filter(|_| matches!(by.outcome, Some(Outcome::Stored { .. }))),
@@ -238,7 +245,8 @@ impl History {
             state.seen = state.seen.max(hit.version);
         }
         let seen_at = *state.seen_values.entry(writer).or_insert(now);
-        // Only a put that has not returned may come back so: that is not promised, and counted.
+        // A value can be read, deleted and read again if its put had not returned before the
+        // delete. G3 allows that, so it is only counted.
         let came_back =
             state.deleted.is_some_and(|(begun, acked)| seen_at < begun && acked < op.begun);
         let node_known = op.known.get(hit.node as usize).copied().unwrap_or_default();
@@ -261,7 +269,7 @@ impl History {
         self.violations.extend(wrong);
     }
 
-    /// A read waits until N − R + 1 nodes have said that they know what it returns, or more.
+    /// Returns a violation if fewer than N − R + 1 nodes have reported at least this version.
     fn short_of_knowers(&self, key: &[u8], hit: &Hit) -> Option<String> {
         let quorum = self.plan.quorum;
         let waits =
@@ -271,7 +279,7 @@ impl History {
             .then(|| format!("only {knowers} nodes have known {:?}", hit.version))
     }
 
-    /// A failure names every replica that was asked and does not count, once.
+    /// Checks that a quorum error lists each replica that failed exactly once.
     fn check_failure(&mut self, id: usize, op: &Op, error: &QuorumError) {
         let QuorumError { is_write, required, received, ref causes } = *error;
         let mut nodes: Vec<u32> = causes.iter().map(|missing| missing.node).collect();
@@ -294,7 +302,7 @@ impl History {
         }
     }
 
-    /// Returns why a copy must not be used.
+    /// Returns why the near cache must not serve `copy`; `None` if it may.
     pub(crate) fn wrong_copy(&self, now: u64, copy: &Copy) -> Option<String> {
         if let Some(why) = copy.wrong {
             return Some(why.to_string());
@@ -316,7 +324,7 @@ impl History {
         is_dead.then(|| format!("at {now_ms} that died at {}", copy.expires_at_ms))
     }
 
-    /// Twice how wrong a corrected clock may be: the nodes' drift and the shortest round trip.
+    /// Returns the tolerance for clock errors: twice the nodes' drift, the longest delay and 60 ms.
     pub(super) fn slack_ms(&self) -> u64 {
         2 * self.plan.max_drift_ms + self.plan.faults.delay_us_max / 1_000 + 60
     }
@@ -337,7 +345,7 @@ pub(crate) fn key_of(action: &Action) -> Option<&[u8]> {
     }
 }
 
-/// Whether a clear of `namespace` is about `key`.
+/// Whether a clear of `namespace` removes `key`.
 pub(crate) fn is_in(key: &[u8], namespace: &[u8]) -> bool {
     let rest = key.strip_prefix(namespace);
     namespace.is_empty() || rest.is_some_and(|rest| rest.starts_with(b":"))
@@ -362,7 +370,7 @@ pub(super) fn number_of(value: &[u8]) -> usize {
     usize::try_from(u64::from_le_bytes(first)).unwrap_or(usize::MAX)
 }
 
-/// What the history knows of a replacement.
+/// A write that replaces an entry which its client has read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Replacement {
     pub(super) kind: ReplaceKind,

@@ -1,4 +1,4 @@
-//! A whole run: requests and faults as the seed wants them, then peace, then the last questions.
+//! A whole run: random requests and faults, followed by the recovery and the checks of `peace`.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::network::{Event, MS};
 use super::plan::Plan;
 use super::world::World;
 
-/// What came of a run.
+/// The results of a run.
 #[derive(Debug)]
 pub(crate) struct Report {
     pub(crate) violations: Vec<String>,
@@ -18,7 +18,7 @@ pub(crate) struct Report {
     pub(crate) counts: Vec<(&'static str, u64)>,
 }
 
-/// Runs a plan from the first request to the last question.
+/// Runs a plan to its end, or to its first violation.
 pub(crate) fn run(plan: Plan) -> Report {
     let mut world = World::new(plan);
     for client in 0..world.plan.clients {
@@ -26,7 +26,7 @@ pub(crate) fn run(plan: Plan) -> Report {
     }
     world.schedule(MS, Event::Faults);
     if world.plan.faults.has_epochs {
-        // Everybody has changed to the next one before the peace.
+        // In the first half, so that all nodes and clients have the new epoch before the recovery.
         let at = world.dice.below(world.plan.life_ms / 2);
         world.schedule(at * MS, Event::RaiseEpoch);
     }
@@ -49,7 +49,7 @@ pub(crate) fn run(plan: Plan) -> Report {
 }
 
 impl World {
-    /// Makes one client's next request and plans the one after.
+    /// Makes a client's next request, and schedules the one after it.
     pub(crate) fn act(&mut self, client: u32) {
         if self.now >= self.plan.life_ms * MS {
             return;
@@ -97,13 +97,14 @@ impl World {
         Duration::from_millis(1 + self.dice.below(self.plan.max_ttl_ms))
     }
 
-    /// Notes an outcome; whoever may load does.
+    /// Records and checks an outcome. Schedules the end of a granted load, or possibly the
+    /// replacement of a hit.
     pub(crate) fn done(&mut self, client: u32, id: usize, outcome: &Outcome) {
         let hit = match outcome {
             Outcome::Hit(hit) => Some(hit),
             _ => None,
         };
-        // A load reads again after it has waited for another one, and has its timeout for that.
+        // A load that has waited for another client's load reads again, with a new timeout.
         let waited = self.waited_for_load(id);
         let earliest = if waited { self.now.saturating_sub(self.plan.timeout_ms * MS) } else { 0 };
         self.clients[client as usize].shelf.end(id, hit, earliest);
@@ -134,20 +135,20 @@ impl World {
             && self.clients[*client as usize].denied_at.is_some_and(|at| at >= *begun)
     }
 
-    /// Stores what was loaded.
+    /// Stores the value of the request `load`.
     pub(crate) fn fill(&mut self, client: u32, load: usize) {
         let Some(Outcome::Load(ticket)) = self.history.ops[load].outcome.clone() else { return };
         let ttl = self.draw_ttl();
         let value = value_of(self.history.ops.len(), 8);
         let key = ticket.key.clone();
         self.request(client, Action::Fill { ticket, value, flags: 9, ttl });
-        // Not everybody gets as far as to give the lease back, and to come too early is harmless.
+        // Some clients never release their lease. A release that overtakes the fill is harmless.
         if self.dice.chance(500_000) {
             self.request(client, Action::Release { key });
         }
     }
 
-    /// Lets go wrong what the plan wants to, ten times a second.
+    /// Draws the faults of nodes, links and clients. Runs ten times a second.
     pub(crate) fn draw_faults(&mut self) {
         if !self.is_faulty || self.now >= self.plan.life_ms * MS {
             return;
@@ -207,19 +208,19 @@ impl World {
         self.schedule(pause, Event::Wake { client });
     }
 
-    /// A node's clock is set while it runs, forward or back, as far as clocks may be off.
+    /// Sets the clock of a running node to a random offset within [`Plan::reach_ms`].
     fn step_wall(&mut self, node: u32) {
         self.note_wall(node);
         let offset_ms = self.dice.around(self.plan.reach_ms());
         self.nodes[node as usize].wall = super::network::Wall { offset_ms, ppm: 0 };
     }
 
-    /// A client's clock is set: back by anything, or so far forward that nobody believes it.
+    /// Moves a client's clock forward or back, by at least ten times the drift and at most an hour.
     fn step_client_wall(&mut self, client: u32) {
         let far = self.dice.between(10 * self.plan.max_drift_ms, 3_600_000);
         let step = if self.dice.chance(500_000) { far as i64 } else { -(far as i64) };
         self.clients[client as usize].wall.offset_ms += step;
-        // It is measured again with the next request, and at most once a second.
+        // The client samples the nodes' time again with its next request, at most once a second.
         self.trouble.note_client(client, self.now + 2_000 * MS);
     }
 }

@@ -1,5 +1,6 @@
-//! Entries with tags while nodes restart empty. Their markers have to reach such a node, and must
-//! not come back after an invalidation; the history checks that as for any deleted value.
+//! Scenarios with tagged entries and nodes that restart empty. Tag markers have to reach such a
+//! node, and must not come back after an invalidation. `history` checks the latter, as for any
+//! deleted value.
 
 use std::time::Duration;
 
@@ -15,8 +16,9 @@ use super::world::World;
 const TTL_MS: u64 = 3_600_000;
 const TAGS: u64 = 12;
 
-/// Returns the entries that outlive their markers while one node is away. Each was written once,
-/// after another node had restarted empty. Without `renews`, clients act as those of 0.6.0 do.
+/// Returns a violation for each entry that is found without its marker while one node is down. The
+/// entries are written after a node has restarted empty. Without `renews`, the clients do not renew
+/// markers.
 pub(crate) fn entries_without_markers(seed: u64, renews: bool) -> Vec<String> {
     let mut world = World::settled(calm(seed));
     for tag in 0..TAGS {
@@ -64,8 +66,9 @@ pub(crate) fn entries_without_markers(seed: u64, renews: bool) -> Vec<String> {
     wrong
 }
 
-/// Returns what goes wrong when an invalidation begins before a node restarts, and arrives just
-/// while the marker is renewed. Its client may be stalled until then, so that it does not time out.
+/// Returns the violations of a run in which an invalidation begins before a node restarts, and
+/// arrives while the marker is renewed. Its client may be stalled until then, so that it does not
+/// time out.
 pub(crate) fn late_invalidation(seed: u64) -> Vec<String> {
     let mut plan = calm(seed);
     (plan.excuses_stalls, plan.faults.client_pause_ppm) = (true, 1);
@@ -102,8 +105,8 @@ pub(crate) fn late_invalidation(seed: u64) -> Vec<String> {
     world.history.violations
 }
 
-/// Returns what goes wrong when markers are created, renewed and invalidated under all the faults
-/// of `seed`, and how many reads found a renewed marker.
+/// Creates, renews and invalidates markers under the faults of `seed`. Returns the violations, and
+/// the number of reads that found a renewed marker.
 pub(crate) fn markers_under_faults(seed: u64) -> (Vec<String>, usize) {
     let mut plan = Plan::of_seed(seed, Rules::ALL);
     (plan.max_ttl_ms, plan.life_ms, plan.entries) = (TTL_MS, 40_000, plan.entries.max(8));

@@ -1,4 +1,4 @@
-//! What replicas know, and whether what they do with a message is right.
+//! Tracks the versions that each replica has known, and checks how it handles each message.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use tidecache::wire::{Reply, Request as Message, Version};
 use super::history::History;
 use super::transport::key_of;
 
-/// What a replica knew before a message.
+/// The version that a replica knew before a put; `None` for other messages.
 #[derive(Debug)]
 pub(crate) struct Before(Option<KnownVersion>);
 
-/// What nodes have known, over all their lives.
+/// The versions that the nodes have known, including those from before their restarts.
 #[derive(Debug)]
 pub(crate) struct Memory {
     keys: BTreeMap<Vec<u8>, Key>,
@@ -23,9 +23,9 @@ pub(crate) struct Memory {
 struct Key {
     /// The highest version that each node has known.
     known: Vec<Version>,
-    /// The highest version that each node has told to know exactly.
+    /// The highest version that each node has reported as exact, and not as a floor.
     told: Vec<Version>,
-    /// Which nodes have acknowledged a version.
+    /// For each version, the nodes that have acknowledged it, one bit each.
     acks: BTreeMap<Version, u32>,
 }
 
@@ -34,12 +34,13 @@ impl Memory {
         Self { keys: BTreeMap::new(), nodes: nodes as usize }
     }
 
-    /// Returns the highest version that each node has known of `key`; nothing if none ever has.
+    /// Returns the highest version of `key` that each node has known; empty if no node has received
+    /// the key.
     pub(crate) fn known(&self, key: &[u8]) -> Vec<Version> {
         self.keys.get(key).map_or_else(Vec::new, |key| key.known.clone())
     }
 
-    /// Returns how many nodes have told that they know `version` of `key` exactly, or more.
+    /// Returns how many nodes have reported an exact version of `key` that is at least `version`.
     pub(crate) fn tellers(&self, key: &[u8], version: Version) -> u32 {
         let told = self.keys.get(key).map_or(&[][..], |key| &key.told);
         told.iter().filter(|told| **told >= version).count() as u32
@@ -62,13 +63,14 @@ impl Memory {
 }
 
 impl History {
-    /// Returns what a replica knows of the key of a message.
+    /// Returns the replica's version of the key of a put, for [`History::after`].
     pub(crate) fn before(replica: &mut Replica, wall_ms: u64, request: &Message) -> Before {
         let Message::Put { key, .. } = request else { return Before(None) };
         Before(Some(replica.know(wall_ms, key)))
     }
 
-    /// Checks what a replica did with a message.
+    /// Records a reply. Checks that the replica's version has not fallen, and that it has applied
+    /// no outdated put.
     pub(crate) fn after(
         &mut self,
         node: u32,
@@ -111,7 +113,7 @@ impl History {
         *state.acks.entry(*version).or_default() |= u32::from(is_ack) << node;
     }
 
-    /// What a node holds and what it remembers of the rest are bounded.
+    /// Checks the limits on a node's values, and on its versions of removed values.
     fn check_counts(&mut self, node: u32, replica: &Replica) {
         let (held, gone) = replica.counts();
         let entries = self.plan.entries as usize;
@@ -121,7 +123,7 @@ impl History {
     }
 }
 
-/// Returns which version a reply says to be known exactly.
+/// Returns the exact version that a reply reports; `None` if it has none, or only a floor.
 fn told_by(reply: &Reply, request: &Message) -> Option<Version> {
     match (reply, request) {
         (Reply::Held(held), _) => Some(held.version),

@@ -1,18 +1,22 @@
-//! The simulator: coordinators, replicas and a network in virtual time, from one seed.
+//! The simulator: real coordinators and replicas on a simulated network, in virtual time.
 //!
-//! Nothing in here reads a clock or draws a number that does not come from the seed, so a seed is a
-//! whole run. `world` moves time, `transport` messages and `nodes` nodes, with `saved` for their
-//! disks; `bytes` carries messages over the real wire. `plan` draws from the seed what goes wrong,
-//! `life` makes requests and faults happen, `peace` ends them. `history` checks everything that the
-//! cluster promises, with `memory` for the replicas, `near` for the copies and `trouble` for what
-//! fails. `overload` floods narrow links, `replace` overwrites what was read, and `markers` has
-//! the markers of tags.
-//! `mutants` aims at each rule and `cost` measures what the rules cost.
-//! `tests/cluster/sim.rs` runs thousands of seeds; `tests/cluster/coordinator.rs` tells short
-//! stories by hand.
-// Each of the two programs uses a part of it.
+//! Nothing here reads a clock, and all random numbers come from the seed, so a seed determines a
+//! whole run. Times are in nanoseconds unless their names give another unit.
+//!
+//! - `plan` draws the configuration and the fault rates from the seed.
+//! - `world` holds the state and runs the events, which `network` defines.
+//! - `life` generates requests and faults. `peace` ends the faults and checks the recovery.
+//! - `transport` delivers messages, and `bytes` encodes them.
+//! - `nodes` starts and stops nodes, and `saved` simulates their state files.
+//! - `history` defines the guarantees G1 to G4, and checks G1 to G3. `trouble` checks G4.
+//! - `memory` checks the replicas, and `near` the near caches.
+//! - `overload`, `replace` and `markers` add slow links, replacements and tag markers.
+//! - `mutants` has a scenario for each protocol rule, and `cost` measures what the rules cost.
+//!
+//! `tests/cluster/sim.rs` runs random plans, and `tests/cluster/coordinator.rs` fixed scenarios.
+// Each test program uses only a part of the simulator.
 #![allow(dead_code)]
-// What can go wrong is there or not.
+// A plan has a flag for each optional fault and feature.
 #![allow(clippy::struct_excessive_bools)]
 // Milliseconds and millionths are far from 2⁶³.
 #![allow(clippy::cast_possible_wrap)]

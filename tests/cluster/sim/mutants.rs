@@ -1,4 +1,4 @@
-//! For each rule a scenario that goes wrong without it, and does not with it.
+//! For each protocol rule, a scenario that passes with the rule and fails without it.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::world::World;
 
 const THREE: Quorum = Quorum { replicas: 3, read: 2, write: 2 };
 
-/// Returns what goes wrong under `rules` in the scenario that is aimed at `rule`.
+/// Runs the scenario for `rule` with `rules` enabled, and returns its violations.
 pub(crate) fn scenario(rule: Rule, seed: u64, rules: Rules) -> Vec<String> {
     match rule {
         Rule::RepairBelowFloor
@@ -32,7 +32,7 @@ pub(crate) fn scenario(rule: Rule, seed: u64, rules: Rules) -> Vec<String> {
     }
 }
 
-/// Small nodes, which forget, are stopped in order and crash in turn.
+/// Nodes that are too small for all keys have both warm restarts and crashes.
 fn stops_and_crashes(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, THREE, rules);
     (plan.keys, plan.entries, plan.life_ms) = (8, 2, 5_000);
@@ -40,7 +40,7 @@ fn stops_and_crashes(seed: u64, rules: Rules) -> Vec<String> {
     run(plan).violations
 }
 
-/// Many readers of one key whose writes reach one replica and whose repairs are lost.
+/// Five clients use one key on a lossy network, so some writes and repairs reach too few replicas.
 fn partial_writes_under_loss(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, THREE, rules);
     plan.clients = 5;
@@ -58,8 +58,9 @@ fn partial_writes_under_loss(seed: u64, rules: Rules) -> Vec<String> {
     run(plan).violations
 }
 
-/// A holds the first write, B has forgotten it, C has missed it; the clock of the second writer is
-/// behind the first one's. The floor of B is no ack.
+/// Node 0 holds the first write, node 1 has lost it in a restart, and node 2 has missed it. The
+/// second writer cannot reach node 0, and its clock may be behind the first writer's. The floor of
+/// node 1 must not count as an acknowledgement.
 fn a_slow_clock_meets_a_floor(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, THREE, rules);
     plan.max_drift_ms = 400;
@@ -77,7 +78,7 @@ fn a_slow_clock_meets_a_floor(seed: u64, rules: Rules) -> Vec<String> {
     world.history.violations
 }
 
-/// All nodes start empty again and again; a write must not wait longer each time.
+/// All nodes restart empty eight times. A write must not have to wait longer after each restart.
 fn one_cold_start_after_another(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, THREE, rules);
     plan.timeout_ms = 50;
@@ -96,7 +97,7 @@ fn one_cold_start_after_another(seed: u64, rules: Rules) -> Vec<String> {
     world.history.violations
 }
 
-/// What is loaded is older than what is written during the load.
+/// A loaded value must not overwrite a write that was made during the load.
 fn a_write_during_a_load(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, THREE, rules);
     plan.max_drift_ms = 2;
@@ -115,7 +116,7 @@ fn a_write_during_a_load(seed: u64, rules: Rules) -> Vec<String> {
     world.history.violations
 }
 
-/// A repeated message is no conflict: a lonely write takes one round.
+/// A duplicated message is no conflict, so a write without competitors takes one round.
 fn every_message_twice(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = Plan::calm(seed, 3, Quorum { replicas: 3, read: 1, write: 3 }, rules);
     plan.faults.duplicate_ppm = 1_000_000;
@@ -129,14 +130,14 @@ fn every_message_twice(seed: u64, rules: Rules) -> Vec<String> {
     world.history.violations
 }
 
-/// Answers take their time, so that pushes of what is written meanwhile come before them.
+/// Replies are slow, so the pushes of later writes can overtake them.
 fn answers_that_pushes_overtake(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = near_plan(seed, rules);
     plan.faults.delay_us_max = 20_000;
     run(plan).violations
 }
 
-/// Pushes are lost, as they are where a node has too much to send: their numbers are missing.
+/// Some pushes are lost, as on an overloaded node, which leaves gaps in their sequence numbers.
 fn pushes_that_are_lost(seed: u64, rules: Rules) -> Vec<String> {
     let mut plan = near_plan(seed, rules);
     plan.faults.drop_ppm = 50_000;
@@ -151,7 +152,7 @@ fn near_plan(seed: u64, rules: Rules) -> Plan {
     plan
 }
 
-/// A node falls silent before any read has paid into the budget.
+/// A node stops answering while the budget for hedged reads is still empty.
 fn a_silent_node_and_no_budget(seed: u64, rules: Rules) -> Vec<String> {
     let mut world = World::settled(Plan::calm(seed, 3, THREE, rules));
     put(&mut world, 0);

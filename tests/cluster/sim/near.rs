@@ -1,7 +1,7 @@
-//! What a client keeps near, and what it must not use any more.
+//! An independent model of a client's near cache.
 //!
-//! The shelf knows only what the client was told: pushes, their numbers, links, its own requests.
-//! From that it says of each copy why it must not be used; the coordinator has to agree.
+//! A [`Shelf`] sees only the client's own events: pushes, changes of links, and requests. From
+//! these it decides which copies are invalid. The coordinator must not serve such a copy.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use super::world::World;
 pub(crate) struct Shelf {
     copies: BTreeMap<Vec<u8>, Copy>,
     readings: BTreeMap<usize, Reading>,
-    /// The number of each node's next push.
+    /// The sequence number of each node's next push.
     next_seq: Vec<u64>,
 }
 
@@ -26,24 +26,24 @@ pub(crate) struct Shelf {
 pub(crate) struct Copy {
     pub(crate) version: Version,
     pub(crate) expires_at_ms: u64,
-    /// When the read that found it began.
+    /// The start time of the read that found the record.
     pub(crate) begun: u64,
-    /// Why it must not be used.
+    /// Why the copy is invalid; `None` if no event has invalidated it.
     pub(crate) wrong: Option<&'static str>,
-    /// Writes of its own that the client began while it read.
+    /// The writes of this key that the same client began during that read.
     pub(crate) writes: Vec<usize>,
     node: u32,
 }
 
-/// A read that may fill.
+/// A read in flight, whose result may become a copy.
 #[derive(Debug, Clone)]
 struct Reading {
     key: Vec<u8>,
     begun: u64,
-    /// What was pushed since.
+    /// The highest version of the key that was pushed since the read began.
     pushed: Version,
     cleared: Version,
-    /// The nodes whose pushes are not complete since.
+    /// The nodes whose pushes may have been lost since the read began, one bit each.
     broken: u32,
     writes: Vec<usize>,
 }
@@ -54,7 +54,7 @@ impl Shelf {
         Self { copies: BTreeMap::new(), readings: BTreeMap::new(), next_seq }
     }
 
-    /// Notes a request of the client itself.
+    /// Records a request of this client. A write invalidates the copies that it affects.
     pub(crate) fn begin(&mut self, now: u64, id: usize, action: &Action) {
         if let Action::Get { key, .. } | Action::Load { key } = action {
             let (pushed, cleared) = (Version::ZERO, Version::ZERO);
@@ -68,7 +68,8 @@ impl Shelf {
             Action::Touch { .. } | Action::Release { .. } | Action::Renew { .. } => false,
             _ => key_of(action) == Some(key),
         };
-        // Whatever is drawn now is above all that was seen; what was drawn before a load is not.
+        // A new write is above every version that the client has seen. A fill may not be, since its
+        // version is from before the load.
         let is_above = |version: Version| match action {
             Action::Fill { ticket, .. } => ticket.version > version,
             _ => true,
@@ -83,7 +84,7 @@ impl Shelf {
         }
     }
 
-    /// Notes a push, and whether its number is the one that was due.
+    /// Applies a push. A gap in the sequence numbers invalidates all copies from that node.
     pub(crate) fn pushed(&mut self, node: u32, push: &Push) {
         let (Push::Invalidate { seq, .. } | Push::Clear { seq, .. }) = push;
         let due = &mut self.next_seq[node as usize];
@@ -115,13 +116,13 @@ impl Shelf {
         }
     }
 
-    /// Notes that a link is a new one, or lost.
+    /// Invalidates the copies from a node whose link was lost or replaced.
     pub(crate) fn linked(&mut self, node: u32) {
         self.next_seq[node as usize] = 1;
         self.spoil(node, "after its link was lost");
     }
 
-    /// Notes another epoch: no copy of the old one may be used, and reads begin anew.
+    /// Records a new epoch, which invalidates all copies and restarts the reads in flight.
     pub(crate) fn renew(&mut self) {
         self.copies.values_mut().for_each(|copy| copy.wrong = Some("of another epoch"));
         for reading in self.readings.values_mut() {
@@ -131,8 +132,8 @@ impl Shelf {
         self.next_seq.fill(1);
     }
 
-    /// Notes that a read has ended, and keeps what it may. It found what it did at `earliest`, if
-    /// it began before.
+    /// Ends a read, and keeps its hit if the coordinator allows that. The copy's age counts from
+    /// the start of the read, or from `earliest` if that is later.
     pub(crate) fn end(&mut self, id: usize, hit: Option<&Hit>, earliest: u64) {
         let Some(reading) = self.readings.remove(&id) else { return };
         let Some(hit) = hit.filter(|hit| hit.may_keep) else { return };
@@ -149,7 +150,7 @@ impl Shelf {
         self.copies.insert(reading.key, copy);
     }
 
-    /// Lets go of a copy.
+    /// Removes a copy that the coordinator has dropped.
     pub(crate) fn drop_copy(&mut self, key: &[u8]) {
         self.copies.remove(key);
     }
@@ -163,7 +164,8 @@ impl Shelf {
 }
 
 impl World {
-    /// Reads by consistency `one`: the copy if it may be used, else a node.
+    /// Reads with consistency `one`. Checks the copy if the coordinator serves one, and otherwise
+    /// asks a node.
     pub(crate) fn read_near(&mut self, client: u32, key: Vec<u8>) {
         let now = self.now_of(client);
         let state = &self.clients[client as usize];
@@ -183,10 +185,10 @@ impl World {
     }
 }
 
-/// How much later than its record's end a copy may be used: what the clocks are off.
+/// How long a copy may be served after it has expired, in addition to `History::slack_ms`.
 pub(crate) const SLACK_MS: u64 = 2;
 
-/// The longest that a copy is used after its read began.
+/// Returns the maximum age of a copy, counted from the start of its read.
 pub(crate) const fn copy_age_max(near_life_ms: u64, timeout_ms: u64) -> u64 {
     (near_life_ms + timeout_ms) * MS
 }

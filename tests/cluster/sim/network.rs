@@ -1,10 +1,10 @@
-//! What is between clients and nodes: links with generations, and messages that take their time.
+//! The events of a simulation, the state of its links, and its wall clocks.
 
 use tidecache::cluster::Purpose;
 use tidecache::wire::{Push, Reply, Request};
 
-/// Something that happens at a moment. Nodes have the world's numbers here, not those by which a
-/// client's configuration knows them.
+/// A scheduled event. A node is identified by its index in the world, which can differ from its
+/// index in a client's configuration.
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
     /// A message arrives at a node.
@@ -13,9 +13,9 @@ pub(crate) enum Event {
     ToClient { link: Link, id: u64, reply: Reply },
     /// A push arrives at a client.
     Push { link: Link, push: Push },
-    /// A client's timer.
+    /// A client's timer fires.
     Wake { client: u32 },
-    /// A link is up or down.
+    /// A client learns that a link is up or down.
     Linked { link: Link, is_up: bool },
     /// A link's send buffer is full, or is not any more.
     Full { link: Link, is_full: bool },
@@ -23,9 +23,9 @@ pub(crate) enum Event {
     Act { client: u32 },
     /// An overloaded client makes a request.
     Flood { client: u32, until: u64 },
-    /// Faults are drawn for the next moment.
+    /// The faults of the next 100 ms are drawn.
     Faults,
-    /// A node starts, empty.
+    /// A node starts, with its saved state if it has one.
     Start { node: u32 },
     /// A node of a crash loop crashes again.
     Crash { node: u32 },
@@ -35,17 +35,17 @@ pub(crate) enum Event {
     Heal { link: usize },
     /// A link that was closed is opened again.
     Reopen { client: u32, node: u32 },
-    /// What was loaded is there.
+    /// The loader of the request `load` returns.
     Loaded { client: u32, load: usize },
     /// A client replaces the entry that it has read.
     Replace { client: u32, read: usize },
     /// The epoch is raised: on every node first, then on the clients.
     RaiseEpoch,
-    /// A client takes the epoch that the nodes have.
+    /// A client changes to the epoch of the nodes.
     Reconfigure { client: u32 },
 }
 
-/// One connection of a client to a node; a new one has another generation.
+/// One connection of a client to a node. Each new connection has a higher generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Link {
     pub(crate) client: u32,
@@ -58,28 +58,29 @@ pub(crate) struct Link {
 pub(crate) struct Wire {
     pub(crate) generation: u32,
     pub(crate) is_up: bool,
-    /// Messages to the node are lost.
+    /// Whether a partition drops the messages to the node.
     pub(crate) cuts_requests: bool,
-    /// Answers are lost.
+    /// Whether a partition drops the replies and pushes.
     pub(crate) cuts_replies: bool,
-    /// This connection loses its requests, and its answers, for good; the next one does not.
+    /// Whether this connection drops all requests, and whether it drops all replies. Unlike a
+    /// partition, this ends only with the connection.
     pub(crate) is_dead: (bool, bool),
-    /// Messages that a paused node has not taken.
+    /// The number of messages that wait for a paused node.
     pub(crate) backlog: u32,
-    /// Whether the node tells this client of every write.
+    /// Whether the node pushes the writes of other clients to this client.
     pub(crate) is_subscribed: bool,
-    /// The number of the last push.
+    /// The sequence number of the last push.
     pub(crate) pushes: u64,
-    /// When the last push arrives: the next one does not overtake it.
+    /// The arrival time of the last push, which the next one must not overtake.
     pub(crate) push_at: u64,
-    /// Until when it carries one message at a time.
+    /// Until this time the link is *narrow*: it carries one message at a time.
     pub(crate) narrow_until: u64,
-    /// When it has carried those that it was given.
+    /// When a narrow link will have sent the messages in its queue.
     pub(crate) free_at: u64,
 }
 
 impl Wire {
-    /// Begins another connection.
+    /// Resets the state for a new connection. A partition stays.
     pub(crate) fn renew(&mut self, is_up: bool) {
         self.generation += 1;
         self.is_up = is_up;
@@ -98,7 +99,7 @@ impl Wire {
     }
 }
 
-/// A wall clock: wrong by an offset and by so many millionths.
+/// A wall clock with a fixed offset, and a rate error in parts per million.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Wall {
     pub(crate) offset_ms: i64,
@@ -106,7 +107,7 @@ pub(crate) struct Wall {
 }
 
 impl Wall {
-    /// Returns what it shows at `now` nanoseconds of true time.
+    /// Returns the clock's reading in milliseconds, at `now` nanoseconds of true time.
     pub(crate) const fn at(self, now: u64) -> u64 {
         let ms = (now / MS) as i64;
         let drift = (ms * self.ppm) / 1_000_000;
@@ -114,8 +115,8 @@ impl Wall {
     }
 }
 
-/// When simulated time begins.
+/// The Unix time at which a simulation begins.
 pub(crate) const EPOCH_MS: u64 = 1_700_000_000_000;
 
-/// A millisecond of true time.
+/// The nanoseconds in a millisecond.
 pub(crate) const MS: u64 = 1_000_000;

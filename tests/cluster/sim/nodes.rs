@@ -1,4 +1,4 @@
-//! Nodes that start, stop, and are found again.
+//! Starts and stops nodes, and reconnects their clients.
 
 use tidecache::cluster::{Input, KnownVersion, Replica, ReplicaConfig, Rule};
 use tidecache::wire::Version;
@@ -7,7 +7,8 @@ use super::network::{Event, Link, MS};
 use super::world::World;
 
 impl World {
-    /// Starts a node, empty unless it has saved, and lets every client find it.
+    /// Starts or restarts a node, and connects all clients. It is empty unless it has a saved
+    /// state.
     pub(crate) fn start(&mut self, node: u32) {
         self.stop(node, true);
         self.restart_wall(node);
@@ -24,13 +25,13 @@ impl World {
         self.nodes[node as usize].epoch = self.plan.epoch;
         for client in 0..self.plan.clients {
             self.reconnect(client, node);
-            // Until its floor is past it takes nothing.
+            // The node refuses writes until the clocks have passed its startup floor.
             let warm = self.now + 2 * self.plan.max_drift_ms * MS;
             self.trouble.note(client, node, warm);
         }
     }
 
-    /// Starts a node that has crashed; in a crash loop it does so again at once.
+    /// Starts a node. If the plan has crash loops, the node may crash again within 300 ms.
     pub(crate) fn start_again(&mut self, node: u32) {
         self.start(node);
         let is_looping = self.is_faulty && self.plan.faults.has_loops;
@@ -40,7 +41,8 @@ impl World {
         }
     }
 
-    /// Stops a node; what it held is lost. Unless it is `told`, clients hear nothing of it.
+    /// Stops a node and discards its memory. Its clients see their links close only if `told` is
+    /// set.
     pub(crate) fn stop(&mut self, node: u32, told: bool) {
         self.nodes[node as usize].replica = None;
         self.note_wall(node);
@@ -55,14 +57,14 @@ impl World {
         }
     }
 
-    /// A node crashes and starts again later.
+    /// Stops a node, and schedules its restart.
     pub(crate) fn crash(&mut self, node: u32) {
         if !self.is_faulty {
             return;
         }
         let told = self.dice.chance(500_000);
         self.stop(node, told);
-        // A storm starts a node again and again, a second apart; else it is down for a while.
+        // In a storm the pause is fixed, so nodes that crash together also start together.
         let pause = if self.plan.faults.has_storms { 1_000 } else { self.dice.between(10, 4_000) };
         self.schedule(pause * MS, Event::Start { node });
     }
@@ -76,7 +78,7 @@ impl World {
         self.schedule(delay, Event::Linked { link, is_up: true });
     }
 
-    /// A link is up or down.
+    /// Tells the client that a link is up or down, unless the link has been replaced.
     pub(crate) fn linked(&mut self, link: Link, is_up: bool) {
         if self.wire(link.client, link.node).generation != link.generation {
             return;
@@ -88,21 +90,21 @@ impl World {
         });
     }
 
-    /// Notes the latest that a node's clock has ever shown.
+    /// Updates the highest reading of a node's clock.
     pub(crate) fn note_wall(&mut self, node: u32) {
         let wall_ms = self.wall_of(node);
         let state = &mut self.nodes[node as usize];
         state.shown_ms = state.shown_ms.max(wall_ms);
     }
 
-    /// A clock that was set back while its node ran is right again when the node starts anew: no
-    /// promise holds if clocks step back over a restart.
+    /// Advances a node's clock to its highest reading so far. The guarantees require that no clock
+    /// goes back across a restart.
     fn restart_wall(&mut self, node: u32) {
         let behind = self.nodes[node as usize].shown_ms.saturating_sub(self.wall_of(node));
         self.nodes[node as usize].wall.offset_ms += behind as i64;
     }
 
-    /// Cuts both ways between a node and everybody, silently; or mends them.
+    /// Begins or ends a partition between a node and all clients. The links stay open.
     pub(crate) fn cut(&mut self, node: u32, is_cut: bool) {
         for client in 0..self.plan.clients {
             let wire = self.wire(client, node);
@@ -111,7 +113,8 @@ impl World {
         }
     }
 
-    /// Raises the epoch on every node, one after the other, then on the clients.
+    /// Raises the epoch. Schedules a restart of each node, and after those the change of each
+    /// client.
     pub(crate) fn raise_epoch(&mut self) {
         self.plan.epoch += 1;
         for node in 0..self.plan.nodes {
@@ -128,7 +131,7 @@ impl World {
         self.nodes[node as usize].wall.at(self.now)
     }
 
-    /// Returns what a node knows of a key, if it runs.
+    /// Returns a node's version of a key; `None` if the node is down.
     pub(crate) fn know(&mut self, node: u32, key: &[u8]) -> Option<KnownVersion> {
         let wall_ms = self.wall_of(node);
         Some(self.nodes[node as usize].replica.as_mut()?.know(wall_ms, key))

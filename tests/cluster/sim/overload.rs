@@ -1,6 +1,6 @@
-//! Overload: for a while a client's links carry little, and it makes ten times as many requests.
+//! Overload: a client's links become slow, and it makes ten times the requests that they can carry.
 //!
-//! What does not fit may fail. All other promises hold, and in peace everything works again.
+//! Its requests may fail meanwhile. G1 to G3 still hold, and the client has to recover afterwards.
 
 use super::network::{Event, Link, MS};
 use super::world::World;
@@ -17,7 +17,7 @@ impl World {
         }
     }
 
-    /// Makes a request of an overloaded client, and plans the next.
+    /// Makes a request of an overloaded client, and schedules the next one.
     pub(crate) fn flood(&mut self, client: u32, until: u64) {
         if self.now < until {
             self.schedule(self.message_time() / 10, Event::Flood { client, until });
@@ -29,7 +29,7 @@ impl World {
         }
     }
 
-    /// Returns how long a message waits for those before it. The line is empty soon after the end.
+    /// Queues a message on a narrow link, and returns its wait. No wait outlasts the overload.
     pub(crate) fn wait_in_line(&mut self, link: Link) -> u64 {
         let (now, time) = (self.now, self.message_time());
         let wire = self.wire(link.client, link.node);
@@ -40,7 +40,7 @@ impl World {
         wire.free_at - now
     }
 
-    /// A narrow link carries twelve messages in a timeout.
+    /// Returns the time that a narrow link needs for one message.
     const fn message_time(&self) -> u64 {
         self.plan.timeout_ms * MS / 12
     }

@@ -1,4 +1,4 @@
-//! The end of a run: nothing goes wrong any more, so everything has to work, to agree and to end.
+//! The end of a run, called *peace*. All faults stop, and the cluster has to recover completely.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::plan::Plan;
 use super::world::World;
 
 impl World {
-    /// Ends all faults and lets what is under way come to its end.
+    /// Ends all faults, restarts the stopped nodes, and waits for the requests in flight.
     pub(crate) fn make_peace(&mut self) {
         self.is_faulty = false;
         for wire in &mut self.wires {
@@ -32,7 +32,7 @@ impl World {
                 }
             }
         }
-        // Nothing mends a dead or silent link: a client replaces it only when it uses it.
+        // A client replaces a dead or silent link only when it uses it. A clear uses all links.
         for client in 0..self.plan.clients {
             if self.plan.faults.dead_link_ppm > 0
                 || (0..self.plan.nodes).any(|node| self.is_silent(client, node))
@@ -40,10 +40,10 @@ impl World {
                 self.request(client, Action::Clear { namespace: b"unused".to_vec() });
             }
         }
-        // Back-offs, floors ahead of the clocks, and messages that are a hundred times late.
+        // Outlasts backoffs, floors that are ahead of the clocks, and the slowest messages.
         self.run_for(6_000 + 4 * self.plan.max_drift_ms + 2 * self.plan.timeout_ms);
-        // A clock that was set an hour ahead sees nothing alive until it is measured again, which
-        // it is with the next request.
+        // A client whose clock has jumped ahead takes all entries for expired. A request makes it
+        // sample the nodes' time again.
         for client in 0..self.plan.clients {
             let get = Action::Get { key: Plan::key(0), consistency: Consistency::One };
             self.request(client, get);
@@ -51,7 +51,7 @@ impl World {
         self.run_for(500);
     }
 
-    /// After the peace everything works, the replicas agree, and nothing is left over.
+    /// Checks that reads and writes succeed, that the replicas agree, and that nothing has leaked.
     pub(crate) fn ask_last_questions(&mut self) {
         for at in 0..self.plan.keys {
             self.ask_whether_reads_converge(at);
@@ -61,8 +61,8 @@ impl World {
         self.check_what_is_left();
     }
 
-    /// A read of all brings every replica up to what it returns, and to the newest record that one
-    /// of them holds even if it returns nothing; unless the value is too long to come unasked.
+    /// Checks that a read of all replicas repairs each of them up to the version that it returns.
+    /// Even a miss has to spread the newest record, if its value is short enough for a digest.
     fn ask_whether_reads_converge(&mut self, at: u64) {
         let (key, client) = (Plan::key(at), at as u32 % self.plan.clients);
         let replicas = self.replicas(client, &key);
@@ -88,7 +88,7 @@ impl World {
         self.expect_known(&replicas, &key, newest);
     }
 
-    /// A write reaches all replicas, and everybody reads it.
+    /// Checks that a write reaches all replicas, and that another client reads it.
     fn ask_whether_writes_arrive(&mut self, at: u64) {
         let (key, client) = (Plan::key(at), at as u32 % self.plan.clients);
         let replicas = self.replicas(client, &key);
@@ -97,12 +97,12 @@ impl World {
         let ttl = Duration::from_millis(self.plan.max_ttl_ms);
         let put = Action::Put { key: key.clone(), value: value.clone(), flags: 7, ttl };
         if self.plan.faults.reject_ppm > 0 {
-            // Some replicas have yet to turn a value away.
+            // An extra write uses up the rejections that faults have left pending on replicas.
             self.ask(client, put.clone(), |outcome| matches!(outcome, Outcome::Stored { .. }));
         }
         let put = self.ask(client, put, |outcome| matches!(outcome, Outcome::Stored { .. }));
         let Some(Outcome::Stored { version, .. }) = self.history.ops[put].outcome else { return };
-        // The others' answers; the shortest life is a second, and clocks are apart.
+        // Waits for the remaining replicas, but only briefly, since the TTL may be a second.
         let is_loose = self.plan.faults.has_loose_clocks;
         self.run_for(50 + if is_loose { self.plan.max_drift_ms / 2 } else { 0 });
         self.expect_known(&replicas, &key, version);
@@ -125,14 +125,15 @@ impl World {
         }
     }
 
-    /// Returns the world's numbers of a key's replicas.
+    /// Returns the indices of a key's replicas in the world.
     pub(crate) fn replicas(&self, client: u32, key: &[u8]) -> Vec<u32> {
         let client = &self.clients[client as usize];
         let replicas = client.coordinator.replicas(key);
         replicas.into_iter().map(|node| client.nodes[node as usize]).collect()
     }
 
-    /// Nothing leaks, and hedges stay within their budget.
+    /// Checks that no request, message, hint or timer is left, and that hedges kept to their
+    /// budget.
     fn check_what_is_left(&mut self) {
         for client in 0..self.plan.clients {
             let coordinator = &self.clients[client as usize].coordinator;

@@ -1,11 +1,11 @@
-//! What a seed is made of: the shape of the cluster and everything that goes wrong.
+//! Draws the configuration of a cluster and its fault rates from a seed.
 
 use tidecache::PolicyKind;
 use tidecache::cluster::{Quorum, ReadRepair, Rules};
 
 use super::dice::Dice;
 
-/// One run.
+/// The parameters of one run.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -19,7 +19,7 @@ pub(crate) struct Plan {
     pub(crate) hedge: bool,
     pub(crate) rules: Rules,
     pub(crate) keys: u64,
-    /// Entries of a node: fewer than the keys make it evict and forget.
+    /// The capacity of a node. With more keys than this, it evicts values and may forget versions.
     pub(crate) entries: u32,
     pub(crate) policy: PolicyKind,
     pub(crate) max_ttl_ms: u64,
@@ -27,27 +27,27 @@ pub(crate) struct Plan {
     pub(crate) timeout_ms: u64,
     /// Each node allows a timeout that is this much longer than that of the node before it.
     pub(crate) max_timeout_step_ms: u64,
-    /// How long requests and faults come.
+    /// The duration of the phase with random requests and faults.
     pub(crate) life_ms: u64,
     /// The mean pause between two requests of a client.
     pub(crate) pause_ms: u64,
-    /// Copies that a client keeps near; 0 for none.
+    /// The capacity of each client's near cache; 0 for none.
     pub(crate) near: u32,
     pub(crate) near_life_ms: u64,
     /// Whether every message is encoded, carried as bytes and decoded.
     pub(crate) has_bytes: bool,
-    /// Whether every structure is checked after every step.
+    /// Whether replicas and coordinators check their invariants after each step, in debug builds.
     pub(crate) validates: bool,
-    /// Whether a client that was paused gives its requests that time back.
+    /// Whether a client that was paused extends the timeouts of its requests by that time.
     pub(crate) excuses_stalls: bool,
-    /// What clients do besides reads and writes.
+    /// The optional kinds of requests.
     pub(crate) actions: Actions,
     /// How clients date their replacements; `None` if they make none.
     pub(crate) dating: Option<Dating>,
     pub(crate) faults: Faults,
 }
 
-/// What clients do besides reads and writes by a quorum.
+/// The kinds of requests that clients make in addition to quorum reads and puts.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Actions {
     pub(crate) ones: bool,
@@ -58,7 +58,8 @@ pub(crate) struct Actions {
     pub(crate) clears: bool,
 }
 
-/// How often what goes wrong, per million messages or per second and node.
+/// The faults of a run. A `_ppm` field is a probability in parts per million. It applies to each
+/// message up to `reject_ppm`, and after that to each second of a node, link or client.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Faults {
     pub(crate) drop_ppm: u64,
@@ -66,41 +67,42 @@ pub(crate) struct Faults {
     /// A message takes up to a hundred times longer.
     pub(crate) tail_ppm: u64,
     pub(crate) delay_us_max: u64,
-    /// Bytes of a message are broken, which closes its link; only where there are bytes.
+    /// A message is corrupted, which closes its link. Needs [`Plan::has_bytes`].
     pub(crate) corrupt_ppm: u64,
-    /// Per request at a node: its key is evicted before or after.
+    /// A node evicts the key of a request before it handles the request.
     pub(crate) evict_ppm: u64,
-    /// Per request at a node: the next value is turned away.
+    /// A node does not admit the next value.
     pub(crate) reject_ppm: u64,
-    /// Per second and node.
+    /// A node crashes, and restarts empty.
     pub(crate) crash_ppm: u64,
-    /// A node is told to stop, and continues later with what it knew.
+    /// A node saves its state, stops, and restarts with that state.
     pub(crate) warm_restart_ppm: u64,
     pub(crate) pause_ppm: u64,
     pub(crate) partition_ppm: u64,
-    /// A connection carries nothing any more, in one direction or both, and nobody closes it.
+    /// A connection stays open but drops all messages, in one direction or both.
     pub(crate) dead_link_ppm: u64,
     /// A node's wall clock is set, forward or back.
     pub(crate) step_ppm: u64,
-    /// Per second and client.
+    /// A client stalls for up to two timeouts.
     pub(crate) client_pause_ppm: u64,
-    /// A client's wall clock is set, by hours or by more than any drift.
+    /// A client's wall clock jumps by more than the drift, and by up to an hour.
     pub(crate) client_step_ppm: u64,
     /// A client's links become narrow, and it makes ten times the requests that they carry.
     pub(crate) overload_ppm: u64,
-    /// Whether crashes come in storms.
+    /// Whether all nodes may crash together.
     pub(crate) has_storms: bool,
-    /// Whether a node that starts may crash again at once, and again.
+    /// Whether a node may crash again right after its start.
     pub(crate) has_loops: bool,
     /// Whether the buffers to a paused node fill.
     pub(crate) has_full_buffers: bool,
-    /// Whether client clocks are off by hours.
+    /// Whether the clients' clocks are off by up to an hour.
     pub(crate) has_wild_clients: bool,
-    /// Whether node clocks are off by more than half the largest drift: most promises end there.
+    /// Whether the nodes' clocks may be off by more than half of `max_drift_ms`, which the
+    /// guarantees do not allow.
     pub(crate) has_loose_clocks: bool,
-    /// Whether the epoch is raised in the middle of it.
+    /// Whether the epoch is raised during the run.
     pub(crate) has_epochs: bool,
-    /// As many nodes fall silent for good.
+    /// The number of nodes that are partitioned off after the first quarter of the run.
     pub(crate) silent: u32,
 }
 
@@ -131,9 +133,8 @@ impl Plan {
         plan
     }
 
-    /// Returns the plan of `seed` as swarm testing [1] wants it: a coin decides of each fault and
-    /// of each feature whether it is there at all, and what is there is frequent. Few things at a
-    /// time happen more often together than in a mixture of all.
+    /// Returns the plan of `seed` for swarm testing [1]. Each fault and feature is either off or
+    /// frequent. The few that are on then coincide more often than in a mixture of all.
     ///
     /// [1] A. Groce et al., "Swarm Testing", ISSTA 2012.
     pub(crate) fn of_swarm(seed: u64, rules: Rules) -> Self {
@@ -168,8 +169,8 @@ impl Plan {
         plan
     }
 
-    /// Returns the plan of `seed` for promise 4: all that goes wrong is that replicas do not keep
-    /// what they are given, and that as many nodes as may be fall silent.
+    /// Returns the plan of `seed` for G4. Its only faults are that replicas evict and reject
+    /// values, and that N − max(R, W) nodes stop answering.
     pub(crate) fn of_silence(seed: u64, rules: Rules) -> Self {
         let mut dice = Dice::new(seed);
         let mut plan = Self::shape(seed, rules, &mut dice);
@@ -193,7 +194,7 @@ impl Plan {
         plan
     }
 
-    /// Has dice of its own: without this fault a seed is the run that once found a mistake.
+    /// Uses a separate generator, so that the other draws of the regression seeds stay the same.
     fn draw_warm_restarts(&mut self, rates: [u64; 4]) {
         self.faults.warm_restart_ppm = rates[Dice::new(self.seed ^ 0x5a_7ed).below(4) as usize];
     }
@@ -202,7 +203,7 @@ impl Plan {
         self.faults.dead_link_ppm = rates[Dice::new(self.seed ^ 0xdead).below(4) as usize];
     }
 
-    /// Has dice of its own, as warm restarts have.
+    /// Uses a separate generator, like [`Plan::draw_warm_restarts`].
     fn draw_overload(&mut self) {
         let mut dice = Dice::new(self.seed ^ 0xf1_00d);
         self.faults.overload_ppm = [0, 0, 0, 30_000][dice.below(4) as usize];
@@ -214,7 +215,7 @@ impl Plan {
         self.near_life_ms = [500, 5_000, 60_000][dice.below(3) as usize];
     }
 
-    /// Returns a plan in which nothing goes wrong.
+    /// Returns a plan without faults.
     pub(crate) fn calm(seed: u64, nodes: u32, quorum: Quorum, rules: Rules) -> Self {
         let yes = true;
         Self {
@@ -254,33 +255,34 @@ impl Plan {
         }
     }
 
-    /// Whether promises that rest on the clocks over a restart hold.
+    /// Whether G1 and G2 apply. They do not if nodes restart empty while their clocks are too far
+    /// off.
     pub(crate) fn has_firm_clocks(&self) -> bool {
         let faults = &self.faults;
         let restarts = faults.crash_ppm > 0 || faults.has_epochs;
         !(faults.has_loose_clocks && restarts)
     }
 
-    /// Whether an operation has the time for a few messages one after the other, and for a silent
-    /// node before them.
+    /// Whether the timeout is long enough to wait for a silent node, and then make a few round
+    /// trips.
     pub(crate) const fn has_time_to_spare(&self) -> bool {
         self.timeout_ms * 1_000 >= 20 * self.faults.delay_us_max
     }
 
-    /// How far a node's clock may be off.
+    /// Returns the maximum error of a node's clock.
     pub(crate) const fn reach_ms(&self) -> u64 {
         let half = self.max_drift_ms / 2;
         if self.faults.has_loose_clocks { half + half / 8 + 1 } else { half }
     }
 
-    /// Returns the key of a number.
+    /// Returns the key with this number, in the namespace `even` or `odd`.
     pub(crate) fn key(at: u64) -> Vec<u8> {
         format!("{}:{at}", if at.is_multiple_of(2) { "even" } else { "odd" }).into_bytes()
     }
 }
 
 impl Faults {
-    /// Draws each fault as off, rare or frequent: 0, 1 or 2 of `levels`.
+    /// Draws one of `levels` for each fault: 0 is off, 1 is rare, and 2 is frequent.
     fn draw(dice: &mut Dice, levels: [u8; 4]) -> Self {
         let mut level = |rare: u64, frequent: u64| match levels[dice.below(4) as usize] {
             0 => 0,
@@ -321,12 +323,12 @@ const HALF: u64 = 500_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dating {
     Right,
-    /// From the time of the write instead of the read.
+    /// The version has the time of the write instead of the read.
     FromWrite,
-    /// From the read, but not backdated.
+    /// The version of a refresh has the time of the read, without backdating.
     NotBackdated,
-    /// An expire like a refresh.
+    /// An expire is dated like a refresh.
     ExpireAsLoad,
-    /// The extension of a marker like a refresh.
+    /// The extension of a marker is dated like a refresh.
     MarkerAsLoad,
 }

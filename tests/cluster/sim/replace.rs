@@ -1,4 +1,5 @@
-//! Clients that replace what they have read: by a refresh, an expire or the extension of a marker.
+//! Scenarios in which clients replace an entry that they have read: with a refresh, an expire or
+//! the extension of a tag marker.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ impl Plan {
         let mut plan = Self::of_seed(seed, Rules::ALL);
         plan.dating = Some(dating);
         plan.max_ttl_ms = MAX_TTL_MS;
-        // Few keys make calls meet, and floods would only take time.
+        // Few keys cause more races, and overload would only slow the test down.
         (plan.keys, plan.faults.overload_ppm) = (plan.keys.min(3), 0);
         plan.pause_ms = plan.pause_ms.max(30);
         plan
@@ -25,11 +26,12 @@ impl Plan {
 pub(crate) const KINDS: [ReplaceKind; 3] =
     [ReplaceKind::Load, ReplaceKind::Expire, ReplaceKind::Marker];
 
-/// A sixteenth of it is more than four times the drift, and more than a delete takes.
+/// A sixteenth of this TTL is more than four times the drift, and more than a delete takes.
 const MAX_TTL_MS: u64 = 128_000;
 
-/// Returns what goes wrong when a few reads and at most one change meet at an old entry, again and
-/// again. In a busy run entries are young, so the version that was read decides, and not the clock.
+/// Runs 20 races of a few reads and at most one write of an old entry, and returns the violations.
+/// A busy run lacks this case: its entries are young, so a replacement's version follows from the
+/// version that was read, and not from the clock.
 pub(crate) fn races_at_an_old_entry(seed: u64, dating: Dating) -> Vec<String> {
     let mut plan = three_nodes(seed, dating);
     plan.faults.delay_us_max = 8_000;
@@ -57,10 +59,10 @@ pub(crate) fn races_at_an_old_entry(seed: u64, dating: Dating) -> Vec<String> {
     world.history.violations
 }
 
-/// Returns what goes wrong in the closest race of each kind, between clients whose clocks differ.
+/// Runs the closest race of each kind between clients whose clocks differ. Returns the violations.
 pub(crate) fn closest_races(seed: u64, dating: Dating) -> Vec<String> {
     let mut world = World::settled(three_nodes(seed, dating));
-    // Only the replacements below are made.
+    // Turns the random replacements off.
     world.is_faulty = false;
     for kind in KINDS {
         for change in [put, delete, clear] {
@@ -79,7 +81,7 @@ pub(crate) fn closest_races(seed: u64, dating: Dating) -> Vec<String> {
         world.replace_and_read(expire, ReplaceKind::Expire);
         world.replace_and_read(refresh, ReplaceKind::Load);
     }
-    // A delete is on its way for most of its timeout, and the marker is read meanwhile.
+    // A delete is in flight for most of its timeout, and the marker is read meanwhile.
     world.store_an_old_entry();
     let arrival = world.now + 900 * MS;
     for node in 0..world.plan.nodes {
@@ -140,7 +142,7 @@ impl World {
         self.finish(2, get());
     }
 
-    /// Lets some of the quorum reads that hit be followed by a replacement, soon or much later.
+    /// Schedules a replacement after half of the quorum hits, up to two seconds later.
     pub(super) fn plan_replacement(&mut self, client: u32, read: usize) {
         let action = &self.history.ops[read].action;
         let is_quorum = matches!(action, Action::Get { consistency: Consistency::Quorum, .. });

@@ -1,11 +1,11 @@
-//! Warm restarts: a node is told to stop, saves what it knows, and continues from that.
+//! Warm restarts: a node saves its state when it stops, and loads it when it starts.
 
 use tidecache::cluster::{Replica, ReplicaConfig, Rule, SavedKey, SavedValue, SavedVersions};
 
 use super::network::{Event, MS};
 use super::world::World;
 
-/// What is on the disk of a node.
+/// The contents of a node's state file.
 #[derive(Clone)]
 pub(crate) struct Saved {
     epoch: u64,
@@ -14,7 +14,7 @@ pub(crate) struct Saved {
 }
 
 impl World {
-    /// A node that runs saves, stops, and starts again `pause_ms` later.
+    /// Saves and stops a running node, and schedules its start `pause_ms` later.
     pub(crate) fn restart_warm(&mut self, node: u32, pause_ms: u64) {
         let wall_ms = self.wall_of(node);
         let state = &mut self.nodes[node as usize];
@@ -34,7 +34,7 @@ impl World {
         self.schedule(pause_ms * MS, Event::Start { node });
     }
 
-    /// Returns the replica that a starting node finds on its disk, and removes it there.
+    /// Removes a node's saved state, and returns a replica with that state if it is of this epoch.
     pub(crate) fn take_saved(&mut self, node: u32, config: &ReplicaConfig) -> Option<Replica> {
         let wall_ms = self.wall_of(node);
         let disk = &mut self.nodes[node as usize].saved;

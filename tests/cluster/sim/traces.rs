@@ -1,9 +1,7 @@
-//! The same seed is the same run, on every platform: natively and in WebAssembly the simulator's
-//! trace of a seed is the committed one.
+//! Checks that a seed gives the same run on every platform, natively and in WebAssembly.
 //!
-//! A trace is the hash of every event of a run and its time. A change of the core or the simulator
-//! changes it: then the test says what `tests/golden/traces.txt` has to be, and the diff says that
-//! it was meant.
+//! A trace is a hash of the events of a run and their times. If a change of the core or the
+//! simulator changes it, the test prints the new contents of `tests/golden/traces.txt`.
 
 use std::fmt::Write;
 
@@ -13,7 +11,7 @@ use crate::search::amount;
 use crate::sim::life::run;
 use crate::sim::plan::Plan;
 
-/// One line a seed: how it is drawn, its number, its trace.
+/// One line for each run: the kind of plan, the seed and the trace.
 const GOLDEN: &str = include_str!("../../golden/traces.txt");
 
 const SEEDS: u64 = 12;
@@ -21,7 +19,7 @@ const SEEDS: u64 = 12;
 #[cfg_attr(not(target_arch = "wasm32"), test)]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen_test::wasm_bindgen_test)]
 fn traces_are_the_committed_ones_on_every_platform() {
-    // WebAssembly has no environment, and is there to compare them all.
+    // WebAssembly cannot read `ALL_SEEDS`, so it always compares all seeds.
     let seeds = if cfg!(target_arch = "wasm32") { SEEDS } else { amount(2, SEEDS) };
     let committed: String = GOLDEN.split_inclusive('\n').take(2 * seeds as usize).collect();
     assert!(traces(seeds) == committed, "tests/golden/traces.txt would be\n{}", traces(SEEDS));

@@ -1,4 +1,4 @@
-//! Messages on their way: lost, late, doubled, broken, held up, or there.
+//! Delivers messages, and drops, delays, duplicates or corrupts some of them.
 
 use tidecache::cluster::{Input, Purpose};
 use tidecache::wire::{Push, Reply, Request as Message};
@@ -41,7 +41,7 @@ impl World {
         }
     }
 
-    /// A link's buffer is full, or is not any more.
+    /// Tells the client that a link's buffer has filled or drained.
     pub(crate) fn filled(&mut self, link: Link, is_full: bool) {
         let wire = self.wire(link.client, link.node);
         if wire.generation == link.generation {
@@ -51,7 +51,7 @@ impl World {
         }
     }
 
-    /// A message is at a node.
+    /// Lets a node handle a message, checks the result, and sends the reply and the pushes.
     pub(crate) fn at_node(&mut self, link: Link, id: u64, why: Purpose, mut request: Message) {
         let node = link.node as usize;
         let until = self.nodes[node].paused_until;
@@ -106,7 +106,7 @@ impl World {
         self.schedule(delay, Event::ToClient { link, id, reply });
     }
 
-    /// Tells every client of a write but the one that wrote it.
+    /// Pushes an applied write to all subscribed clients except its writer.
     fn push_to_others(&mut self, writer: Link, request: &Message, reply: &Reply) {
         let is_applied = matches!(reply, Reply::Applied | Reply::Removed);
         let is_cleared = is_applied || matches!(reply, Reply::Superseded { .. });
@@ -138,7 +138,7 @@ impl World {
         }
     }
 
-    /// An answer is at a client.
+    /// Delivers a reply, or postpones it while the client is paused.
     pub(crate) fn at_client(&mut self, link: Link, id: u64, mut reply: Reply) {
         let until = self.clients[link.client as usize].paused_until;
         if until > self.now {
@@ -189,7 +189,7 @@ impl World {
         }
     }
 
-    /// A push is at a client.
+    /// Delivers a push, or postpones it while the client is paused.
     pub(crate) fn push_at_client(&mut self, link: Link, mut push: Push) {
         let until = self.clients[link.client as usize].paused_until;
         if until > self.now {
@@ -209,7 +209,7 @@ impl World {
         self.feed_of(link.client, link.node, |node| Input::Push { node, push });
     }
 
-    /// Closes a link on which something was broken; it is opened again after a while.
+    /// Closes a link after a corrupt message, and schedules its reconnection.
     fn close(&mut self, link: Link) {
         self.history.count_one("links closed");
         let Link { client, node, .. } = link;
@@ -224,8 +224,8 @@ impl World {
         self.wire(link.client, link.node).generation == link.generation
     }
 
-    /// Notes that a message is lost. Everything waits for the answer to a greeting, and longer each
-    /// time until it is repeated.
+    /// Records a lost message as trouble. A lost greeting counts for longer, because all other
+    /// messages wait until it is repeated after a backoff.
     fn lost(&mut self, link: Link, is_greeting: bool) {
         let pause = if is_greeting { GREETING_MS_MAX * MS } else { 0 };
         self.trouble.note(link.client, link.node, self.now + pause);
@@ -239,7 +239,7 @@ impl World {
         self.is_faulty && self.dice.chance(self.plan.faults.corrupt_ppm)
     }
 
-    /// Draws how long a message is on its way.
+    /// Draws the delay of a message. An unusually long one counts as trouble.
     fn delay(&mut self, link: Link) -> u64 {
         let us = 50 + self.dice.below(self.plan.faults.delay_us_max);
         let is_late = self.is_faulty && self.dice.chance(self.plan.faults.tail_ppm);
@@ -251,7 +251,7 @@ impl World {
     }
 }
 
-/// Returns the key that a message is about.
+/// Returns the key of a get, put or touch.
 pub(crate) fn key_of(request: &Message) -> Option<&[u8]> {
     match request {
         Message::Get { key, .. } | Message::Put { key, .. } | Message::Touch { key, .. } => {
@@ -287,8 +287,8 @@ fn kind_of(reply: &Reply) -> u64 {
     }
 }
 
-/// No client waits longer for the answer to a greeting.
+/// The longest backoff before a client repeats a greeting.
 const GREETING_MS_MAX: u64 = 5_000;
 
-/// As many messages to a paused node fill the buffer of their link.
+/// The number of messages to a paused node that fill the buffer of their link.
 const BACKLOG_MAX: u32 = 6;

@@ -1,10 +1,9 @@
-//! Whether a failure is excused: what has lately gone wrong between each client and each node.
+//! Checks G4: no call fails while at most N − max(R, W) replicas are down, cut off or silent.
 //!
-//! Promise 4 is that N − max(R, W) replicas that are down, cut off or silent cause no errors. So
-//! whatever goes wrong with a message, a link, a node or a clock is noted here with the client and
-//! the node that it is between, and a request that fails has to have had more replicas in trouble
-//! than that. Trouble lasts a while longer than its cause: a link is greeted again, and a version
-//! that was drawn above a floor has to be reached by the other nodes' clocks.
+//! Each fault of a message, link, node or clock is recorded as *trouble* between a client and a
+//! node. A request may fail only if it had trouble with more replicas than G4 tolerates. Trouble
+//! outlasts its fault, because a link needs a new greeting, and the other nodes' clocks have to
+//! reach a version that was drawn above a floor.
 
 use tidecache::cluster::{Action, Cause, Consistency, Error, Outcome, QuorumError};
 
@@ -13,12 +12,12 @@ use super::network::MS;
 use super::plan::Plan;
 use super::world::World;
 
-/// Until when each client has trouble with each node.
+/// For each client and node, the time at which their trouble ends.
 #[derive(Debug)]
 pub(crate) struct Trouble {
     until: Vec<u64>,
     nodes: u32,
-    /// How much longer than its cause it lasts.
+    /// The time by which trouble outlasts its fault.
     grace: u64,
 }
 
@@ -28,13 +27,13 @@ impl Trouble {
         Self { until: vec![0; (plan.nodes * plan.clients) as usize], nodes: plan.nodes, grace }
     }
 
-    /// Notes what goes wrong between a client and a node until `cause_ends`.
+    /// Records a fault between a client and a node that lasts until `cause_ends`.
     pub(crate) fn note(&mut self, client: u32, node: u32, cause_ends: u64) {
         let until = &mut self.until[(client * self.nodes + node) as usize];
         *until = (*until).max(cause_ends + self.grace);
     }
 
-    /// Notes what goes wrong between a client and every node.
+    /// Records a fault between a client and all nodes.
     pub(crate) fn note_client(&mut self, client: u32, cause_ends: u64) {
         (0..self.nodes).for_each(|node| self.note(client, node, cause_ends));
     }
@@ -46,7 +45,7 @@ impl Trouble {
 }
 
 impl World {
-    /// Checks that enough replicas were in trouble while a request ran that has failed.
+    /// Checks that a request with a quorum error had trouble with more replicas than G4 tolerates.
     pub(crate) fn check_excuse(&mut self, client: u32, id: usize, outcome: &Outcome) {
         let Outcome::Failed(Error::Quorum(error)) = outcome else { return };
         let is_left_behind = self.clients[client as usize].epoch != self.plan.epoch;
@@ -78,8 +77,8 @@ impl World {
         self.history.violations.push(format!("{what}: {error:?}"));
     }
 
-    /// Whether the timeout was too short for the nodes' clocks to reach a version that others had
-    /// drawn: they may be behind it by the largest drift.
+    /// Whether the timeout was too short for a node's clock to reach the version of a write. A
+    /// clock may be behind a version by up to `max_drift_ms`.
     fn was_too_short(&self, error: &QuorumError) -> bool {
         self.plan.timeout_ms < self.plan.max_drift_ms
             && error.causes.iter().any(|missing| missing.cause == Cause::Clock)

@@ -1,4 +1,4 @@
-//! Time, nodes, clients and what happens next.
+//! The state of a simulation, and its event loop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::plan::Plan;
 use super::saved::Saved;
 use super::trouble::Trouble;
 
-/// A node: its memory, if it runs.
+/// A simulated node. It has a replica while it runs.
 pub(crate) struct Node {
     pub(crate) replica: Option<Replica>,
     /// The epoch in which it last started.
@@ -26,9 +26,10 @@ pub(crate) struct Node {
     pub(crate) saved: Option<Saved>,
     pub(crate) wall: Wall,
     pub(crate) paused_until: u64,
-    /// What its clock showed when it last stopped.
+    /// The highest reading of its clock, as of the last stop or clock change.
     pub(crate) shown_ms: u64,
-    /// The highest version of its former lives, for the mutant that starts from it.
+    /// The highest version that it has had, across restarts. Without `Rule::FloorFromWall`, startup
+    /// floors come from this.
     pub(crate) newest: Version,
 }
 
@@ -37,18 +38,18 @@ pub(crate) struct Client {
     pub(crate) coordinator: Coordinator,
     pub(crate) wall: Wall,
     pub(crate) paused_until: u64,
-    /// When it last heard that another client has a lease.
+    /// When a node last denied it a lease.
     pub(crate) denied_at: Option<u64>,
     pub(crate) shelf: Shelf,
     pub(crate) epoch: u64,
-    /// The world's numbers of the nodes in its configuration.
+    /// For each node of its configuration, that node's index in the world.
     pub(crate) nodes: Vec<u32>,
-    /// Its configuration but for epoch and nodes.
+    /// Its first configuration. A new epoch copies it, and replaces the epoch and the nodes.
     config: Config,
     wake_at: u64,
 }
 
-/// Everything.
+/// The whole state of a simulation.
 pub(crate) struct World {
     pub(crate) plan: Plan,
     pub(crate) now: u64,
@@ -57,14 +58,14 @@ pub(crate) struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) wires: Vec<Wire>,
     pub(crate) history: History,
-    /// The clocks of its client at the beginning of each request.
+    /// For each request, its client's clocks when it began.
     pub(crate) requested_at: Vec<Now>,
     pub(crate) trouble: Trouble,
-    /// Whether messages are lost, doubled or late as the plan says.
+    /// Whether the faults and random replacements of the plan are enabled.
     pub(crate) is_faulty: bool,
-    /// The hash of all that happened.
+    /// The hash of the events so far.
     pub(crate) trace: u64,
-    /// Messages sent, by what for.
+    /// The number of messages sent, by purpose.
     pub(crate) sent: BTreeMap<&'static str, u64>,
     queue: BTreeMap<(u64, u64), Event>,
     next_event: u64,
@@ -108,21 +109,21 @@ impl World {
         world
     }
 
-    /// Returns a world whose nodes have forgotten nothing worth knowing and whose links are up.
+    /// Returns a world whose links are up, and whose clocks have passed the startup floors.
     pub(crate) fn settled(plan: Plan) -> Self {
         let mut world = Self::new(plan);
         world.run_for(4 * world.plan.max_drift_ms + 100);
         world
     }
 
-    /// Makes an event happen `delay` nanoseconds from now.
+    /// Schedules an event `delay` nanoseconds from now.
     pub(crate) fn schedule(&mut self, delay: u64, event: Event) {
         let at = (self.now + delay, self.next_event);
         self.next_event += 1;
         self.queue.insert(at, event);
     }
 
-    /// Makes the next event happen, unless it is later than `until`.
+    /// Runs the next event. If there is none up to `until`, advances the time and returns false.
     pub(crate) fn step(&mut self, until: u64) -> bool {
         let Some((&(at, _), _)) = self.queue.first_key_value().filter(|((at, _), _)| *at <= until)
         else {
@@ -162,14 +163,15 @@ impl World {
         Now { instant: Instant::from_nanos(self.now), wall_ms }
     }
 
-    /// Hands an event to a coordinator and does what it says.
+    /// Passes an input to a client's coordinator, and processes its outputs.
     pub(crate) fn feed(&mut self, client: u32, input: Input) {
         let now = self.now_of(client);
         self.clients[client as usize].coordinator.handle(now, input);
         self.drain(client);
     }
 
-    /// Hands an event of one of the world's nodes to a coordinator that knows it.
+    /// Like [`World::feed`], with the client's own index of `node`. Does nothing if the client does
+    /// not use that node.
     pub(crate) fn feed_of(&mut self, client: u32, node: u32, input: impl FnOnce(u32) -> Input) {
         let known = self.clients[client as usize].nodes.iter().position(|&other| other == node);
         if let Some(number) = known {
@@ -177,8 +179,8 @@ impl World {
         }
     }
 
-    /// Gives a client the epoch of the nodes; their numbers are others then, and one more than its
-    /// keys need is left out.
+    /// Changes a client to the current epoch. Its list of nodes is rotated, and loses one node if
+    /// there are more than N.
     pub(crate) fn reconfigure(&mut self, client: u32) {
         let (now, epoch, count) = (self.now_of(client), self.plan.epoch, self.plan.nodes);
         let state = &mut self.clients[client as usize];
@@ -200,7 +202,7 @@ impl World {
         }
     }
 
-    /// Does what a coordinator says, until it has nothing more to say.
+    /// Processes all outputs of a client's coordinator, and schedules its next timer.
     pub(super) fn drain(&mut self, client: u32) {
         while let Some(output) = self.clients[client as usize].coordinator.poll() {
             let nodes = &self.clients[client as usize].nodes;
@@ -235,11 +237,11 @@ impl World {
         }
     }
 
-    /// Nothing that a coordinator keeps grows without a bound.
+    /// Checks the limits on a coordinator's hints and messages in flight.
     fn check_client(&mut self, client: u32) {
         let coordinator = &self.clients[client as usize].coordinator;
         let ([_, in_flight, hints], nodes) = (coordinator.load(), self.plan.nodes as usize);
-        // Greetings are not counted.
+        // The coordinator's limit does not count greetings, so 16 more messages are allowed.
         if in_flight > (4_096 + 16) * nodes || hints > 1_000 * nodes {
             let what = format!("client {client}: {in_flight} in flight, {hints} hints");
             self.history.violations.push(what);
@@ -289,7 +291,7 @@ impl World {
         }
     }
 
-    /// Adds to the trace.
+    /// Adds `words` and the current time to the trace.
     pub(crate) fn note(&mut self, words: &[u64]) {
         for &word in words.iter().chain([&self.now]) {
             self.trace = (self.trace ^ word).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(23);
@@ -297,7 +299,7 @@ impl World {
     }
 }
 
-/// Returns the clock of a node, at the end of its reach in half of the cases.
+/// Draws the clock of a node. Half of the clocks have the largest allowed offset.
 fn node_wall(plan: &Plan, dice: &mut Dice) -> Wall {
     let reach = plan.reach_ms();
     let offset_ms = match dice.below(4) {
@@ -305,7 +307,7 @@ fn node_wall(plan: &Plan, dice: &mut Dice) -> Wall {
         1 => -(reach as i64),
         _ => dice.around(reach),
     };
-    // It goes on towards the middle, by as much as a bad quartz.
+    // The clock drifts towards the true time, by up to 200 ppm like a poor quartz.
     Wall { offset_ms, ppm: -offset_ms.signum() * dice.below(200) as i64 }
 }
 
@@ -346,7 +348,7 @@ fn node_config(node: u32) -> NodeConfig {
     NodeConfig::new(format!("node-{node}"))
 }
 
-/// Gives an outcome the world's numbers of its nodes.
+/// Converts the node indices in an outcome from the client's to the world's.
 fn renumber(outcome: &mut Outcome, nodes: &[u32]) {
     match outcome {
         Outcome::Hit(hit) => hit.node = nodes[hit.node as usize],
