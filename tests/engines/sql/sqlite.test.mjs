@@ -25,7 +25,7 @@ for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) 
 }
 
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
-  for (const file of SUITES) {
+  for (const file of [...SUITES, '../all-backends/swarm.test.mjs']) {
     test(`${file} with ${client}`, (t) =>
       runSuite(t, node, new URL(file, import.meta.url), client));
   }
