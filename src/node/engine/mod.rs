@@ -12,6 +12,7 @@ mod locks;
 mod replies;
 
 use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -380,7 +381,12 @@ impl Engine {
     }
 
     async fn set_many(&self, pairs: Words<'_>, out: &mut Encoder<'_>) -> EngineResult<()> {
-        let pairs: Vec<_> = pairs.pairs().collect();
+        // Parallel writes of a key may take effect in any order, so only its last pair is sent.
+        let mut pairs: Vec<_> = pairs.pairs().collect();
+        let mut keys = HashSet::new();
+        pairs.reverse();
+        pairs.retain(|(key, _)| keys.insert(*key));
+        pairs.reverse();
         for some in pairs.chunks(PARALLEL_WRITES) {
             let sets = some.iter().map(async |(key, value)| {
                 self.store.put(key, &self.encoded(value), None, WriteCondition::Always).await

@@ -196,3 +196,13 @@ test('each command times out with an ENGINE error while the engine hangs', async
     await alone.stop();
   }
 });
+
+test('MSET writes only the last pair of a key, so that no other can overtake it', async () => {
+  const [server] = servers.servers;
+  await server.ask('CONFIG', 'RESETSTAT');
+  assert.equal(
+    await say('MSET x 1 y 2 x 3\r\nMGET x y\r\nPING\r\n', 'PONG\r\n'),
+    '+OK\r\n*2\r\n$1\r\n3\r\n$1\r\n2\r\n+PONG\r\n',
+  );
+  assert.match(await server.ask('INFO', 'commandstats'), /cmdstat_set:calls=2,/);
+});
