@@ -25,9 +25,21 @@ for (const { program, version } of longer([NODES[0]], [NODES[0], NODES.at(-1)]))
 for (const way of longer([], WAYS)) {
   test(`the comparison finds that 0.8.0 loses a body in ${way}`, async (t) => {
     const method = way === 'Fastify' ? 'GET' : 'POST';
-    const wanted = { method, control: 'no-store', reply: 'chunked', read: 'text' };
+    const wanted = { method, control: 'no-store', reply: 'chunked', read: 'text', stream: '' };
     const options = { way, folder: releasedFile('0.8.0', ''), seeds: seedsWith('proxy', wanted) };
     const found = await differingSeeds(t, options);
     assert.ok(found.some(({ result }) => /^(0 bytes|TypeError|rejects)/.test(result)));
+  });
+}
+
+for (const way of longer([], ['Fastify'])) {
+  test(`the comparison finds that 0.9.0 mishandles early streams in ${way}`, async (t) => {
+    const compare = (stream) => {
+      const wanted = { control: 'max-age=60', reply: 'small', read: 'text', stream };
+      const chosen = seedsWith('proxy', wanted);
+      return differingSeeds(t, { way, folder: releasedFile('0.9.0', ''), seeds: chosen });
+    };
+    assert.ok((await compare('flowing')).some(({ result }) => /^0 bytes/.test(result)));
+    await assert.rejects(compare('failing'), /the rendering has failed/);
   });
 }

@@ -54,3 +54,16 @@ atScale(test)('the comparison finds that 0.8.0 ends a refresh with its caller', 
   const found = await faultsOfRelease(t, { history: 'refreshed', reply: 'small' });
   assert.match(found.flatMap(({ lines }) => lines).join('\n'), /^got etag: "new".*"old"/m);
 });
+
+atScale(test)('integrity acts as in fetch for a stale response, unlike in 0.9.0', async (t) => {
+  const wanted = { history: 'confirmed', reply: 'small' };
+  const chosen = ['right', 'wrong'].flatMap((integrity) =>
+    seedsWith('full', { ...wanted, integrity }),
+  );
+  const options = { way: 'tidecache/http', seeds: chosen };
+  await assertAlike(t, { ...options, folder: packageFile('') });
+  const found = await differingSeeds(t, { ...options, folder: releasedFile('0.9.0', '') });
+  assert.ok(
+    found.some(({ plan, result }) => plan.integrity === 'right' && /^rejects/.test(result)),
+  );
+});

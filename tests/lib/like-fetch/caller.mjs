@@ -149,7 +149,7 @@ export class Call {
   async #talk(before) {
     const { abort, reply, read, isLate } = this.#plan;
     if (abort === 'before') this.#abort();
-    const sending = this.#send();
+    const sending = this.#send(await this.#integrity());
     if (abort === 'waiting') {
       await this.#untilArrived(sending, before);
       await pause();
@@ -166,7 +166,13 @@ export class Call {
     return reading;
   }
 
-  #send() {
+  async #integrity() {
+    const { integrity } = this.#plan;
+    if (integrity === '') return undefined;
+    return integrity === 'right' ? this.#ask('integrity') : `sha256-${'A'.repeat(43)}=`;
+  }
+
+  #send(integrity) {
     const { method, redirect, input, isChangedAfterCall, hasDispatcher } = this.#plan;
     const url = this.#url();
     const body = BODIES[this.#plan.body]();
@@ -174,6 +180,7 @@ export class Call {
     const headers = { 'x-page': '1', ...extra?.headers };
     const { signal } = this.#controller;
     const init = { method, body, redirect, signal, duplex: 'half', ...extra, headers };
+    if (integrity) init.integrity = integrity;
     const { dispatcher } = this.#way;
     const more = hasDispatcher && dispatcher ? { dispatcher } : {};
     this.#arguments = {
@@ -206,8 +213,8 @@ export class Call {
   }
 
   #url() {
-    const { reply, control, to, history } = this.#plan;
-    const query = new URLSearchParams({ id: this.#id, reply, control, to, history });
+    const { reply, control, to, history, stream } = this.#plan;
+    const query = new URLSearchParams({ id: this.#id, reply, control, to, history, stream });
     return new URL(`${this.#way.url}/start?${query}#part`);
   }
 
@@ -221,7 +228,7 @@ export class Call {
   }
 
   async #ask(what) {
-    return (await fetch(`${this.#way.origin}/${what}?id=${this.#id}`)).text();
+    return (await fetch(`${this.#way.origin}/${what}${this.#url().search}`)).text();
   }
 
   async #log() {

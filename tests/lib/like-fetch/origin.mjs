@@ -1,6 +1,7 @@
 /**
  * The origin for the plans. A request's query has its `id` and says how to reply. `/log?id=` says
- * what has arrived, and `/cut?id=` breaks the connection of the reply `cut`.
+ * what has arrived, `/cut?id=` breaks the connection of the reply `cut`, and `/integrity?reply=`
+ * has the checksum of a whole reply.
  */
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
@@ -23,6 +24,7 @@ export async function startPlannedOrigin(t) {
     const { id, to } = query;
     const log = logs.get(id) ?? [];
     if (pathname === '/log') return response.end(JSON.stringify(log));
+    if (pathname === '/integrity') return response.end(integrityOf(query.reply));
     if (pathname === '/cut') {
       responses.get(id)?.destroy();
       return response.end();
@@ -40,6 +42,11 @@ export async function startPlannedOrigin(t) {
     reply(request, response, query, log.length === 0);
   });
   return url;
+}
+
+function integrityOf(name) {
+  const body = { large: LARGE, empty: '', chunked: Buffer.concat([SMALL, SMALL]) }[name] ?? SMALL;
+  return `sha256-${createHash('sha256').update(body).digest('base64')}`;
 }
 
 /** Returns the headers and a digest of the body, without the random boundary of a form. */

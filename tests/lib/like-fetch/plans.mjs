@@ -36,8 +36,9 @@ const HISTORIES = {
 /** Whether the cache answers without the origin. */
 export const isHit = ({ history }) => history === 'fresh' || history === 'refreshed';
 
-/** Whether the caller's body comes from the cache. */
-export const isFromCache = (plan) => isHit(plan) || plan.history === 'confirmed';
+/** Whether the caller's body comes from the cache. A 304 would fail a checksum. */
+export const isFromCache = (plan) =>
+  isHit(plan) || (plan.history === 'confirmed' && !plan.integrity);
 
 /** Whether the caller may drop its response unread, also because it gets no BYOB reader. */
 export const isLeftToCollector = ({ read, abort }) => abort === '' && /^(drop|byob)$/.test(read);
@@ -59,7 +60,23 @@ export function planOf(seed, kind) {
   const replies = isFromCache(plan) ? WHOLE : [...WHOLE, ...ENDLESS, ...OTHERS];
   plan.reply = random.pick(replies.filter((reply) => canReply(plan, reply, kind)));
   plan.abort = drawAbort(random, plan);
+  plan.integrity = drawIntegrity(random, plan);
+  plan.stream = drawStream(random, plan);
   return plan;
+}
+
+/** Returns whether the caller passes the `right` checksum, a `wrong` one, or none. */
+function drawIntegrity(random, plan) {
+  // With a checksum, `fetch` resolves only after the whole body.
+  if (plan.kind === 'proxy' || plan.method !== 'GET' || !WHOLE.includes(plan.reply)) return '';
+  // A stored response is not checked.
+  return random.pick(['', '', 'right', isHit(plan) ? '' : 'wrong']);
+}
+
+/** Returns the kind of Node stream in which Fastify's handler sends the body, if any. */
+function drawStream(random, plan) {
+  if (plan.kind !== 'proxy' || plan.method !== 'GET' || !WHOLE.includes(plan.reply)) return '';
+  return random.pick(['', 'flowing', 'flowsLater', plan.history === 'none' ? 'failing' : '']);
 }
 
 function strategiesOf(history, kind) {

@@ -6,6 +6,7 @@
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import path from 'node:path';
+import { PassThrough } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 
 import { serveHono } from '../servers/hono-server.mjs';
@@ -102,11 +103,35 @@ async function startFastify(folder, origin, cache) {
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (_, body) => body);
   app.setErrorHandler((_, __, reply) => reply.code(502).send('no answer'));
   if (cache !== undefined) await app.register(responseCache, { cache });
-  app.addHook('onSend', (_, __, payload) => pause().then(() => payload));
-  app.all('*', ({ url, method, headers, body }, reply) => {
+  app.addHook('onSend', ({ query }, _, payload, done) => {
+    // Plain Fastify loses the start of such a stream behind a slow hook.
+    if (query.stream) done(null, payload);
+    else void pause().then(() => done(null, payload));
+  });
+  app.all('*', async ({ url, query, method, headers, body }, reply) => {
     const client = new AbortController();
     void once(reply.raw, 'close').then(() => client.abort());
-    return forward(origin + url, { method, headers, body, signal: client.signal });
+    const response = await forward(origin + url, { method, headers, body, signal: client.signal });
+    return query.stream && response.ok ? sendStream(reply, response, query.stream) : response;
   });
   return app.listen({ port: 0, host: '127.0.0.1' });
+}
+
+/** Sends a response in a stream of Node that does not wait for its reader. */
+async function sendStream(reply, response, kind) {
+  const bytes = new Uint8Array(await response.arrayBuffer());
+  const stream = new PassThrough();
+  const log = (chunk) => reply.log.info(`${chunk.length} bytes`);
+  for (const name of ['cache-control', 'etag']) {
+    if (response.headers.has(name)) reply.header(name, response.headers.get(name));
+  }
+  // In a callback, the events of a stream come before any promise settles.
+  setImmediate(() => {
+    if (kind === 'flowing') stream.on('data', log);
+    reply.type('text/plain').send(stream);
+    if (kind === 'flowsLater') stream.on('data', log);
+    if (kind === 'failing') stream.destroy(new Error('the rendering has failed'));
+    else stream.end(bytes);
+  });
+  return reply;
 }
