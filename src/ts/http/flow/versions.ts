@@ -40,6 +40,11 @@ const orderOf = (record: StoredRecord): number => record[ORDER] ?? 0;
 
 /** Whether the first validator that both responses have shows that the file has changed. */
 function isOtherVersion(one: StoredRecord, other: { readonly headers: string }): boolean {
+  // A file may have thousands of parts, and nearly all of them end here.
+  const etag = fieldOf(one.headers, 'etag');
+  if (etag !== undefined && etag === fieldOf(other.headers, 'etag')) {
+    return false;
+  }
   const valuesOf = (name: string): (string | undefined)[] =>
     [one, other].map(({ headers }) => fieldOf(headers, name)?.replace(/^W\//, ''));
   const [coding, otherCoding] = valuesOf('content-encoding');
