@@ -119,6 +119,19 @@ test('requests share a revalidation again once a 304 has brought a lifetime', as
   assert.deepEqual(origin.statuses, [200, 304, 304]);
 });
 
+test('requests share the revalidation of a response whose lifetime is from a plugin', async () => {
+  const { origin, get } = setUp();
+  origin.fields = { 'cache-control': 'no-cache' };
+  const headers = { 'cache-control': 'max-age=60', ...byEtag(1) };
+  const cacheWillUpdate = ({ response }) => new Response(response.body, { headers });
+  const strategy = new HttpSemantics({ plugins: [{ cacheWillUpdate }] });
+  await get({}, strategy);
+  await elapse(61_000);
+  origin.fields = {};
+  await Promise.all([get({}, strategy), get({}, strategy)]);
+  assert.deepEqual(origin.statuses, [200, 304]);
+});
+
 test('plain requests share the download of a reload', async () => {
   const { origin, get } = setUp();
   await Promise.all([get({ cache: 'reload' }), get(), get()]);
