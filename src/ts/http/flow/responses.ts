@@ -39,6 +39,23 @@ export function mustNotCopy(response: Response): boolean {
 }
 
 /**
+ * Whether the caller has to get the browser's own body, so that the worker may only read a clone.
+ *
+ * When Firefox stops a worker, the streams of its script end without an error, and half a download
+ * is saved as the whole file. The browser's own stream fails, unless its clone is lagging just
+ * then. This is only for downloads, because a clone also hides that the caller has cancelled.
+ */
+export function needsOwnBody(request: Request, response: Response): boolean {
+  const { navigator } = globalThis as { navigator?: Navigator };
+  if (!isWorker() || !navigator?.userAgent.includes('Firefox/')) {
+    return false;
+  }
+  const { headers } = response;
+  const isFile = request.mode === 'navigate' && !/html/i.test(headers.get('content-type') ?? '');
+  return isFile || /^attachment/i.test(headers.get('content-disposition') ?? '');
+}
+
+/**
  * Whether CORS hides the `Content-Range` of a partial response from scripts. A copy would lack the
  * field, and media elements fail without it.
  */
