@@ -67,6 +67,8 @@ export function planOf(seed, kind) {
 
 /** Returns whether the caller passes the `right` checksum, a `wrong` one, or none. */
 function drawIntegrity(random, plan) {
+  // Bun's `Request` drops the option.
+  if (globalThis.Bun) return '';
   // With a checksum, `fetch` resolves only after the whole body.
   if (plan.kind === 'proxy' || plan.method !== 'GET' || !WHOLE.includes(plan.reply)) return '';
   // A stored response is not checked.
