@@ -1,6 +1,6 @@
 /**
  * WebKitGTK and Chromium by plain WebDriver. Playwright drives only its own build of WebKit, and
- * switches Chromium's back-forward cache off.
+ * switches Chromium's back-forward cache off. Firefox has a tab of the same shape.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
-import { chromiumCommand, find } from '../../lib/browsers/browsers.mjs';
+import { chromiumCommand, find, startFirefox } from '../../lib/browsers/browsers.mjs';
 import { PAGE_GIVE_UP_MS } from '../../lib/browsers/page-waits.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { until } from '../../lib/wait.mjs';
@@ -28,6 +28,8 @@ const DRIVERS = {
       DBUS_SESSION_BUS_ADDRESS: 'disabled:',
       NO_AT_BRIDGE: '1',
       WEBKIT_DISABLE_COMPOSITING_MODE: '1',
+      // The browser is online even if the machine has only its loopback.
+      GIO_USE_NETWORK_MONITOR: 'base',
     };
     start(find('WEBKITDRIVER', ['WebKitWebDriver']), ['--host=127.0.0.1', `--port=${port}`], {
       env,
@@ -43,15 +45,42 @@ const DRIVERS = {
       '--no-sandbox',
       `--user-data-dir=${home}`,
     ];
-    return { 'goog:chromeOptions': { args } };
+    return { 'goog:chromeOptions': { args, prefs: { 'download.default_directory': home } } };
   },
 };
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 
-/** Starts `WebKit` or `Chromium` with empty storage, and resolves with its only tab. */
+/** Firefox stops an idle worker after this time, instead of 30 seconds. */
+export const FIREFOX_IDLE_MS = 1_000;
+
+async function openFirefoxTab(home) {
+  const browser = await startFirefox({
+    'dom.serviceWorkers.idle_timeout': FIREFOX_IDLE_MS,
+    'browser.download.folderList': 2,
+    'browser.download.dir': home,
+    'browser.download.alwaysOpenPanel': false,
+  });
+  const [page] = await browser.pages();
+  return {
+    downloads: home,
+    close: () => browser.close().finally(() => rmSync(home, { recursive: true })),
+    // After a link to a download, Puppeteer's `goto` never resolves.
+    async goto(url) {
+      const leave = (next) => (globalThis.isLeft = setTimeout(() => location.assign(next)));
+      const isLoaded = () => !globalThis.isLeft && document.readyState === 'complete';
+      // A script fails if its page is replaced meanwhile.
+      await page.evaluate(leave, url).catch(() => undefined);
+      await until('the page has loaded', () => page.evaluate(isLoaded).catch(() => false));
+    },
+    evaluate: (work, ...args) => page.evaluate(work, ...args),
+  };
+}
+
+/** Starts `WebKit`, `Chromium` or `Firefox` with empty storage, and resolves with its only tab. */
 export async function openTab(browser) {
   const home = mkdtempSync(path.join(os.tmpdir(), 'tidecache-browser-'));
+  if (browser === 'Firefox') return openFirefoxTab(home);
   const children = [];
   const start = (program, args, options) => {
     children.unshift(spawn(program, args, { detached: true, stdio: 'ignore', ...options }));
@@ -78,6 +107,7 @@ export async function openTab(browser) {
   const { sessionId, capabilities } = await ask('/session', { capabilities: { alwaysMatch } });
   return {
     version: capabilities.browserVersion,
+    downloads: home,
     close,
     async goto(url) {
       await ask(`/session/${sessionId}/url`, { url });
