@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
+import process from 'node:process';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 
@@ -9,6 +10,7 @@ import { checkDriver } from '../../../pkg/engine.js';
 import { postgresEngine } from '../../../pkg/postgres.js';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { longer } from '../../lib/random.mjs';
+import { runSuite } from '../../lib/run-suite.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, requireApp } from '../../lib/servers/postgres.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { assertUnreachable } from '../lib/caches.mjs';
@@ -286,6 +288,12 @@ for (const maxConnections of [1, 10]) {
     await cache.close();
     assert.equal(pool.totalCount, maxConnections);
   });
+
+  for (const suite of longer([], ['guarantees', 'shared-model'])) {
+    const file = new URL(`../all-backends/${suite}.test.mjs`, import.meta.url);
+    test(`maxConnections: the races of ${suite} pass with ${maxConnections}`, (t) =>
+      runSuite(t, process.execPath, file, `postgres-${maxConnections}`));
+  }
 }
 
 test("maxConnections is capped at the pool's max, so no call waits in the pool", async (t) => {

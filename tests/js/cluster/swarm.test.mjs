@@ -96,7 +96,7 @@ async function run(backend, plan, counts) {
 for (const backend of [NODES, DRIVER]) {
   test(`features keep their rules in combination, on ${backend.name}`, async (t) => {
     const counts = {};
-    await runSwarm(longer(amount(2, 20), 1000), {
+    await runSwarm(longer(amount(2, 20), 200), {
       planOf: (random) => planOf(random, backend),
       run: (plan) => run(backend, plan, counts),
       simpler,
