@@ -103,6 +103,11 @@ pub(super) trait Backend: Send + Sync {
         Ok(())
     }
 
+    /// Fails if this TTL is too short, as each write does.
+    fn check_min_ttl(&self, _ttl: Duration) -> Result<(), ClientError> {
+        Ok(())
+    }
+
     /// Waits until reads and writes can succeed.
     fn connect(&self, timeout: Duration) -> Answer<'_, ()>;
 

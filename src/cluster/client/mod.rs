@@ -277,8 +277,10 @@ impl Client {
                 let names: Vec<_> = envelope.tags.into_iter().map(|(name, _)| name).collect();
                 self.tokens(&names, life).await?;
             }
-            // The backend checks the TTL, and decides about another program's data.
-            Ok(None) | Err(ClientError::Value { .. }) => {}
+            // In its last millisecond, Redis shows no entry, but would still extend it.
+            Ok(None) => return backend.check_min_ttl(life).map(|()| false),
+            // The backend decides about another program's data.
+            Err(ClientError::Value { .. }) => {}
             Err(error) => return Err(error),
         }
         // If the read has outlasted the timeout, the runtime was blocked, which does not count.

@@ -178,6 +178,10 @@ impl Backend for Arc<EngineBackend> {
         })
     }
 
+    fn check_min_ttl(&self, ttl: Duration) -> Result<(), ClientError> {
+        self.checked_ttl(ttl).map(drop)
+    }
+
     fn clear(&self, timeout: Duration) -> Answer<'_, ()> {
         Box::pin(async move {
             let store = self.store()?;

@@ -22,6 +22,15 @@ async fn an_engine_supports_entries_without_a_ttl_and_touch_can_shorten_a_ttl() 
     until("it has ended", async || text(&cache, "k").await.is_none()).await;
 }
 
+/// Redis would extend a stale entry in its last millisecond, in which a read finds nothing.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn touch_sends_no_write_if_its_read_finds_nothing() {
+    let mut peer = Peer::start("redis", &[]);
+    assert_eq!(peer.client().touch("k", Duration::from_secs(60)).await, Ok(false));
+    let commands = peer.run("return peer.server.ask('INFO', 'commandstats')").to_string();
+    assert!(commands.contains("cmdstat_get") && !commands.contains("cmdstat_pexpire"));
+}
+
 pub(crate) async fn text(cache: &Client, key: &str) -> Option<String> {
     cache.get(key).await.unwrap()
 }
