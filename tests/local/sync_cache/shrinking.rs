@@ -244,9 +244,9 @@ fn iter_ends_although_each_step_inserts_new_keys() {
     let cache: Cache<u64, u64> = Cache::builder().build().unwrap();
     (0..20).for_each(|key| _ = cache.insert(key, 0));
     let mut new_keys = 20..;
-    // Each of the four sets is read once, and its steps multiply the entries by about three.
+    // Each of the four sets is read once, and its steps multiply the entries by about five.
     for (step, _) in cache.iter().enumerate() {
-        new_keys.by_ref().take(8).for_each(|key| _ = cache.insert(key, 0));
-        assert!(step < 2_000, "the iterator follows the growing table");
+        new_keys.by_ref().take(16).for_each(|key| _ = cache.insert(key, 0));
+        assert!(step < 10_000, "the iterator follows the growing table");
     }
 }
