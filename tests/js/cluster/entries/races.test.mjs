@@ -82,13 +82,20 @@ test('a marker outlives each of many entries that are written at once', async ({
   assert.equal(await a.get('20m'), 1);
 });
 
-test("setMany keeps the last pair of a key beside another client's write", async ({ open }) => {
+test("setMany keeps the last pair of a key after another client's writes", async ({ a, b }) => {
+  await Promise.all([a.connect(), b.connect()]);
   const pairs = ['open', 'paid'].map((state) => ['order', state]);
-  // The clients' random ids decide which write needs a second round.
-  for (let round = 0; round < 20; round++) {
-    const [one, other] = [open(), open()];
-    await Promise.all([one.connect(), other.connect(), elapse(10)]);
-    await Promise.all([other.set('order', 'paid'), one.setMany(pairs)]);
-    assert.equal(await one.get('order'), 'paid');
+  // Within a millisecond, the other's version can lie between those of the two pairs. Then only
+  // the first pair needs a second round. The number of writes and the clients' ids decide that.
+  for (const [one, other] of [
+    [a, b],
+    [b, a],
+  ]) {
+    for (const writes of [1, 2, 3]) {
+      await elapse(1000);
+      for (let at = 0; at < writes; at++) await other.set('order', 'new');
+      await one.setMany(pairs);
+      assert.equal(await one.get('order'), 'paid');
+    }
   }
 });
