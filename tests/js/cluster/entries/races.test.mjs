@@ -99,3 +99,11 @@ test("setMany keeps the last pair of a key after another client's writes", async
     }
   }
 });
+
+test('touch extends a set of the same turn that follows a miss', async ({ a }) => {
+  await a.connect();
+  const results = await Promise.all([a.get('k'), a.set('k', 1, '1s'), a.touch('k', '1m')]);
+  assert.deepEqual(results, [undefined, true, true]);
+  await elapse(2000);
+  assert.equal(await a.get('k'), 1);
+});
