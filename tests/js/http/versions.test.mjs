@@ -194,3 +194,20 @@ test('a 404 removes a stale page, also if a plugin reads it before it refuses', 
   const { entries, refused, errors } = cache.stats();
   assert.deepEqual({ entries, refused, errors }, { entries: 0, refused: 1, errors: 0 });
 });
+
+test('a 304 with the strong form of a weak ETag renews stale-if-error', async () => {
+  let now = Date.now();
+  const statuses = [200, 304, 304, 503];
+  const origin = async () => {
+    const status = statuses.shift();
+    const etag = status === 200 ? 'W/"1"' : '"1"';
+    const headers = { etag, 'cache-control': 'max-age=0, stale-if-error=60' };
+    return new Response(status === 200 ? 'page' : null, { status, headers });
+  };
+  const fetch = createCache({ clock: { now: () => now } }).fetch(origin);
+  for (let call = 0; call < 4; call++) {
+    const response = await fetch('https://a.test/');
+    assert.deepEqual([await response.text(), response.headers.get('etag')], ['page', 'W/"1"']);
+    now += 50_000;
+  }
+});
