@@ -140,8 +140,9 @@ export class CacheNode implements AsyncDisposable {
    * nothing, but a call on another node takes the port over.
    *
    * Outside of browsers, the node detaches the port when its last cache closes, so that the thread
-   * can end. {@link reconfigure} detaches it there too. Browsers do not report that a worker has
-   * ended, so its caches then show the node as `suspect` instead of `down`.
+   * can end. A cache counts from its first call. {@link reconfigure} detaches the port there too.
+   * Browsers do not report that a worker has ended, so its caches then show the node as `suspect`
+   * instead of `down`.
    * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: it is not a port.
    */
   attach(port: PortLike): void {
