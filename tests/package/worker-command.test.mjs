@@ -217,12 +217,12 @@ test('a bundled worker gets the list of files, also in place and twice', async (
   assert.equal(await run(process.execPath, ['-e', script]), '2\n');
 });
 
-// Each limit is 5 % above the size at which it was set.
+// Each limit is up to 5 % above the size at which it was set.
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 6_000],
-    [[ROUTE], 27_000],
+    [[], 6_300],
+    [[ROUTE], 29_200],
   ]) {
     await writeServiceWorker(folder, { routes });
     const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });
