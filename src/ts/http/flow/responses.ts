@@ -46,8 +46,8 @@ export function mustNotCopy(response: Response): boolean {
  * then. This is only for downloads, because a clone also hides that the caller has cancelled.
  */
 export function needsOwnBody(request: Request, response: Response): boolean {
-  const { navigator } = globalThis as { navigator?: Navigator };
-  if (!isWorker() || !navigator?.userAgent.includes('Firefox/')) {
+  const { navigator } = globalThis as { navigator?: Partial<Navigator> };
+  if (!isWorker() || !navigator?.userAgent?.includes('Firefox/')) {
     return false;
   }
   const { headers } = response;
