@@ -11,7 +11,10 @@ export interface PortMessage {
   readonly tidecache?: unknown;
   /** The id of the connection. The client chooses it, and the node repeats it. */
   readonly tidecacheId?: unknown;
-  /** True in the first message of a connection. */
+  /**
+   * True in the first message of a connection. Otherwise the node answers an unknown id with a
+   * `null` frame, and the client reconnects.
+   */
   readonly tidecacheOpens?: unknown;
 }
 

@@ -13,7 +13,10 @@ import { CALLS_MAX } from '../concurrency.js';
 
 /** One attempt to read or load some keys. */
 export class Round<V> extends Batch<V, LoaderContext<V>> {
-  /** How many more leases may be renewed. Nodes track no more, and each renewal costs messages. */
+  /**
+   * How many more leases may be renewed. Nodes track no more, and each renewal costs messages.
+   * If a larger batch takes over two seconds, another process may load its other keys too.
+   */
   leasesLeft = 1024;
   readonly #lanes = new KeyedQueue();
   #calls = 0;

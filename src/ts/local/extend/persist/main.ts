@@ -44,7 +44,8 @@ export interface PersistOptions {
    * How long the first use waits for the store: milliseconds, or a string such as `'30s'`. Then the
    * cache starts empty. Time in which the process is blocked or suspended does not count, and with
    * `file` the wait restarts whenever a piece of the file arrives. Windows gets two more seconds
-   * for a file that is in use. It is also how long a removal waits for its write.
+   * for a file that is in use, and there `flush()` and `close()` wait until the read has ended.
+   * This option is also how long a removal waits for its write.
    * @defaultValue `'10s'`
    */
   loadTimeout?: Duration;
