@@ -62,16 +62,17 @@ async function openFirefoxTab(home) {
     'browser.download.alwaysOpenPanel': false,
   });
   const [page] = await browser.pages();
+  let loadedUrl;
+  page.on('load', () => (loadedUrl = page.url()));
   return {
     downloads: home,
     close: () => browser.close().finally(() => rmSync(home, { recursive: true })),
-    // After a link to a download, Puppeteer's `goto` never resolves.
+    // After a link to a download, Puppeteer's `goto` never resolves. A script cannot watch the
+    // navigation either: between two pages it may find a complete `about:blank`, or never return.
     async goto(url) {
-      const leave = (next) => (globalThis.isLeft = setTimeout(() => location.assign(next)));
-      const isLoaded = () => !globalThis.isLeft && document.readyState === 'complete';
-      // A script fails if its page is replaced meanwhile.
-      await page.evaluate(leave, url).catch(() => undefined);
-      await until('the page has loaded', () => page.evaluate(isLoaded).catch(() => false));
+      loadedUrl = undefined;
+      page.evaluate((next) => void setTimeout(() => location.assign(next)), url).catch(() => {});
+      await until('the page has loaded', () => loadedUrl === url);
     },
     evaluate: (work, ...args) => page.evaluate(work, ...args),
   };

@@ -90,7 +90,8 @@ export async function visitShop(t, tab, folder) {
   };
   const open = (url) => titleAfter(() => tab.goto(new URL(url, origin.url).href));
   // The navigation may end the script before the driver has its result.
-  const post = (url) => titleAfter(() => tab.evaluate(submit, origin.url + url).catch(() => {}));
+  const post = (url) =>
+    titleAfter(() => void tab.evaluate(submit, origin.url + url).catch(() => {}));
   await open('/');
   if (existsSync(path.join(folder, 'sw.js'))) {
     await tab.evaluate(register);
