@@ -155,7 +155,7 @@ impl Load {
                 exchange.current.restart(exchange.now);
                 let now = exchange.now.instant;
                 let waited = now.saturating_since(*self.denied.get_or_insert(now));
-                self.phase = LoadPhase::Waiting(now + pause(exchange, waited, until_ms));
+                self.phase = LoadPhase::Waiting(now + draw_pause(exchange, waited, until_ms));
                 None
             }
             Ok(_) | Err(_) => self.ask(exchange, replica + 1),
@@ -338,9 +338,9 @@ impl Release {
     }
 }
 
-/// Returns the pause before the next read while another client loads until `until_ms`: a quarter of
+/// Draws the pause before the next read while another client loads until `until_ms`: a quarter of
 /// the time `waited` so far, so that a long load causes few reads, but no longer than the lease.
-fn pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
+fn draw_pause(exchange: &mut Exchange, waited: Duration, until_ms: u64) -> Duration {
     let least = Duration::from_millis(10 + exchange.random.draw_below(20));
     let left = Duration::from_millis(until_ms.saturating_sub(exchange.wall_ms()) + 1);
     let longest = left.max(PAUSE_MIN).min(exchange.replica_timeout());

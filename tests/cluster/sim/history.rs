@@ -2,9 +2,13 @@
 //!
 //! A violation names its guarantee by the number in `docs/nodes/quorum-cluster.md`:
 //! - G1: no hit is older than a write that was acknowledged before the read began.
-//! - G2: once a reader has seen a new value, no later reader gets the old one.
-//! - G3: no value is served after its deadline, or after a delete that followed its write.
+//! - G2: once a reader has seen a new value, no later reader gets the old one. This needs 2R > N
+//!   and blocking read repair.
+//! - G3: no value is served after its deadline, or after an acknowledged delete that began after
+//!   its write had returned.
 //! - G4: no call fails while at most N − max(R, W) nodes are unavailable. `trouble` checks this.
+//!
+//! Reads with consistency `one` are exempt from G1, from G2, and from G3's rule for deletes.
 //!
 //! When a request begins, it copies the highest versions that were acknowledged and read so far. So
 //! these checks need no search through the history. `memory` checks the replicas.
@@ -270,6 +274,7 @@ impl History {
     }
 
     /// Returns a violation if fewer than N − R + 1 nodes have reported at least this version.
+    /// Like G2, this needs 2R > N and blocking read repair.
     fn short_of_knowers(&self, key: &[u8], hit: &Hit) -> Option<String> {
         let quorum = self.plan.quorum;
         let waits =
@@ -324,7 +329,7 @@ impl History {
         is_dead.then(|| format!("at {now_ms} that died at {}", copy.expires_at_ms))
     }
 
-    /// Returns the tolerance for clock errors: twice the nodes' drift, the longest delay and 60 ms.
+    /// Returns the tolerance for clock errors: 2 × `max_drift_ms` + the longest usual delay + 60.
     pub(super) fn slack_ms(&self) -> u64 {
         2 * self.plan.max_drift_ms + self.plan.faults.delay_us_max / 1_000 + 60
     }

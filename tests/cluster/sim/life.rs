@@ -208,7 +208,7 @@ impl World {
         self.schedule(pause, Event::Wake { client });
     }
 
-    /// Sets the clock of a running node to a random offset within [`Plan::reach_ms`].
+    /// Sets the clock of a node to a random offset within [`Plan::reach_ms`].
     fn step_wall(&mut self, node: u32) {
         self.note_wall(node);
         let offset_ms = self.dice.around(self.plan.reach_ms());

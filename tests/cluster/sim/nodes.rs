@@ -64,7 +64,7 @@ impl World {
         }
         let told = self.dice.chance(500_000);
         self.stop(node, told);
-        // In a storm the pause is fixed, so nodes that crash together also start together.
+        // If the plan has storms, each pause is fixed, so nodes that crash together start together.
         let pause = if self.plan.faults.has_storms { 1_000 } else { self.dice.between(10, 4_000) };
         self.schedule(pause * MS, Event::Start { node });
     }

@@ -46,6 +46,7 @@ impl Trouble {
 
 impl World {
     /// Checks that a request with a quorum error had trouble with more replicas than G4 tolerates.
+    /// Skips clients of an old epoch, and plans with loose clocks or a short timeout.
     pub(crate) fn check_excuse(&mut self, client: u32, id: usize, outcome: &Outcome) {
         let Outcome::Failed(Error::Quorum(error)) = outcome else { return };
         let is_left_behind = self.clients[client as usize].epoch != self.plan.epoch;
