@@ -221,11 +221,24 @@ for (const [method, revive] of Object.entries(REVIVALS)) {
     const { version } = await cache.getEntry('k', { allowStale: true });
     // In that millisecond a read finds nothing, while the server still has the key.
     const store = engine[Symbol.for('tidecache.engine')];
-    t.mock.method(store, 'read', async () => undefined, { times: 1 });
+    const read = t.mock.method(store, 'read', async () => undefined);
     assert.equal(await revive(cache, version), false);
+    read.mock.restore();
     assert.equal(await cache.get('k'), undefined);
   });
 }
+
+test('concurrent touches of a key share one read', async (t) => {
+  const { client, end } = LIBRARIES.ioredis.single(servers.port);
+  const engine = redisEngine({ client, prefix: 'touches:' });
+  const cache = newCache({ engine });
+  t.after(() => cache.close().finally(end));
+  await cache.set('k', 'session', '1h');
+  const read = t.mock.method(engine[Symbol.for('tidecache.engine')], 'read');
+  const results = await Promise.all([1, 2, 3].map(() => cache.touch('k', '2h')));
+  assert.deepEqual(results, [true, true, true]);
+  assert.equal(read.mock.callCount(), 1);
+});
 
 test("touch leaves the decision about another program's value to the server", async (t) => {
   await server.ask('SET', 'foreign:k', 'text');
