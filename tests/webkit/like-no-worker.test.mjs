@@ -30,6 +30,8 @@ const worker = `import { CacheFirst, createCache, route } from 'tidecache/http';
 const cache = createCache();
 cache.precache(self.__WB_MANIFEST);
 cache.listen({ routes: [route('/notes', new CacheFirst())], offlinePage: '/offline.html' });`;
+const preload = `addEventListener('activate', (event) =>
+  event.waitUntil(registration.navigationPreload.enable()));`;
 const SITES = {
   bare: await buildShop(project, {}),
   shell: await buildShop(project, { options: {} }),
@@ -37,6 +39,7 @@ const SITES = {
     options: { routes, appShell: false, offlinePage: '/offline.html' },
   }),
   custom: await buildShop(project, { options: {}, worker }),
+  preloading: await buildShop(project, { options: {}, worker: worker + preload }),
 };
 let tab;
 
@@ -161,6 +164,12 @@ function routedDownloadTests() {
 }
 
 function fallbackTests() {
+  test('with navigation preload, a link that looks like a file is requested once', async (t) => {
+    const site = await visitShop(t, tab, SITES.preloading);
+    await site.open('/verify/a.b.c');
+    assert.equal(site.requests.filter(({ url }) => url === '/verify/a.b.c').length, 1);
+  });
+
   test('a page whose host is down gets the shell or the offline page', async (t) => {
     for (const [kind, title] of [
       ['shell', 'home'],
