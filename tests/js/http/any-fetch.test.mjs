@@ -286,3 +286,13 @@ test('a function that takes a URL gets options such as referrer and cache', asyn
     assert.equal(await response.text(), 'http://a.test/page no-cache');
   }
 });
+
+test("the caller's options replace neither fetchOptions nor, if undefined, a default", async () => {
+  const network = async (url, init) =>
+    new Response(new Request(String(url), { credentials: 'include', ...init }).credentials);
+  const sent = async (credentials, strategy) =>
+    (await createCache().fetch(network, strategy)('http://a.test/', { credentials })).text();
+  assert.equal(await sent(undefined), 'include');
+  const strategy = new NetworkFirst({ fetchOptions: { credentials: 'omit' } });
+  assert.equal(await sent('same-origin', strategy), 'omit');
+});
