@@ -129,6 +129,26 @@ test('warm stores a response for all API keys', async () => {
   assert.equal(await answers('ada', 'bob'), 'guest guest');
 });
 
+test('all API keys share the refresh of a public response, if it stays public', async () => {
+  for (const window of ['', ', stale-while-revalidate=60']) {
+    let now = Date.now();
+    const fields = { 'cache-control': `public, max-age=60${window}` };
+    const { api, cache, get } = setUp({ fields, clock: { now: () => now } });
+    const keys = ['ada', 'bob', 'eve'];
+    const burstAfter = async (ms) => {
+      await cache.settled();
+      now += ms;
+      return Promise.all(keys.map((key) => get(key)));
+    };
+    await get('ada');
+    await burstAfter(61_000);
+    await cache.settled();
+    assert.equal(api.requests, 2);
+    api.fields = MINUTE;
+    assert.deepEqual(await burstAfter(600_000), keys);
+  }
+});
+
 test('a 304 for an API key reserves the response for that key', async () => {
   const { api, answers } = setUp({ fields: { etag: '"1"' } });
   await answers('guest');

@@ -5,7 +5,7 @@ import test from 'node:test';
 import { load } from '../../lib/package.mjs';
 import { turn } from '../../lib/tools.mjs';
 
-const { createCache, HttpSemantics } = await load('tidecache/http');
+const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 const URL_A = 'http://origin.test/a';
 
 /** Resolves when everything that waits for no timer has gone on. */
@@ -155,4 +155,32 @@ test('networkTimeoutSeconds applies only once to a request that joins another', 
   t.mock.timers.tick(3_000);
   for (const response of await Promise.all(waiting)) assert.equal(await response.text(), 'old');
   assert.equal(asked, 1);
+});
+
+/** Resolves with the number of requests that ten calls make after a response `first` and a purge. */
+async function burstAfter(first, { strategy, init }) {
+  let requests = 0;
+  const cache = createCache({ storage: 'memory' });
+  const get = cache.fetch(async () => {
+    const status = requests++ === 0 ? first : 200;
+    await rest();
+    return new Response('body', { status, headers: { etag: '"1"' } });
+  }, strategy);
+  const read = async () => (await get(URL_A, init)).text();
+  await read();
+  await cache.settled();
+  await cache.purge({ url: URL_A });
+  await Promise.all(Array.from({ length: 10 }, read));
+  return requests - 1;
+}
+
+test('calls that accept a stale response share the download of one without a lifetime', async () => {
+  for (const init of [{ cache: 'force-cache' }, { headers: { 'cache-control': 'max-stale' } }]) {
+    assert.equal(await burstAfter(200, { init }), 1);
+  }
+});
+
+test("calls share a download after a plugin has refused a server's error", async () => {
+  const plugins = [{ cacheWillUpdate: ({ response }) => (response.ok ? response : null) }];
+  assert.equal(await burstAfter(503, { strategy: new CacheFirst({ plugins }) }), 1);
 });
