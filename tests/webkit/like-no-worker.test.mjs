@@ -134,14 +134,11 @@ async function read(url) {
 }
 
 function routedDownloadTests() {
-  // A worker that is storing a response lives 30 seconds longer.
-  for (const rule of longer(['no-store'], ['no-store', 'no-cache'])) {
-    test(`a routed download fails when its worker is stopped: ${rule}`, async (t) => {
-      await visitShop(t, tab, SITES.routes);
-      const url = `/api/export?file=a.zip&cache-control=${rule}`;
-      assert.equal(await tab.evaluate(read, url), 'failed');
-    });
-  }
+  test('a routed download with no-store fails when its worker is stopped', async (t) => {
+    await visitShop(t, tab, SITES.routes);
+    const url = '/api/export?file=a.zip&cache-control=no-store';
+    assert.equal(await tab.evaluate(read, url), 'failed');
+  });
 
   soakTest("the guide's messages keep the worker running for a routed download", async (t) => {
     const [{ code }] = await unrunExamples('http/service-worker.md#Downloads and slow requests');

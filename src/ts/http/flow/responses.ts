@@ -39,11 +39,11 @@ export function mustNotCopy(response: Response): boolean {
 }
 
 /**
- * Whether the caller has to get the browser's own body, so that the worker may only read a clone.
+ * Whether a response that is not stored has to keep the browser's own body.
  *
  * When Firefox stops a worker, the streams of its script end without an error, and half a download
- * is saved as the whole file. The browser's own stream fails, unless its clone is lagging just
- * then. This is only for downloads, because a clone also hides that the caller has cancelled.
+ * is saved as the whole file. The browser's own stream fails. The store cannot read a clone
+ * instead: the download would go on after the visitor has cancelled it.
  */
 export function needsOwnBody(request: Request, response: Response): boolean {
   const { navigator } = globalThis as { navigator?: Partial<Navigator> };
