@@ -43,6 +43,12 @@ function isKept(call, before, after) {
 const isOfWidenedTtl = (change) =>
   change.includes('findUser, typed<local.WrapOptions<[string], User>>()');
 
+/**
+ * Since 0.2.0, this loader needs a type argument in a typed cache. A signature that accepts it
+ * rejects the `WIDE_CALLS` of generic-calls.mjs, which compile with the later releases.
+ */
+const isOfGenericLoader = (change) => /Cache<User>>\(\)\.getOrSet.*=> getJson\(/.test(change);
+
 function changesBetween(earlier, later) {
   return [...earlier]
     .filter(([call, type]) => !isKept(call, type, later.get(call)))
@@ -58,7 +64,8 @@ for (const [version, types] of released) {
   test(`a generic call that compiles with ${version} keeps its type`, (t) => {
     t.diagnostic(`${types.size} of ${CALLS.length} calls compile`);
     assert.ok(types.size >= 100, `only ${types.size} calls compile`);
-    const isAccepted = (change) => !since('0.2.0').includes(version) && isOfWidenedTtl(change);
+    const isAccepted = (change) =>
+      !since('0.2.0').includes(version) && (isOfWidenedTtl(change) || isOfGenericLoader(change));
     const changes = changesBetween(types, today).filter((change) => !isAccepted(change));
     assert.ok(changes.length === 0, changes.join('\n'));
   });

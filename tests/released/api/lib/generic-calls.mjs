@@ -10,6 +10,7 @@ declare function loadUser(id: string): Promise<User>;
 declare function findUser(id: string): Promise<User | undefined>;
 declare function readUser(id: string): User;
 declare function getJson<T>(url: string): Promise<T>;
+declare function getRow<T extends object = any>(): Promise<T>;
 declare function loadUsers(): Promise<Map<string, User>>;
 /** Returns a value of a type, which the compiler treats like a variable of that type. */
 declare function typed<T>(): T;
@@ -112,10 +113,17 @@ function* constructorCalls() {
   }
 }
 
+/** Loaders whose result type comes from a cache of a wide type. */
+const WIDE_CALLS = [
+  "typed<local.TTLCache<User | null>>().getOrSet('7', () => getRow())",
+  "typed<local.TTLCache<object>>().getOrSet('7', () => new Promise((ok) => ok(findUser('7'))))",
+];
+
 /** The expressions, each of one line. */
 export const CALLS = [
   ...CACHES.flatMap(([entry, type]) =>
     [wrappingCalls, loadingCalls, otherCalls].flatMap((of) => [...of(`typed<${type}>()`, entry)]),
   ),
   ...constructorCalls(),
+  ...WIDE_CALLS,
 ];
