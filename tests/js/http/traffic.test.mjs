@@ -37,6 +37,9 @@ function exceptionsOf(setUp, kind) {
   if (kind === 'too large') return { delayedCalls: 20 };
   // Calls keep waiting for each other, so that a recovering origin gets only one request.
   if (kind === 'an outage' && SET_UPS[setUp].strategy === undefined) return { delayedCalls: 25 };
+  // The same holds for a server's error that a plugin refuses.
+  if (setUp === 'a plugin that refuses' && ['an outage', 'status 500'].includes(kind))
+    return { delayedCalls: 30 };
   // The keys replace each other's file before the 304 arrives. A warning names `partition`.
   if (kind === 'three API keys' && setUp === 'a directory')
     return { extraRequests: 20, delayedCalls: 20 };
