@@ -288,6 +288,9 @@ async function slowLines(t, ports, random) {
   const lines = await Promise.all(ports.map((port) => TcpProxy.forTest(t, port)));
   for (const line of lines) {
     line.delay(() => (random.happens(0.06) ? random.below(20) : 0));
+    // No HTTP connection is reused: on a busy machine, the gateway could close an idle one while
+    // this process still holds its next request, and that call would fail.
+    line.down.rewrite = (text) => text.replace(/^HTTP\/1\.1 200 OK\r\n/, '$&connection: close\r\n');
   }
   return (port) => lines[ports.indexOf(port)].port;
 }
