@@ -78,7 +78,7 @@ function loadingRows({ compared }) {
   return [
     rowOf('[In-memory loading](#loading) with `getOrSet`: ns per hit', usual('hits')),
     rowOf('The same: ns per miss', usual('misses')),
-    rowOf(`Its worst case (${where}): ns per key`, worst),
+    rowOf(`Worst case of loading (${where}): ns per key`, worst),
   ];
 }
 
