@@ -36,8 +36,8 @@ function rule(sentence, check, backends = BACKENDS, concurrency = 4) {
 
 async function newPlace(t, backend) {
   const place = await backend.place(t);
-  const open = (options = {}, portOf = (port) => port) => {
-    const cache = place.open(options, portOf);
+  const open = (options = {}, portOf = (port) => port, api = TODAY) => {
+    const cache = place.open(options, portOf, api);
     t.after(() => cache.close());
     return cache;
   };
@@ -319,6 +319,49 @@ rule(
   },
 );
 
+/** Returns a package whose caches pass the store of their engine to `patch`. */
+function withStore(patch) {
+  class DistributedCache extends TODAY.DistributedCache {
+    constructor(options) {
+      super(options);
+      patch(options.engine[Symbol.for('tidecache.engine')]);
+    }
+  }
+  return { ...TODAY, DistributedCache };
+}
+
+rule(
+  'a call after a delete does not join an older load, even if a write raced with its guard',
+  async ({ t, open, caches }) => {
+    const [other] = await caches(1);
+    const raceWithGuard = (store) => {
+      // Without `claim`, the guard and the read that checks the key are separate commands.
+      store.claim = undefined;
+      const reads = t.mock.method(store, 'read').mock;
+      const guard = store.guard.bind(store);
+      store.guard = async (...args) => {
+        store.guard = guard;
+        await until('the key is read again', () => reads.callCount() === 2);
+        await reads.calls[1].result;
+        await other.set('k', 'brief');
+        return guard(...args).finally(() => other.delete('k'));
+      };
+    };
+    const cache = open({}, undefined, withStore(raceWithGuard));
+    await connected(cache);
+    let later;
+    const older = async () => {
+      await other.delete('k');
+      later = cache.getOrSet('k', () => 'new');
+      await letOthersAsk([cache], 'k');
+      return 'old';
+    };
+    assert.equal(await cache.getOrSet('k', older), 'old');
+    assert.equal(await later, 'new');
+  },
+  ENGINES,
+);
+
 rule(
   'a write that is rejected without a connection is not sent later',
   async ({ t, ports, open, caches }) => {
@@ -533,19 +576,14 @@ function watchingRenewals(renewed) {
       return isHeld;
     },
   });
-  class DistributedCache extends TODAY.DistributedCache {
-    constructor(options) {
-      super(options);
-      const store = options.engine[Symbol.for('tidecache.engine')];
-      const [lease, claim] = [store.lease.bind(store), store.claim?.bind(store)];
-      store.lease = async (...words) => watched(await lease(...words));
-      store.claim = async (...words) => {
-        const made = await claim?.(...words);
-        return made && { ...made, held: watched(made.held) };
-      };
-    }
-  }
-  return { ...TODAY, DistributedCache };
+  return withStore((store) => {
+    const [lease, claim] = [store.lease.bind(store), store.claim?.bind(store)];
+    store.lease = async (...words) => watched(await lease(...words));
+    store.claim = async (...words) => {
+      const made = await claim?.(...words);
+      return made && { ...made, held: watched(made.held) };
+    };
+  });
 }
 
 /** Starts a load, a refresh and a load of a key that is then deleted. Resolves with their check. */

@@ -189,6 +189,10 @@ class GatewayStore implements EngineStore {
   async guard(key: string, signal: CallSignal): Promise<StoreGuard | undefined> {
     const ticket = (await this.#ask('TC.GUARD', key, [], signal, true)) as
       Uint8Array | null | undefined;
+    if (ticket === null) {
+      // The key has an entry.
+      return undefined;
+    }
     const fill: StoreGuard['fill'] = async (bytes, how, next) => {
       const args = [this.#values.wrap(bytes, how.flags), ttlText(how.ttlMs, '-1'), ticket!];
       const filled = ticket && (await this.#ask('TC.FILL', key, args, next, true));
@@ -203,7 +207,7 @@ class GatewayStore implements EngineStore {
       // A guard that still exists is shared, so it has the same ticket.
       const again = ticket && this.#ask('TC.GUARD', key, [], next, true);
       const [now, found] = await Promise.all([again, this.read(key, next)]);
-      return found === undefined && (now as typeof ticket)?.join() === ticket?.join();
+      return found === undefined && (now as typeof ticket | null)?.join() === ticket?.join();
     };
     return { fill, isHeld, release };
   }
