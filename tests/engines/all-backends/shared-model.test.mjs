@@ -43,8 +43,10 @@ class History {
   #values = [];
   #changes = [];
 
-  constructor(isEngine) {
+  /** The clients whose numbers are in `lateJoiners` may join an outdated load of their own. */
+  constructor(isEngine, lateJoiners) {
     this.isEngine = isEngine;
+    this.lateJoiners = lateJoiners;
   }
 
   count(what) {
@@ -52,7 +54,7 @@ class History {
   }
 
   /** Returns a new value, which shows the origin as it is now. Its first subject is its key. */
-  value(subjects, isUndefined = false, leaseMs = Infinity) {
+  value(subjects, { isUndefined = false, leaseMs = Infinity, loadedBy } = {}) {
     const id = this.#values.length;
     const leasedUntil = performance.now() + leaseMs;
     this.#values.push({
@@ -60,6 +62,7 @@ class History {
       step: ++this.step,
       isUndefined,
       leasedUntil,
+      loadedBy,
     });
     return isUndefined ? undefined : id;
   }
@@ -91,7 +94,7 @@ class History {
   }
 
   /** Checks the result of a call. `undefined` needs some loader that has found nothing. */
-  check(begun, name, id, status) {
+  check(begun, name, id, status, client) {
     this.count(status);
     const mayBeStale = status === 'stale' || status === 'batch';
     const outdating = ({ subjects, step, leasedUntil }) =>
@@ -106,10 +109,14 @@ class History {
     const sources = (
       id === undefined ? this.#values.filter((one) => one.isUndefined) : [this.#values[id]]
     ).filter(({ subjects }) => subjects[0] === name);
+    const mayJoinLate = this.lateJoiners.includes(client) && ['miss', 'batch'].includes(status);
+    if (mayJoinLate && sources.some(({ loadedBy }) => loadedBy === client)) return;
     if (sources.every(outdating)) {
       const value = sources.at(-1);
       const change = value && outdating(value);
-      this.faults.push(JSON.stringify({ name, status, begun, ended: this.step, value, change }));
+      this.faults.push(
+        JSON.stringify({ name, status, client, begun, ended: this.step, value, change }),
+      );
     }
   }
 }
@@ -132,6 +139,7 @@ class Call {
     this.how = isPlain ? { ttl } : { ttl, tags: this.tags, ...window };
     this.loadMs = random.below(40);
     this.outcome = random.pick(['value', 'value', 'value', 'value', 'undefined', 'error']);
+    this.clientNumber = world.caches.indexOf(client);
     this.isOld = world.oldCaches.includes(client);
     this.isForced = !this.isOld && random.happens(0.15);
   }
@@ -161,7 +169,11 @@ class Call {
     // A load that has lost its lease may win against `fresh`. A busy machine can cause that, and
     // old clients release the lease when their callers leave, even during the write.
     const leaseMs = this.isOld && this.mayLeave ? 0 : LEASE_MS / 2;
-    const value = this.history.value(subjects, this.outcome === 'undefined', leaseMs);
+    const value = this.history.value(subjects, {
+      isUndefined: this.outcome === 'undefined',
+      leaseMs,
+      loadedBy: this.clientNumber,
+    });
     const work = this.random.happens(0.3) ? this.#disturb(key) : letTimePass(this.loadMs);
     this.world.pending.push(work);
     await work;
@@ -184,7 +196,7 @@ class Call {
       this.#loader,
       this.#loadHow(),
     );
-    this.history.check(this.begun, this.name, value, status);
+    this.history.check(this.begun, this.name, value, status, this.clientNumber);
     if (this.isForced) this.history.reloaded(this.begun, this.name, value);
   }
 
@@ -192,7 +204,7 @@ class Call {
     const loader = (keys, { of }) =>
       Promise.all(keys.map(async (key) => [key, await this.#loader(of(key))]));
     for (const [key, value] of await this.cache.getOrSetMany(KEYS, loader, this.#loadHow())) {
-      this.history.check(this.begun, `${this.space}/${key}`, value, 'batch');
+      this.history.check(this.begun, `${this.space}/${key}`, value, 'batch', this.clientNumber);
       if (this.isForced) this.history.reloaded(this.begun, `${this.space}/${key}`, value);
     }
   }
@@ -321,6 +333,8 @@ async function search(t, backend) {
   const oldCaches = [await clients.open(options, portOf, WITHOUT_FRESH)];
   if (!backend.isNew) oldCaches.push(await clients.open(options, portOf, WITH_ENVELOPES));
   const caches = [...oldCaches, await clients.open(options, portOf, RECENT)];
+  // Up to 0.10.0, a load on NATS misses a delete if a write has raced with its guard.
+  const lateJoiners = backend.name.includes('nats') ? [...caches.keys()] : [];
   while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
   const released = await clients.open({}, portOf, backend.isNew ? TODAY : RELEASED);
   // Today's clients refuse reserved keys.
@@ -330,7 +344,7 @@ async function search(t, backend) {
   const sharesReads = backend.isNew === true && backend.isLocal !== true;
   const countShared = sharesReads ? watchSharedReads(t) : undefined;
   await forSeeds(1, async (_, seed) => {
-    const history = Object.assign(new History(backend.isEngine), { counts });
+    const history = Object.assign(new History(backend.isEngine, lateJoiners), { counts });
     const world = {
       history,
       caches,
