@@ -334,6 +334,7 @@ rule(
   'a call after a delete does not join an older load, even if a write raced with its guard',
   async ({ t, open, caches }) => {
     const [other] = await caches(1);
+    let hasRaced = false;
     const raceWithGuard = (store) => {
       // Without `claim`, the guard and the read that checks the key are separate commands.
       store.claim = undefined;
@@ -341,9 +342,10 @@ rule(
       const guard = store.guard.bind(store);
       store.guard = async (...args) => {
         store.guard = guard;
-        await until('the key is read again', () => reads.callCount() === 2);
+        await until('the key is read again', () => reads.callCount() >= 2);
         await reads.calls[1].result;
         await other.set('k', 'brief');
+        hasRaced = true;
         return guard(...args).finally(() => other.delete('k'));
       };
     };
@@ -357,7 +359,7 @@ rule(
       return 'old';
     };
     assert.equal(await cache.getOrSet('k', older), 'old');
-    assert.equal(await later, 'new');
+    assert.deepEqual({ hasRaced, later: await later }, { hasRaced: true, later: 'new' });
   },
   ENGINES,
 );

@@ -43,10 +43,8 @@ class History {
   #values = [];
   #changes = [];
 
-  /** The clients whose numbers are in `lateJoiners` may join an outdated load of their own. */
-  constructor(isEngine, lateJoiners) {
+  constructor(isEngine) {
     this.isEngine = isEngine;
-    this.lateJoiners = lateJoiners;
   }
 
   count(what) {
@@ -54,7 +52,7 @@ class History {
   }
 
   /** Returns a new value, which shows the origin as it is now. Its first subject is its key. */
-  value(subjects, { isUndefined = false, leaseMs = Infinity, loadedBy } = {}) {
+  value(subjects, { isUndefined = false, leaseMs = Infinity, unguardedIn } = {}) {
     const id = this.#values.length;
     const leasedUntil = performance.now() + leaseMs;
     this.#values.push({
@@ -62,7 +60,7 @@ class History {
       step: ++this.step,
       isUndefined,
       leasedUntil,
-      loadedBy,
+      unguardedIn,
     });
     return isUndefined ? undefined : id;
   }
@@ -97,20 +95,20 @@ class History {
   check(begun, name, id, status, client) {
     this.count(status);
     const mayBeStale = status === 'stale' || status === 'batch';
-    const outdating = ({ subjects, step, leasedUntil }) =>
+    const mayHaveJoined = status === 'miss' || status === 'batch';
+    const outdating = ({ subjects, step, leasedUntil, unguardedIn }) =>
       this.#changes.findLast(
         (change) =>
           change.begun > step &&
           change.ended < begun &&
           leasedUntil > (change.needsLeaseUntil ?? 0) &&
           subjects.includes(change.subject) &&
+          !(mayHaveJoined && unguardedIn === client && [name, 'all'].includes(change.subject)) &&
           !(change.allowsStale && mayBeStale),
       );
     const sources = (
       id === undefined ? this.#values.filter((one) => one.isUndefined) : [this.#values[id]]
     ).filter(({ subjects }) => subjects[0] === name);
-    const mayJoinLate = this.lateJoiners.includes(client) && ['miss', 'batch'].includes(status);
-    if (mayJoinLate && sources.some(({ loadedBy }) => loadedBy === client)) return;
     if (sources.every(outdating)) {
       const value = sources.at(-1);
       const change = value && outdating(value);
@@ -169,10 +167,11 @@ class Call {
     // A load that has lost its lease may win against `fresh`. A busy machine can cause that, and
     // old clients release the lease when their callers leave, even during the write.
     const leaseMs = this.isOld && this.mayLeave ? 0 : LEASE_MS / 2;
+    const isUnguarded = this.world.unguarded.get(this.client)?.has(subjects[0]);
     const value = this.history.value(subjects, {
       isUndefined: this.outcome === 'undefined',
       leaseMs,
-      loadedBy: this.clientNumber,
+      unguardedIn: isUnguarded ? this.clientNumber : undefined,
     });
     const work = this.random.happens(0.3) ? this.#disturb(key) : letTimePass(this.loadMs);
     this.world.pending.push(work);
@@ -326,15 +325,38 @@ function watchSharedReads(t) {
   };
 }
 
+/**
+ * Returns the names of the keys whose last guard NATS has refused, because of a concurrent write.
+ * Up to 0.10.0 a client loads anyway, and its later calls join that load even after a delete.
+ */
+function watchGuards(store, backend) {
+  const names = new Set();
+  const guard = store.guard.bind(store);
+  // These releases do not show whether a gateway has refused a guard.
+  const isGateway = backend.name !== 'nats';
+  store.guard = async (key, signal) => {
+    const name = `${key.startsWith(STEM) ? 'n' : ''}/${key.at(-1)}`;
+    const made = await guard(key, signal);
+    if (made === undefined || isGateway) names.add(name);
+    else names.delete(name);
+    return made;
+  };
+  return names;
+}
+
 async function search(t, backend) {
   const clients = await Clients.of(t, backend);
   const portOf = await slowLines(t, clients.place.ports, new Random(1));
   const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
-  const oldCaches = [await clients.open(options, portOf, WITHOUT_FRESH)];
-  if (!backend.isNew) oldCaches.push(await clients.open(options, portOf, WITH_ENVELOPES));
-  const caches = [...oldCaches, await clients.open(options, portOf, RECENT)];
-  // Up to 0.10.0, a load on NATS misses a delete if a write has raced with its guard.
-  const lateJoiners = backend.name.includes('nats') ? [...caches.keys()] : [];
+  const unguarded = new Map();
+  const openReleased = async (api) => {
+    const cache = await clients.open(options, portOf, api);
+    if (backend.name.includes('nats')) unguarded.set(cache, watchGuards(clients.store, backend));
+    return cache;
+  };
+  const oldCaches = [await openReleased(WITHOUT_FRESH)];
+  if (!backend.isNew) oldCaches.push(await openReleased(WITH_ENVELOPES));
+  const caches = [...oldCaches, await openReleased(RECENT)];
   while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
   const released = await clients.open({}, portOf, backend.isNew ? TODAY : RELEASED);
   // Today's clients refuse reserved keys.
@@ -344,11 +366,12 @@ async function search(t, backend) {
   const sharesReads = backend.isNew === true && backend.isLocal !== true;
   const countShared = sharesReads ? watchSharedReads(t) : undefined;
   await forSeeds(1, async (_, seed) => {
-    const history = Object.assign(new History(backend.isEngine, lateJoiners), { counts });
+    const history = Object.assign(new History(backend.isEngine), { counts });
     const world = {
       history,
       caches,
       oldCaches,
+      unguarded,
       released,
       deleteReserved,
       pending: [],
