@@ -9,10 +9,10 @@ import { redisEngine } from '../../../pkg/redis.js';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { of, PATIENCE, startGateway } from '../../lib/servers/gateway.mjs';
 import { Native } from '../../lib/servers/native.mjs';
+import { startNginx, startTwemproxy } from '../../lib/servers/proxies.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { until } from '../../lib/wait.mjs';
 import { newCache, untilReadsFail } from '../lib/caches.mjs';
-import { startNginx, startTwemproxy } from '../lib/proxies.mjs';
 
 const guide = await readFile(new URL('../../../docs/nodes/production.md', import.meta.url), 'utf8');
 const [, GUIDE] = /```nginx\n([^`]+)```/.exec(guide);

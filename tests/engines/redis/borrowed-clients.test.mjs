@@ -18,10 +18,10 @@ import { redisEngine } from '../../../pkg/redis.js';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { freeze } from '../../lib/servers/freeze.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
+import { startTwemproxy } from '../../lib/servers/proxies.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { connected, newCache, newRedisNode, untilReadsFail } from '../lib/caches.mjs';
-import { startTwemproxy } from '../lib/proxies.mjs';
 
 const host = '127.0.0.1';
 const BRIEF = { timeout: 100 };

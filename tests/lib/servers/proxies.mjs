@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 
-import { reservePorts } from '../../lib/ports.mjs';
-import { until } from '../../lib/wait.mjs';
+import { reservePorts } from '../ports.mjs';
+import { until } from '../wait.mjs';
 
 /** Runs a program in a folder that has the file `config`; resolves with `port` once it listens. */
 async function start(t, [program, ...flags], config, port) {
