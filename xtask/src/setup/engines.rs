@@ -23,13 +23,19 @@ pub(super) fn ensure(project: &Project) -> String {
     let redis = system_programs(project, || is_there().iter().all(Option::is_some), &packages);
     let has_proxies = || PROXIES.iter().all(|name| Path::new("/usr/sbin").join(name).exists());
     let proxies = system_programs(project, has_proxies, &PROXIES);
+    // Unlike the package `apache2`, this one starts no service.
+    let has_apache = || Path::new("/usr/sbin/apache2").exists();
+    let apache = system_programs(project, has_apache, &["apache2-bin"]);
     let valkey = valkey_server(project).unwrap_or_else(|failure| failure.to_string());
     let wheels = WHEELS.map(|(name, requirement)| {
         let how = install(project, name, requirement).unwrap_or_else(|failure| failure.to_string());
         format!("{name} {how}")
     });
     let (wheels, postgres) = (wheels.join("; "), postgres(project));
-    format!("Redis {redis}; proxies: {proxies}; valkey-server {valkey}; {wheels}; {postgres}")
+    format!(
+        "Redis {redis}; proxies: {proxies}; Apache {apache}; valkey-server {valkey}; {wheels}; \
+         {postgres}"
+    )
 }
 
 /// Brings PostgreSQL and its clients. Debian keeps the programs of each version out of PATH.
