@@ -1,11 +1,12 @@
-/** Directories with the responses of API keys and with cookies, between 0.9.0 and today. */
+/** Directories with the responses of API keys and with cookies, between releases and today. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import test, { mock } from 'node:test';
 
-import { loadReleased, loadToday, scratch } from '../../lib/releases/releases.mjs';
+import { loadReleased, loadToday, scratch, since, stored } from '../../lib/releases/releases.mjs';
+import { compareApiKeys, fillApiKeys } from './lib/api-keys.mjs';
 
 const [released, today] = [await loadReleased('0.9.0', 'http'), await loadToday('http')];
 
@@ -25,6 +26,17 @@ async function visit({ createCache }, options, network, headers) {
   } finally {
     await cache.close();
   }
+}
+
+for (const release of since('0.10.0')) {
+  test(`responses that ${release} has stored answer only their API keys`, () =>
+    compareApiKeys(today, stored(release, 'http-api-keys')));
+
+  test(`${release} serves the responses that are stored today only to their API keys`, async () => {
+    const directory = scratch();
+    await fillApiKeys(today, directory);
+    await compareApiKeys(await loadReleased(release, 'http'), directory);
+  });
 }
 
 test('a response for an API key opens in 0.9.0, and afterwards is still kept apart', async () => {

@@ -3,6 +3,8 @@
  * for the next release:
  *
  *     node tests/released/data/write.mjs tests/released/VERSION/data
+ *
+ * `TIDECACHE_PROJECT` names a project with another package, and `TIDECACHE_NODE` another server.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -20,6 +22,7 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { said } from '../node/lib/says.mjs';
 import { fillAdapters, fillAdaptersWithoutMarkers, fillBuilds } from './lib/adapters.mjs';
+import { fillApiKeys } from './lib/api-keys.mjs';
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
 import { fillEnvelopes } from './lib/envelopes.mjs';
@@ -135,6 +138,11 @@ async function writeMoreHttp(folder) {
   }
 }
 
+/** Responses to requests with API keys, in files. */
+async function writeApiKeys(folder) {
+  await fillApiKeys(await loadToday('http'), path.join(folder, 'http-api-keys'));
+}
+
 /** The state file of a node, with what each kind of client has stored. */
 async function writeState(folder) {
   const { jsonCodec } = await loadToday('cluster');
@@ -233,8 +241,9 @@ const folder = process.argv[2];
 if (folder === undefined) throw new Error('say where: tests/released/VERSION/data');
 // What is there already is a release's.
 mkdirSync(folder);
-const inFiles = [writeLocal, writeMoreLocal, writeJournal, writeAdapters, writeHttp, writeMoreHttp];
-for (const write of [...inFiles, writeRoutes, writeState, writeRedis, writeNats, writeBrowser]) {
+const local = [writeLocal, writeMoreLocal, writeJournal, writeAdapters];
+const responses = [writeHttp, writeMoreHttp, writeApiKeys, writeRoutes];
+for (const write of [...local, ...responses, writeState, writeRedis, writeNats, writeBrowser]) {
   await write(folder);
 }
 execFileSync(NODES.at(-1).program, [path.join(import.meta.dirname, 'write-tables.mjs'), folder]);

@@ -1,8 +1,9 @@
-/** Releases that have no connection ids work with today's package over a port. */
+/** Releases work with today's package over a port. Connections have ids since 0.10.0. */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 
+import { ends, since } from '../../lib/releases/releases.mjs';
 import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { released, today } from './lib/packages.mjs';
@@ -76,4 +77,23 @@ for (const version of ['0.1.0', '0.9.0']) {
     const reads = ['one', 'two'].map((key) => open().get(key));
     await Promise.all(reads.map((read) => assert.rejects(read, { code: 'ERR_CACHE_QUORUM' })));
   });
+}
+
+for (const version of ends(since('0.10.0'))) {
+  const old = await released('cluster', version);
+  for (const [name, clients, nodes] of [
+    [`two caches of ${version} share a port of today's node`, old, current],
+    [`two of today's caches share a port of a node of ${version}`, current, old],
+  ]) {
+    test(`${name}, and one can close without the other`, async (t) => {
+      const { node, open } = connect(t, clients, nodes);
+      const [first, second] = [open(), open()];
+      await Promise.all([first.set('one', 1), second.set('two', 2)]);
+      assert.deepEqual(await Promise.all([first.get('two'), second.get('one')]), [2, 1]);
+      assert.equal(node.getStats().connections, 2);
+      await first.close();
+      await until('one connection is left', () => node.getStats().connections === 1);
+      assert.equal(await second.get('two'), 2);
+    });
+  }
 }
