@@ -95,6 +95,8 @@ struct Board {
 #[derive(Debug)]
 pub struct HttpRules {
     options: Options,
+    /// How long after its arrival a response may be fresh without an explicit lifetime.
+    heuristic_limit_ms: i64,
     input: Vec<u8>,
     output: String,
     /// The reason for the last decision.
@@ -110,9 +112,11 @@ type Numbers = [f64; 4];
 impl HttpRules {
     /// Returns the rules of one cache.
     #[wasm_bindgen(constructor)]
+    #[expect(clippy::too_many_arguments, reason = "numbers need no glue code")]
     pub fn new(
         is_shared: bool,
         heuristic_fraction: f64,
+        heuristic_limit: f64,
         default_ttl: f64,
         stale_while_revalidate: f64,
         stale_if_error: f64,
@@ -131,6 +135,7 @@ impl HttpRules {
         };
         Self {
             options,
+            heuristic_limit_ms: heuristic_limit as i64,
             input: Vec::new(),
             output: String::new(),
             reason: Reason::Fresh,
@@ -239,7 +244,8 @@ impl HttpRules {
         let (headers, received_at_ms) = (stored.headers, stored.times.received_at_ms);
         match what {
             PLAN => {
-                let plan = kept.plan((one, two), &self.options, b as i64);
+                let limit_ms = self.heuristic_limit_ms;
+                let plan = kept.plan_with_limit((one, two), &self.options, limit_ms, b as i64);
                 self.board.first = plan.age_ms as f64;
                 self.board.second = plan.lifetime_ms as f64;
                 (self.output, self.reason) = (plan.conditional, plan.reason);

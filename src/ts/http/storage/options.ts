@@ -25,15 +25,16 @@ export interface HttpSemanticsOptions extends StrategyOptions {
    */
   staleWhileRevalidate?: Duration;
   /**
-   * The TTL of responses that have neither a lifetime nor a `Last-Modified`: milliseconds, or a
-   * string such as `'30s'`.
+   * The TTL of responses without a lifetime: milliseconds, or a string such as `'30s'`. If such a
+   * response has `Last-Modified`, its TTL is guessed from that date. This option then limits the
+   * guess, counted from the response's arrival, unless you also set `heuristicFraction`.
    * @defaultValue none
    */
   defaultTtl?: Duration;
   /**
    * Sets the TTL of a response that has `Last-Modified`, but no lifetime. `0.1` means 10 % of the
    * time between its last modification and its arrival.
-   * @defaultValue `0.1`
+   * @defaultValue `0.1`, but no longer than a given `defaultTtl`
    */
   heuristicFraction?: number;
 }
@@ -221,6 +222,7 @@ export function readStrategy(name: string, options: HttpSemanticsOptions): Strat
       staleWhileRevalidateMs: span('staleWhileRevalidate'),
       defaultTtlMs: span('defaultTtl'),
       heuristicFraction: readFraction(options.heuristicFraction),
+      heuristicLimitMs: options.heuristicFraction === undefined ? span('defaultTtl') : undefined,
     },
   };
 }

@@ -1,0 +1,206 @@
+/** What a revalidation sends, which 304 confirms a response, and when `defaultTtl` asks for one. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { load } from '../../lib/package.mjs';
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+
+const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
+
+const PAGE = 'https://a.test/page';
+const YEAR_MS = 365 * 86_400_000;
+const REFRESHED = 'max-age=60, stale-while-revalidate=600';
+
+/** A cache with its own clock. `answer(headers)` returns the origin's status, fields and body. */
+function setUp(answer, strategy) {
+  const site = { now: Date.UTC(2026, 0), statuses: [], requests: [] };
+  const network = async ({ headers: asked }) => {
+    const [status, headers, body = null] = answer(asked, site);
+    site.statuses.push(status);
+    site.requests.push(asked);
+    return new Response(body, { status, headers });
+  };
+  const cache = createCache({ clock: { now: () => site.now } });
+  site.get = async (init) => {
+    const response = await cache.fetch(network, strategy)(PAGE, init);
+    const text = await response.text();
+    await cache.settled();
+    site.headers = response.headers;
+    return text || response.status;
+  };
+  return site;
+}
+
+for (const control of ['max-age=60', REFRESHED]) {
+  for (const [stored, sent, isConfirmed] of [
+    ['W/"1"', '"1"', true],
+    ['"1-gzip"', '"1"', true],
+    ['W/"1-gzip"', 'W/"1"', true],
+    ['"1-br"', '"1"', false],
+    ['"1-2"', '"1"', false],
+    ['W/"1"', '"2"', false],
+  ]) {
+    const effect = isConfirmed ? 'renews' : 'replaces';
+    test(`a 304 with ${sent} ${effect} ${stored}, ${control}`, async () => {
+      const fields = { 'cache-control': control };
+      const site = setUp((asked) =>
+        asked.has('if-none-match')
+          ? [304, { ...fields, etag: sent }]
+          : [200, { ...fields, etag: stored, 'content-encoding': 'gzip' }, 'page'],
+      );
+      await site.get();
+      site.now += 61_000;
+      assert.deepEqual([await site.get(), await site.get()], ['page', 'page']);
+      assert.deepEqual(site.statuses, isConfirmed ? [200, 304] : [200, 304, 200]);
+      assert.equal(site.headers.get('etag'), stored);
+    });
+  }
+}
+
+/** An origin that says 304 unless its file is newer than the date, whatever the `ETag`. */
+function byDate(asked, { version = 2, control = 'max-age=60', isBare }) {
+  const modified = new Date(1000 * version).toUTCString();
+  const fields = { etag: `"${version}"`, 'last-modified': modified, 'cache-control': control };
+  const isOlder = 1000 * version <= Date.parse(asked.get('if-modified-since'));
+  return isOlder ? [304, isBare ? {} : fields] : [200, fields, `version ${version}`];
+}
+
+test('a refresh downloads a file that was rolled back, although the origin says 304', async () => {
+  const site = Object.assign(setUp(byDate), { control: REFRESHED });
+  await site.get();
+  Object.assign(site, { version: 1, now: site.now + 61_000 });
+  assert.deepEqual([await site.get(), await site.get()], ['version 2', 'version 1']);
+});
+
+test('a 304 to our validators does not call the copy of the caller current', async () => {
+  const site = setUp(byDate);
+  await site.get();
+  Object.assign(site, { version: 1, now: site.now + 61_000 });
+  assert.equal(await site.get({ headers: { 'if-none-match': '"2"' } }), 'version 1');
+  assert.equal(site.requests.at(-1).get('if-modified-since'), null);
+});
+
+test('a 304 to the validator of a reload is passed on, and renews no other version', async () => {
+  const site = Object.assign(setUp(byDate), { isBare: true });
+  await site.get();
+  Object.assign(site, { version: 3, now: site.now + 61_000 });
+  const headers = { 'if-modified-since': new Date(3000).toUTCString() };
+  assert.deepEqual(
+    [await site.get({ cache: 'reload', headers }), await site.get()],
+    [304, 'version 3'],
+  );
+  assert.deepEqual(site.statuses, [200, 304, 200]);
+});
+
+test('a revalidation says max-age=0, unless Cache-Control or Pragma is set', async () => {
+  const fetchOptions = { headers: { 'cache-control': 'no-transform' } };
+  for (const [headers, options, expected] of [
+    [{}, {}, 'max-age=0'],
+    [{ 'cache-control': 'no-cache' }, {}, 'no-cache'],
+    [{ pragma: 'no-cache' }, {}, null],
+    [{}, { fetchOptions }, 'no-transform'],
+  ]) {
+    const site = Object.assign(setUp(byDate, new HttpSemantics(options)), { control: 'no-cache' });
+    await site.get({ headers });
+    await site.get({ headers });
+    assert.notEqual(site.requests[0].get('cache-control'), 'max-age=0');
+    assert.equal(site.requests[1].get('cache-control'), expected);
+  }
+});
+
+/** A real origin. A path in `moves` redirects; any other gets 304 for any validator. */
+async function startMoving(t, moves, control = 'no-cache') {
+  const statuses = [];
+  const origin = await startOrigin(t, ({ headers }, response, { pathname }) => {
+    const fields = { etag: '"same"', 'cache-control': control };
+    const location = moves[pathname]?.();
+    if (location !== undefined) return reply(response, { location }, '', 302);
+    statuses.push(headers['if-none-match'] === undefined ? 200 : 304);
+    reply(response, fields, pathname, statuses.at(-1));
+  });
+  const clock = { at: 0, now: () => clock.at };
+  const cache = createCache({ clock });
+  const get = async (path, init) => {
+    const text = await (await cache.fetch(fetch)(origin.url + path, init)).text();
+    await cache.settled();
+    return text;
+  };
+  return { get, statuses, clock };
+}
+
+for (const method of ['GET', 'HEAD']) {
+  test(`the answer to ${method} from another URL renews no stored response`, async (t) => {
+    const moves = {};
+    const { get, clock } = await startMoving(t, moves, 'max-age=60');
+    await get('/latest');
+    moves['/latest'] = () => '/earlier';
+    clock.at += 61_000;
+    await get('/latest', { method, cache: method === 'HEAD' ? 'reload' : 'default' });
+    assert.equal(await get('/latest'), '/earlier');
+  });
+}
+
+test('a redirected response is revalidated, unless the redirect adds a query', async (t) => {
+  let signature = 0;
+  for (const [path, target, expected] of [
+    ['/feed', () => '/feed/', [200, 304, 304]],
+    ['/feed?page=2', () => '/feed/?page=2', [200, 304, 304]],
+    ['/feed', () => `/feed/?signature=${signature++}`, [200, 200, 200]],
+  ]) {
+    const { get, statuses } = await startMoving(t, { '/feed': target });
+    for (let poll = 0; poll < 3; poll++) assert.equal(await get(path), '/feed/');
+    assert.deepEqual(statuses, expected);
+  }
+});
+
+for (const Strategy of [HttpSemantics, CacheFirst]) {
+  test(`${Strategy.name}: a range lacks the checksums of the whole body`, async () => {
+    const ofBody = ['content-digest', 'content-md5', 'x-amz-checksum-crc32'];
+    const names = [...ofBody, 'repr-digest'];
+    const fields = [['cache-control', 'max-age=60'], ...names.map((name) => [name, 'sum'])];
+    const site = setUp(() => [200, fields, 'tides'], new Strategy());
+    const kept = () => names.filter((name) => site.headers.has(name));
+    await site.get();
+    assert.deepEqual(
+      [await site.get({ headers: { range: 'bytes=1-2' } }), kept()],
+      ['id', ['repr-digest']],
+    );
+    assert.deepEqual([await site.get(), kept(), site.statuses], ['tides', names, [200]]);
+  });
+}
+
+test('defaultTtl limits a guessed lifetime from the arrival, and no other lifetime', async () => {
+  const day = 86_400;
+  for (const [options, ageMs, more, freshSeconds] of [
+    [{ defaultTtl: '10s' }, YEAR_MS, {}, 10],
+    [{ defaultTtl: '10s' }, YEAR_MS, { age: '3600' }, 10],
+    [{ defaultTtl: '10s' }, 50_000, {}, 5],
+    [{ defaultTtl: '10s' }, YEAR_MS, { 'cache-control': 'max-age=100' }, 100],
+    [{ defaultTtl: '10s' }, YEAR_MS, { expires: 'Fri, 02 Jan 2026 00:00:00 GMT' }, day],
+    [{ defaultTtl: '10s', heuristicFraction: 0.1 }, YEAR_MS, {}, 36.5 * day],
+    [{}, YEAR_MS, {}, 36.5 * day],
+  ]) {
+    const modified = new Date(Date.UTC(2026, 0) - ageMs).toUTCString();
+    const fields = { 'last-modified': modified, ...more };
+    const answer = (asked) => (asked.has('if-modified-since') ? [304, fields] : [200, fields, 'a']);
+    const site = setUp(answer, new HttpSemantics(options));
+    const requests = [];
+    for (const pauseMs of [0, freshSeconds * 1000 - 1, 1]) {
+      site.now += pauseMs;
+      assert.equal(await site.get(), 'a');
+      requests.push(site.statuses.join());
+    }
+    assert.deepEqual(requests, ['200', '200', '200,304'], JSON.stringify([options, more]));
+  }
+});
+
+test('the stale windows of a strategy begin where defaultTtl ends a guessed lifetime', async () => {
+  const strategy = new HttpSemantics({ defaultTtl: '10s', staleWhileRevalidate: '10s' });
+  const answer = (_, { version }) => [200, { 'last-modified': new Date(0).toUTCString() }, version];
+  const site = Object.assign(setUp(answer, strategy), { version: 'one' });
+  await site.get();
+  Object.assign(site, { version: 'two', now: site.now + 15_000 });
+  assert.deepEqual([await site.get(), await site.get()], ['one', 'two']);
+  Object.assign(site, { version: 'three', now: site.now + 25_000 });
+  assert.equal(await site.get(), 'three');
+});
