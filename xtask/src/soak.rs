@@ -98,7 +98,8 @@ const SOAKS: &[Soak] = &[
             "tests/released/results/responses.test.mjs",
         ],
     },
-    // Compares a cached `fetch` with `fetch` in Node, Deno and Bun, and under a real SDK.
+    // Compares a cached `fetch` with `fetch` in Node, Deno and Bun, and under a real SDK; and with
+    // other caches in front of real origins.
     Soak {
         what: "fetch",
         length: ("--seeds", "1000"),
@@ -107,6 +108,7 @@ const SOAKS: &[Soak] = &[
             "tests/js/http/like-fetch.test.mjs",
             "tests/adapters/response-cache/like-the-app.test.mjs",
             "tests/soak/sdk.mjs",
+            "tests/origins/table.test.mjs",
         ],
     },
     // Watches the memory during many loads.

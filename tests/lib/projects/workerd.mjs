@@ -13,11 +13,12 @@ import { WORKERD } from './runtimes.mjs';
 export const TODAY = '2026-01-01';
 
 /** Returns workerd's configuration of a worker: its files by the names that modules call them. */
-function configuration(files, { compatibility = TODAY, flags = [] }) {
+function configuration(files, { compatibility = TODAY, flags = [], origin }) {
   const modules = Object.entries(files).map(([name, file]) => {
     const kind = file.endsWith('.wasm') ? 'wasm' : 'esModule';
     return `      ( name = "${name}", ${kind} = embed "${file}" ),`;
   });
+  const outbound = `, ( name = "internet", external = ( address = "${origin}", http = () ))`;
   return `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   services = [( name = "main", worker = (
@@ -26,7 +27,7 @@ const config :Workerd.Config = (
     modules = [
 ${modules.join('\n')}
     ]
-  ))],
+  ))${origin === undefined ? '' : outbound}],
   sockets = [( name = "http", address = "127.0.0.1:0", http = (), service = "main" )]
 );
 `;
@@ -34,7 +35,8 @@ ${modules.join('\n')}
 
 /**
  * Starts workerd with `files` of a project, by the names that modules call them, and returns what
- * the worker, the first of them, answers, request by request.
+ * the worker, the first of them, answers, request by request. With the setting `origin`, such as
+ * `127.0.0.1:8080`, the worker's `fetch` reaches that server.
  */
 export async function askWorkerd(project, files, { requests = 1, ...settings } = {}) {
   await write(project, { 'config.capnp': configuration(files, settings) });

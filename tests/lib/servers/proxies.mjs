@@ -1,4 +1,4 @@
-/** nginx and twemproxy on loopback, from Debian's packages. Each ends with its test. */
+/** nginx, Apache and twemproxy on loopback, from Debian's packages. Each ends with its test. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -44,6 +44,23 @@ export async function startNginx(t, http) {
       ${http.replace('listen 80;', `listen 127.0.0.1:${port};`)}
     }`;
   return start(t, ['nginx', '-p', '.', '-c', 'config', '-e', 'stderr'], config, port);
+}
+
+/** Starts Apache with these modules and directives; resolves with its port. */
+export async function startApache(t, modules, directives) {
+  const [port] = await reservePorts(1);
+  const load = (name) => `LoadModule ${name}_module /usr/lib/apache2/modules/mod_${name}.so`;
+  // Started by root, it becomes this user, who must be able to read what it serves.
+  const config = `${['mpm_event', 'authz_core', ...modules].map(load).join('\n')}
+    User nobody
+    Group nogroup
+    Listen 127.0.0.1:${port}
+    ServerName 127.0.0.1
+    PidFile pid
+    ErrorLog log
+    ${directives}
+  `;
+  return start(t, ['apache2', '-X', '-d', '.', '-f', 'config'], config, port);
 }
 
 /** Starts twemproxy before the port of a Redis server; resolves with its own. */

@@ -229,6 +229,12 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
+        name: "origins", about: "revalidation with Express, Hono and nginx, beside other caches",
+        tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS, ENGINES, FRAMEWORKS],
+        affected_by: &[PACKAGE, &["tests/origins", "tests/adapters/apps"]],
+        commands: &["{offline-test} --test-concurrency=1 {tests:tests/origins}"],
+    },
+    Step {
         name: "webkit", about: "the packed package in WebKit; real navigations, also in Chromium",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/webkit"]],

@@ -1,0 +1,21 @@
+/**
+ * The cells in which Tidecache may cause more downloads than a control. None may give more wrong
+ * answers. Each pattern is matched against a cell's name: `client, origin: scenario`.
+ */
+const ACCEPTED = [
+  {
+    cells: /^(NetworkFirst|StaleWhileRevalidate),/,
+    reason: 'outside browsers, these strategies send no validators',
+  },
+  {
+    cells: /^worker in Firefox, (Express|Koa)/,
+    reason:
+      'Firefox adds `no-cache` to our validators, to which Express and Koa never answer 304. ' +
+      'Our own `max-age=0` would avoid that, but make a shared cache ask its origin each time',
+  },
+];
+
+/** Returns why a cell may cause more downloads, or `undefined` if it may not. */
+export function reasonToAccept(cell) {
+  return ACCEPTED.find(({ cells }) => cells.test(cell))?.reason;
+}

@@ -1,0 +1,88 @@
+/**
+ * The relay between the clients and the origins. It logs the status of each response, and changes
+ * only `Cache-Control`, where a scenario sets it, and the port of a redirect.
+ *
+ * It has a second port, which is another origin for browsers. Like a CDN, that one lets every page
+ * read its responses, but allows no further request headers in a preflight.
+ */
+import http from 'node:http';
+import { pipeline } from 'node:stream';
+
+import { reply, startOrigin } from '../../lib/servers/origin.mjs';
+
+/** The statuses with which servers send a file's `Cache-Control`. */
+const OF_THE_FILE = [200, 206, 304];
+
+const TYPES = { html: 'text/html', js: 'text/javascript' };
+
+export class Relay {
+  /** The URL that clients use. */
+  url;
+  /** The texts of pages and scripts for browsers, by their paths. */
+  pages = new Map();
+  #cdnUrl;
+  #routes = [];
+
+  static async start(t) {
+    const relay = new Relay();
+    const site = await startOrigin(t, (request, response) => relay.#answer(request, response));
+    const cdn = await startOrigin(t, (request, response) => {
+      response.setHeader('access-control-allow-origin', '*');
+      forward(relay.#routeOf(request), request, response);
+    });
+    relay.url = site.url;
+    relay.#cdnUrl = cdn.url;
+    return relay;
+  }
+
+  /**
+   * Forwards a new folder below `parent` to the origin at `port`. Returns its route, which has the
+   * `folder` and the `log`. Once `isOnCdn` is set, its requests are redirected to the second port.
+   */
+  addRoute(parent, port, cacheControl = []) {
+    const folder = `${parent}${this.#routes.length}/`;
+    const route = { folder, port, cacheControl, log: [], isOnCdn: false };
+    this.#routes.push(route);
+    return route;
+  }
+
+  #routeOf({ url }) {
+    return this.#routes.find(({ folder }) => url.startsWith(folder));
+  }
+
+  #answer(request, response) {
+    const { url } = request;
+    const route = this.#routeOf(request);
+    if (route?.isOnCdn) {
+      reply(response, { location: this.#cdnUrl + url }, '', 302);
+    } else if (route !== undefined) {
+      forward(route, request, response);
+    } else if (this.pages.has(url)) {
+      reply(response, { 'content-type': TYPES[url.split('.').at(-1)] }, this.pages.get(url));
+    } else {
+      reply(response, {}, '', 404);
+    }
+  }
+}
+
+function forward({ port, cacheControl, log }, request, response) {
+  const { method, url } = request;
+  // An origin may close a kept connection just as it is used again.
+  const headers = { ...request.headers, connection: 'close' };
+  const outgoing = http.request({ host: '127.0.0.1', port, method, path: url, headers });
+  outgoing.on('error', () => response.destroy());
+  outgoing.on('response', (answer) => {
+    const { statusCode } = answer;
+    const fields = { ...answer.headers };
+    delete fields.connection;
+    if (cacheControl.length > 0 && OF_THE_FILE.includes(statusCode)) {
+      fields['cache-control'] = cacheControl[log.length] ?? cacheControl.at(-1);
+    }
+    if (fields.location !== undefined) {
+      fields.location = new URL(fields.location, `http://origin${url}`).pathname;
+    }
+    log.push(method === 'GET' ? `${statusCode}` : `${method}:${statusCode}`);
+    pipeline(answer, response.writeHead(statusCode, fields), () => undefined);
+  });
+  outgoing.end();
+}
