@@ -14,10 +14,36 @@ import { responseProgram, runResponses, STORAGES } from './lib/response-programs
 
 mock.method(console, 'warn', () => undefined);
 
+/**
+ * Up to 0.10.0, a revalidation lacks `Cache-Control: max-age=0`. Returns `actual` without it in the
+ * requests that may have gained it: those of `HttpSemantics` with the `ETag` of a stored response,
+ * whose caller has set neither `Cache-Control` nor `Pragma`.
+ */
+function withoutAddedMaxAge({ steps }, expected, actual) {
+  const result = { ...actual };
+  const storable = new Set();
+  for (const { id, path, strategy, init, change } of steps) {
+    const name = `origin ${id}`;
+    const asked = new Headers(init?.headers);
+    const hasDirectives = asked.has('cache-control') || asked.has('pragma');
+    if (name in actual && strategy === 'HttpSemantics' && !hasDirectives) {
+      result[name] = actual[name].map((request, at) => {
+        const etag = / if-none-match,(\S+)/.exec(request)?.[1];
+        const earlier = request.replace(' cache-control,max-age=0', '');
+        const isAdded = storable.has(`${path} ${etag}`) && earlier === expected[name]?.[at];
+        return isAdded ? earlier : request;
+      });
+    }
+    if (change?.fields.etag !== undefined) storable.add(`${path} ${change.fields.etag}`);
+  }
+  return result;
+}
+
 async function compare(program) {
   const load = (entry) => loadReleased(RELEASE, entry);
   const expected = await runResponses(load, program, { pauses: true });
-  return differences(expected, await runResponses(loadTested, program, { pauses: false }));
+  const actual = await runResponses(loadTested, program, { pauses: false });
+  return differences(expected, withoutAddedMaxAge(program, expected, actual));
 }
 
 for (const storage of Object.keys(STORAGES)) {
