@@ -71,8 +71,14 @@ test('all API keys of a request count, also beside Authorization', async () => {
 test('the names that count are those that the manual lists', async () => {
   const page = await readFile(new URL('../../../docs/http/fetch.md', import.meta.url), 'utf8');
   const endings = /name ends in (.*?), with or without/s.exec(page)[1].match(/(?<=`)[a-z-]+(?=`)/g);
-  assert.equal(endings.length, 22);
-  for (const name of [...endings.map((end) => `x-${end}`), 'apikey', 'x-user-id', 'tenant_id']) {
+  assert.equal(endings.length, 23);
+  for (const name of [
+    ...endings.map((end) => `x-${end}`),
+    'apikey',
+    'sudo',
+    'x-user-id',
+    'tenant_id',
+  ]) {
     assert.equal(await setUp({ name }).answers('ada', 'bob'), 'ada bob', name);
   }
   const ofHosts = ['sec-fetch-user', 'x-nf-account-id', 'x-vercel-oidc-token'];
@@ -156,7 +162,7 @@ test('a 304 for an API key reserves the response for that key', async () => {
   assert.equal(await answers('ada', 'bob'), 'guest bob');
 });
 
-test('the cache warns once of another API key, and names partition but no key', async () => {
+test('the cache warns once of another API key, and names the remedies but no key', async () => {
   const { answers } = setUp({ library: await loadFresh('http.js') });
   warn.mock.resetCalls();
   await answers('ada', 'ada');
@@ -164,5 +170,6 @@ test('the cache warns once of another API key, and names partition but no key', 
   await answers('bob', 'ada');
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /partition/);
+  assert.match(warn.mock.calls[0].arguments[0], /Only if all users may get the same .* shared/);
   assert.doesNotMatch(warn.mock.calls[0].arguments[0], /ada|bob/);
 });
