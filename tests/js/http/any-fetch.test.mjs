@@ -245,6 +245,16 @@ test('the referrer is sent as with fetch, also beside an option that Request lac
   assert.equal(await (await byStrategy(origin.url, { window })).text(), 'http://a.test/');
 });
 
+test('a referrer is sent also without another option, which Node 24 would drop', async (t) => {
+  const origin = await startOrigin(t, ({ headers }, response) => {
+    reply(response, { 'cache-control': 'no-store' }, String(headers.referer));
+  });
+  const init = { referrer: 'http://a.test/page', referrerPolicy: 'unsafe-url' };
+  const byStrategy = createCache().fetch(fetch, new NetworkFirst({ fetchOptions: init }));
+  const calls = [createCache().fetch(fetch)(origin.url, init), byStrategy(origin.url)];
+  for (const call of calls) assert.equal(await (await call).text(), init.referrer);
+});
+
 test("a call that sets only referrerPolicy keeps the wrapped function's referrer", async () => {
   const wrapper = async (_, init) => Response.json({ referrer: 'http://a.test/page', ...init });
   const init = { referrerPolicy: 'origin', window: null };
