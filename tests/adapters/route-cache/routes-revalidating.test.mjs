@@ -1,0 +1,121 @@
+/** `routeCache` behind middleware that makes a user's page private only if it is HTML. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { describe, test } from 'node:test';
+
+import '../lib/apps.mjs';
+import { serveHono } from '../../lib/servers/hono-server.mjs';
+import { HONO, need } from '../lib/route-apps.mjs';
+import { ask } from '../lib/route-client.mjs';
+
+const { TTLCache } = need('tidecache');
+
+const HOST = '127.0.0.1';
+const CREDENTIALS = ['cookie', 'authorization', 'x-api-key', 'x-forwarded-user'];
+const userOf = (headers) => CREDENTIALS.map((name) => headers[name]).find(Boolean);
+const isPrivate = (headers, type) => /html/.test(type ?? '') && userOf(headers) !== undefined;
+
+/** Each takes a cache and a handler that returns `[body, fields]`, and resolves with a server. */
+const APPS = {
+  Hono(cache, handler) {
+    const { keepCookies, routeCache } = need('tidecache/hono');
+    const app = new (need(HONO).Hono)().use(keepCookies(['session']));
+    app.use(async (context, next) => {
+      await next();
+      const type = context.res.headers.get('content-type');
+      if (isPrivate(context.req.header(), type)) context.header('cache-control', 'private');
+    });
+    app.use(need(`${HONO}/etag`).etag()).get('/', routeCache(cache), (context) => {
+      const [body, fields] = handler(context.req.header());
+      return context.body(body, 200, fields);
+    });
+    return serveHono(app);
+  },
+  async Express(cache, handler) {
+    const { keepCookies, routeCache } = need('tidecache/express');
+    const app = need('express')().use(keepCookies(['session']));
+    app.use((request, response, next) => {
+      need('on-headers')(response, () => {
+        const type = response.get('content-type');
+        if (isPrivate(request.headers, type)) response.set('cache-control', 'private');
+      });
+      next();
+    });
+    app.get('/', routeCache(cache), (request, response) => {
+      const [body, fields] = handler(request.headers);
+      response.set(fields).send(body);
+    });
+    const server = app.listen(0, HOST);
+    await once(server, 'listening');
+    return server;
+  },
+  async Fastify(cache, handler) {
+    const { keepCookies, routeCache } = need('tidecache/fastify');
+    const app = need('fastify')().addHook('onRequest', keepCookies(['session']));
+    await app.register(need('@fastify/etag'));
+    app.addHook('onSend', async (request, reply) => {
+      const type = reply.statusCode === 200 ? reply.getHeader('content-type') : '';
+      if (isPrivate(request.headers, type)) reply.header('cache-control', 'private');
+    });
+    app.get('/', { preHandler: routeCache(cache) }, async (request, reply) => {
+      const [body, fields] = handler(request.headers);
+      return reply.headers(fields).send(body);
+    });
+    await app.listen({ host: HOST, port: 0 });
+    return app.server;
+  },
+};
+
+/** Lets a visitor revalidate thrice after a restart. Resolves with the runs and a way to ask. */
+async function afterRevalidating(t, start, headers, more) {
+  const site = { runs: 0 };
+  const fields = { 'content-type': 'text/html', 'cache-control': 's-maxage=600', ...more };
+  const handler = (asked) => (site.runs++, [userOf(asked) ?? 'guest', fields]);
+  const open = async () => {
+    const server = await start(new TTLCache(), handler);
+    t.after(() => server.close().closeAllConnections());
+    return (given) => ask(server.address(), '/', given);
+  };
+  const { etag } = (await (await open())(headers)).fields;
+  site.get = await open();
+  site.runs = 0;
+  site.poll = () => site.get({ ...headers, 'if-none-match': etag });
+  assert.equal((await site.poll()).status, 304);
+  await site.poll();
+  await site.poll();
+  return site;
+}
+
+for (const [name, start] of Object.entries(APPS)) {
+  describe(name, () => {
+    for (const header of CREDENTIALS) {
+      test(`routeCache: a guest does not get the page behind a 304 for ${header}`, async (t) => {
+        const { get } = await afterRevalidating(t, start, { [header]: 'session=ada' });
+        const pages = [await get(), await get(), await get()];
+        assert.deepEqual(
+          pages.map(({ body }) => body),
+          ['guest', 'guest', 'guest'],
+        );
+        assert.ok(pages[2].isHit);
+      });
+    }
+
+    test('routeCache: a visitor refills it whose cookies keepCookies has removed', async (t) => {
+      const { runs } = await afterRevalidating(t, start, { cookie: '_ga=1' });
+      assert.equal(runs, name === 'Hono' ? 1 : 2);
+    });
+  });
+}
+
+test('Hono: the page behind a 304 is stored only if Vary names each credential', async (t) => {
+  const headers = { cookie: 'session=ada', 'x-api-key': 'a' };
+  for (const [vary, runs] of [
+    ['Cookie, X-Api-Key', 1],
+    ['Cookie', 3],
+    ['X-Api-Key', 3],
+  ]) {
+    const site = await afterRevalidating(t, APPS.Hono, headers, { vary });
+    assert.equal(site.runs, runs, vary);
+    assert.equal((await site.get()).body, 'guest');
+  }
+});
