@@ -163,8 +163,6 @@ export class SplitBody {
 
 /** How long other requests, and `close`, wait for a body of unknown length. */
 export const SHORT_WAIT_MS = 1_000;
-/** The longer wait for a content type of static files, whose bodies are rarely endless. */
-const FILE_WAIT_MS = 3_000;
 /** How long `settled` waits for a body of unknown length. */
 export const LONG_WAIT_MS = 5_000;
 /** How long such a body is read if the cache cannot detect that its caller has gone. */
@@ -219,12 +217,6 @@ export class OpenBodies {
     await Promise.resolve();
   }
 }
-
-/** Returns how long other requests wait for an open body with these fields. */
-export const waitMsFor = (headers: string): number =>
-  /^content-type:.*(html|xml|\/json|\+json|script|css|image\/|font\/|wasm)/im.test(headers)
-    ? FILE_WAIT_MS
-    : SHORT_WAIT_MS;
 
 /** Sets a timer that keeps no process alive. */
 export function later(ms: number, call: () => void): ReturnType<typeof setTimeout> {

@@ -1,0 +1,236 @@
+/**
+ * Which requests wait for each other, and for how long. `collapsing.ts` has the turns that they
+ * wait for, and docs/internals/design.md lists all rules.
+ */
+
+import { within } from '../../base/waiting.js';
+import { isForAllKeys } from '../rules/api-keys.js';
+import { isOfApp } from '../rules/app-rules.js';
+import { fieldOf } from '../rules/fields.js';
+import { HAS_STANDARD, type RequestHead, type StoredHead } from '../rules/rules.js';
+import { SHORT_WAIT_MS, unless, type SplitBody } from './bodies.js';
+import { Turn } from './collapsing.js';
+import type { Exchange, Selector } from './exchange.js';
+import type { Answer } from './network.js';
+
+/** How long a range request waits. It is short, so that seeking in a video is not delayed. */
+const PART_WAIT_MS = 20;
+/** How long a request waits for a response that has arrived, and only has to be written. */
+const WRITE_WAIT_MS = 2_000;
+/** The longer wait for a content type of static files, whose bodies are rarely endless. */
+const FILE_WAIT_MS = 3_000;
+
+/** Directives with which a request refuses another's response; the cache modes add them too. */
+const REVALIDATES = /(^|[ ,])(no-cache|max-age=0) *(,|$)/i;
+
+/**
+ * How a request that was not served from the cache waits.
+ *
+ * - `'none'`: it does not, and no other request waits for it.
+ * - `'lead'`: it does not, but it takes the turn, so that others wait for it.
+ * - `'write'`: until a response that has arrived is written.
+ * - `'part'`: briefly for a response that is arriving, and then as with `'write'`.
+ * - `'queue'`: for the request that has the turn; without one, it takes the turn.
+ */
+type Wait = 'none' | 'lead' | 'write' | 'part' | 'queue';
+
+/** All that decides how a request waits. */
+interface Situation {
+  /** Whether it is a GET, and not a HEAD. */
+  readonly isGet: boolean;
+  readonly hasRange: boolean;
+  /** Whether its strategy is `HttpSemantics`. The named strategies serve responses of any age. */
+  readonly isSemantic: boolean;
+  /** Whether it has `networkTimeoutSeconds`. */
+  readonly hasTimeout: boolean;
+  readonly acceptsStale: boolean;
+  /** Whether it refuses a response that the origin has not confirmed for it. */
+  readonly revalidates: boolean;
+  /** Whether the last response for its key was stale when it arrived. */
+  readonly wasStale: boolean;
+  /** Whether the last response for its key could not be stored. */
+  readonly wasUnstorable: boolean;
+  /** Whether an equal request has the turn. */
+  readonly isTurnTaken: boolean;
+  /** Whether the response to an equal request only has to be written. */
+  readonly isWriting: boolean;
+}
+
+/** Decides how a request waits. The first rule that applies wins. */
+export function waitOf(situation: Situation): Wait {
+  const { isGet, hasRange, isTurnTaken, isWriting } = situation;
+  // After its timeout a request gets the stored response, so its wait spares a stalled origin.
+  if (HAS_STANDARD && situation.isSemantic && !situation.hasTimeout) {
+    if (situation.wasStale && !situation.acceptsStale) {
+      return 'none';
+    }
+    if (situation.revalidates) {
+      const isWhole = isGet && !hasRange;
+      return isWhole && !isTurnTaken ? 'lead' : 'none';
+    }
+  }
+  if (situation.wasUnstorable) {
+    return 'none';
+  }
+  if (!isGet) {
+    return isWriting ? 'write' : 'none';
+  }
+  if (hasRange) {
+    return 'part';
+  }
+  // Such a response is not served without a revalidation, but its validator may save the body.
+  return isWriting && !isTurnTaken ? 'write' : 'queue';
+}
+
+function situationOf(exchange: Exchange, flight: string): Situation {
+  const { config, head, key, request, state, timeoutMs } = exchange;
+  const { headers } = head;
+  const directives = fieldOf(headers, 'cache-control') ?? fieldOf(headers, 'pragma') ?? '';
+  return {
+    isGet: head.method === 'GET',
+    hasRange: fieldOf(headers, 'range') !== undefined,
+    isSemantic: config.isSemantic,
+    hasTimeout: timeoutMs !== Infinity,
+    acceptsStale: request.cache === 'force-cache' || /max-stale/i.test(directives),
+    revalidates: REVALIDATES.test(directives),
+    wasStale: state.staleOnArrival.has(key),
+    wasUnstorable: state.unstorable.has(key),
+    isTurnTaken: state.flights.current(flight) !== undefined,
+    isWriting: state.flights.pending(flight)?.isWriting === true,
+  };
+}
+
+/**
+ * Waits for an equal request that is in progress, and resolves with what `lookUp` finds then. With
+ * `undefined` this request has to ask the network, and keeps its turn until it stores the response.
+ */
+export async function collapse(
+  exchange: Exchange,
+  lookUp: (exchange: Exchange) => Promise<Response | undefined>,
+): Promise<Response | undefined> {
+  exchange.turn = await takeTurn(exchange);
+  const stored = exchange.turn?.hasWaited === true ? await lookUp(exchange) : undefined;
+  if (stored !== undefined) {
+    exchange.endTurn();
+  }
+  return stored;
+}
+
+/** Waits as {@link waitOf} says. Resolves with a turn, unless no request concerns this one. */
+async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
+  const { flight, request, state } = exchange;
+  const pending = state.flights.pending(flight);
+  switch (waitOf(situationOf(exchange, flight))) {
+    case 'none':
+      return undefined;
+    case 'lead':
+      return Object.assign(state.flights.take(flight, request.signal), { hasWaited: false });
+    case 'write':
+      return afterWrite(pending);
+    case 'part':
+      return (await afterEnd(pending, PART_WAIT_MS)) ?? afterWrite(pending);
+    case 'queue':
+      return queue(exchange, flight, pending?.isWriting === true);
+  }
+}
+
+/** Resolves with a turn that blocks no other request, if `other` ends within `ms`. */
+async function afterEnd(other: Turn | undefined, ms: number): Promise<Turn | undefined> {
+  const next = other?.ended.then(() => new Turn());
+  return next && within(ms, next);
+}
+
+async function afterWrite(other: Turn | undefined): Promise<Turn | undefined> {
+  return other?.isWriting === true ? afterEnd(other, WRITE_WAIT_MS) : undefined;
+}
+
+/** Takes the turn, or waits for the request that has it. */
+async function queue(exchange: Exchange, flight: string, isWriting: boolean): Promise<Turn> {
+  const { bucket, request, state } = exchange;
+  const turn = await state.flights.enter(flight, {
+    signal: request.signal,
+    ms: exchange.timeLeftMs(),
+    mayUse: (head) => mayAnswer(exchange, exchange.head, head),
+  });
+  if (turn.hasWaited) {
+    // A request that comes after the whole response waits only for the store.
+    state.counts.coalesced += isWriting ? 0 : 1;
+    await exchange.waitFor(bucket.refresh());
+  }
+  return turn;
+}
+
+/** Returns the key under which equal requests wait for each other. */
+export function flightOf({ apiKeys = '', bucket, config, head, key, rules }: Selector): string {
+  // The next response probably varies as the last one did, and is `public` if that was.
+  const vary = config.ignoreVary ? undefined : bucket.records.lastVary(key);
+  const variant = rules.variantKey(vary, head.headers);
+  const last = apiKeys === '' ? undefined : bucket.records.find(key, () => variant)[0];
+  const owner = last !== undefined && isForAllKeys(last.headers) ? '' : apiKeys;
+  return `${bucket.name}\n${owner}${key}${variant ? `\n${variant}` : ''}`;
+}
+
+/**
+ * Announces the response to waiting requests, or ends the turn if none could use it. Returns the
+ * turn that lasts while the body is stored.
+ */
+export function share(
+  exchange: Exchange,
+  answer: Answer,
+  body: SplitBody,
+  reusableHead: StoredHead | undefined,
+): Turn {
+  const { state, turn } = exchange;
+  const ended = exchange.watch(answer, body);
+  if (ended && turn) {
+    unless(ended, waitMsFor(answer.headers), () => {
+      turn.isTimedOut = true;
+      turn.leave();
+      body.setPace(state.isClosing ? 'store' : 'caller');
+    });
+  }
+  if (!turn || !reusableHead) {
+    exchange.endTurn();
+    return state.flights.enterUnshared(exchange.flight);
+  }
+  turn.onAwaited = () => {
+    body.setPace('store');
+  };
+  turn.announce(reusableHead);
+  return turn;
+}
+
+/** Returns how long other requests wait for an open body with these fields. */
+const waitMsFor = (headers: string): number =>
+  /^content-type:.*(html|xml|\/json|\+json|script|css|image\/|font\/|wasm)/im.test(headers)
+    ? FILE_WAIT_MS
+    : SHORT_WAIT_MS;
+
+/**
+ * Notes a storable response, which decides whether later requests for its key wait for each other.
+ * Returns whether it could answer a plain request for its variant.
+ */
+export function noteResponse(exchange: Exchange, head: StoredHead): boolean {
+  const { config, key, state } = exchange;
+  const isPart = head.status === 206;
+  const range = isPart ? `range:${fieldOf(exchange.head.headers, 'range') ?? ''}\n` : '';
+  const request = { ...exchange.head, method: 'GET', headers: head.requestHeaders + range };
+  const isReusable = mayAnswer(exchange, request, head);
+  // Requests to an app do not wait for a stale response even with `networkTimeoutSeconds`.
+  state.noteStorable(key, isReusable || !isOfApp(head));
+  if (HAS_STANDARD && config.isSemantic) {
+    state.noteReusable(key, isReusable);
+  }
+  return isReusable && !isPart;
+}
+
+/** Whether the response that is being stored could answer a request without asking the origin. */
+function mayAnswer(exchange: Exchange, request: RequestHead, head: StoredHead): boolean {
+  const { rules, config } = exchange;
+  if (!HAS_STANDARD || !config.isSemantic) {
+    // The named strategies ignore the age.
+    return config.ignoreVary || exchange.variantOf(head.headers) === head.requestHeaders;
+  }
+  const { verdict } = rules.plan(request, head, exchange.now());
+  return verdict === 'fresh' || verdict === 'stale-while-revalidate';
+}
