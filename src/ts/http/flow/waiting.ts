@@ -9,7 +9,7 @@ import { isOfApp } from '../rules/app-rules.js';
 import { fieldOf } from '../rules/fields.js';
 import { HAS_STANDARD, type RequestHead, type StoredHead } from '../rules/rules.js';
 import { SHORT_WAIT_MS, unless, type SplitBody } from './bodies.js';
-import { Turn } from './collapsing.js';
+import { Turn, type Outcome } from './collapsing.js';
 import type { Exchange, Selector } from './exchange.js';
 import type { Answer } from './network.js';
 
@@ -93,8 +93,8 @@ function situationOf(exchange: Exchange, flight: string): Situation {
     hasTimeout: timeoutMs !== Infinity,
     acceptsStale: request.cache === 'force-cache' || /max-stale/i.test(directives),
     revalidates: REVALIDATES.test(directives),
-    wasStale: state.staleOnArrival.has(key),
-    wasUnstorable: state.unstorable.has(key),
+    wasStale: state.flights.wasStale(key),
+    wasUnstorable: state.flights.wasUnstorable(key),
     isTurnTaken: state.flights.current(flight) !== undefined,
     isWriting: state.flights.pending(flight)?.isWriting === true,
   };
@@ -216,12 +216,19 @@ export function noteResponse(exchange: Exchange, head: StoredHead): boolean {
   const range = isPart ? `range:${fieldOf(exchange.head.headers, 'range') ?? ''}\n` : '';
   const request = { ...exchange.head, method: 'GET', headers: head.requestHeaders + range };
   const isReusable = mayAnswer(exchange, request, head);
-  // Requests to an app do not wait for a stale response even with `networkTimeoutSeconds`.
-  state.noteStorable(key, isReusable || !isOfApp(head));
-  if (HAS_STANDARD && config.isSemantic) {
-    state.noteReusable(key, isReusable);
-  }
+  const { isSemantic } = config;
+  state.flights.note(key, { name: 'storable', isOfApp: isOfApp(head), isReusable, isSemantic });
   return isReusable && !isPart;
+}
+
+/** Notes a response that is not stored; see {@link Outcome}. */
+export function noteUnstored(
+  { key, state }: Exchange,
+  answer: Answer,
+  name: Exclude<Outcome['name'], 'storable'>,
+  isRefresh = false,
+): void {
+  state.flights.note(key, { name, isOfApp: isOfApp(answer), isRefresh, status: answer.status });
 }
 
 /** Whether the response that is being stored could answer a request without asking the origin. */
