@@ -124,7 +124,7 @@ async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
     case 'none':
       return undefined;
     case 'lead':
-      return Object.assign(state.flights.take(flight, request.signal), { hasWaited: false });
+      return state.flights.take(flight, request.signal);
     case 'write':
       return afterWrite(pending);
     case 'part':
@@ -136,7 +136,7 @@ async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
 
 /** Resolves with a turn that blocks no other request, if `other` ends within `ms`. */
 async function afterEnd(other: Turn | undefined, ms: number): Promise<Turn | undefined> {
-  const next = other?.ended.then(() => new Turn());
+  const next = other?.ended.then(() => new Turn().afterWait());
   return next && within(ms, next);
 }
 
@@ -184,8 +184,7 @@ export function share(
   const ended = exchange.watch(answer, body);
   if (ended && turn) {
     unless(ended, waitMsFor(answer.headers), () => {
-      turn.isTimedOut = true;
-      turn.leave();
+      turn.timeOut();
       body.setPace(state.isClosing ? 'store' : 'caller');
     });
   }
@@ -193,10 +192,9 @@ export function share(
     exchange.endTurn();
     return state.flights.enterUnshared(exchange.flight);
   }
-  turn.onAwaited = () => {
+  turn.share(reusableHead, () => {
     body.setPace('store');
-  };
-  turn.announce(reusableHead);
+  });
   return turn;
 }
 
