@@ -13,6 +13,14 @@ const ACCEPTED = [
       'Firefox adds `no-cache` to our validators, to which Express and Koa never answer 304. ' +
       'Our own `max-age=0` would avoid that, but make a shared cache ask its origin each time',
   },
+  {
+    cells: /^worker in Firefox, .*: caller's (ETag|date)$/,
+    reason: "Firefox gives a page's conditional request the cache mode `no-store`, which we obey",
+  },
+  {
+    cells: /, Apache: caller's date$/,
+    reason: "Apache never matches its own `-gzip` ETag, and ours overrules the caller's date",
+  },
 ];
 
 /** Returns why a cell may cause more downloads, or `undefined` if it may not. */

@@ -28,6 +28,7 @@ export class Relay {
     const site = await startOrigin(t, (request, response) => relay.#answer(request, response));
     const cdn = await startOrigin(t, (request, response) => {
       response.setHeader('access-control-allow-origin', '*');
+      response.setHeader('access-control-expose-headers', 'content-encoding');
       forward(relay.#routeOf(request), request, response);
     });
     relay.url = site.url;
