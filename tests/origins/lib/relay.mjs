@@ -10,8 +10,8 @@ import { pipeline } from 'node:stream';
 
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
 
-/** The statuses with which servers send a file's `Cache-Control`. */
-const OF_THE_FILE = [200, 206, 304];
+/** The statuses with which servers send a file's `Cache-Control`, also when they refuse. */
+const OF_THE_FILE = [200, 206, 304, 412, 416];
 
 const TYPES = { html: 'text/html', js: 'text/javascript' };
 

@@ -34,6 +34,14 @@ export const REQUESTS = {
     }),
     accepts: { 206: (answer, state) => isPart(answer, state) && state.isUnchanged },
   },
+  rangePastEnd: {
+    init: () => ({ headers: { range: 'bytes=1000000-' } }),
+    accepts: { 416: () => true },
+  },
+  ifMatchOther: {
+    init: () => ({ headers: { 'if-match': '"other"' } }),
+    accepts: { 412: () => true },
+  },
   ifNoneMatch: {
     init: ({ etag }) => ({ headers: { 'if-none-match': etag ?? '"none"' } }),
     accepts: { 304: isUnchanged },

@@ -49,6 +49,8 @@ export const SCENARIOS = {
   range: { cacheControl: NO_CACHE, steps: 'get range get range change range get' },
   'range of a fresh file': { cacheControl: [LONG], steps: 'get range ifRange get' },
   'If-Range': { cacheControl: NO_CACHE, steps: 'get ifRange change ifRange get' },
+  'refused range': { cacheControl: [LONG], steps: 'rangePastEnd get rangePastEnd get' },
+  'refused precondition': { cacheControl: [LONG], steps: 'ifMatchOther get ifMatchOther get' },
 
   redirect: { cacheControl: NO_CACHE, steps: 'moveToFolder get get get change get' },
   'move to a folder': { cacheControl: NO_CACHE, steps: 'get moveToFolder get get' },
