@@ -56,13 +56,15 @@ const LAYERS: &[(&str, u32)] = &[
     ("ts/http/rules", 5),
     ("ts/http/storage", 6),
     ("ts/http/flow", 7),
-    ("ts/http/vite", 8),
+    ("ts/http/worker", 8),
+    ("ts/http/http-cache", 9),
+    ("ts/http/vite", 9),
     ("ts/cluster/links", 5),
     ("ts/cluster/client", 6),
     ("ts/cluster/node", 6),
     ("ts/cluster/main", 7),
     ("ts/cluster/engines", 8),
-    ("ts/entry", 9),
+    ("ts/entry", 10),
 ];
 
 /// The lowest layer of Rust that may ask the platform for time and random numbers.

@@ -5,8 +5,8 @@
  */
 
 export { CacheError } from '../base/errors.js';
-export { createCache, HttpCache, type HandlerOptions } from '../http/flow/http-cache.js';
-export { registerRoute, route, type Route } from '../http/flow/routes.js';
+export { createCache, HttpCache, type HandlerOptions } from '../http/http-cache.js';
+export { registerRoute, route, type Route } from '../http/worker/routes.js';
 export {
   CacheFirst,
   CacheOnly,

@@ -10,7 +10,7 @@ import { elapse, inVirtualTime, timeOf, virtualTest } from '../../lib/time/virtu
 import { FATES, onDevice } from '../lib/faults.mjs';
 
 const http = await load('tidecache/http');
-const { serveFiles } = await loadSource('http/flow/built-worker.ts');
+const { serveFiles } = await loadSource('http/worker/built-worker.ts');
 
 // Routes warn of each response that is not stored.
 test.mock.method(console, 'warn', () => undefined);

@@ -6,7 +6,7 @@ import { readBytes } from '../../base/byte-size.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { checkNames, readFlag, readString } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
-import type { BuiltRoute } from '../flow/built-routes.js';
+import type { BuiltRoute } from '../worker/built-routes.js';
 import type { ByteSize } from '../rules/types.js';
 import { readStrings } from '../storage/options.js';
 import { encoded, readRoutes, type WorkerRoute } from './routes.js';

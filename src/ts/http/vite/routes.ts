@@ -3,7 +3,7 @@
 import { describe, outOfRange, wrongType } from '../../base/errors.js';
 import { checkNames } from '../../base/options.js';
 import { isA } from '../../base/platform.js';
-import type { BuiltRoute } from '../flow/built-routes.js';
+import type { BuiltRoute } from '../worker/built-routes.js';
 import type { StrategyOptions } from '../rules/types.js';
 import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage/options.js';
 

@@ -2,12 +2,12 @@
 
 import { wrongType } from '../../base/errors.js';
 import { isA } from '../../base/platform.js';
-import type { BuiltOptions } from '../flow/built-worker.js';
-import type { RoutePrefix } from '../flow/static-routes.js';
+import type { BuiltOptions } from '../worker/built-worker.js';
+import type { RoutePrefix } from '../worker/static-routes.js';
 import type { PrecacheEntry } from '../rules/types.js';
 import type { Settings } from './options.js';
 
-/** Functions of `http/flow`, each bundled alone as an expression, so that no bundler is needed. */
+/** Functions of `http/worker`, each bundled alone as an expression, so that no bundler is needed. */
 declare const WORKER_RUNTIME: Record<
   'matcherOf' | 'removeWorker' | 'serveFiles' | 'serveRoutes',
   string

@@ -1,6 +1,6 @@
 /** Warnings for patterns that are valid, but cannot do what they were written for. */
 
-import { matcherOf } from '../flow/matchers.js';
+import { matcherOf } from '../worker/matchers.js';
 import type { RouteCall } from '../rules/types.js';
 import { extensionOf } from '../storage/precache-list.js';
 import { readPatterns, type FilePattern, type Settings } from './options.js';

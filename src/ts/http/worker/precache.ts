@@ -40,11 +40,11 @@ import {
 import { isQuota } from '../storage/response-store.js';
 import { cacheStorage } from '../storage/storage.js';
 import { cacheNames, inTime, storedOr, timed } from '../storage/timeouts.js';
-import { evictable, PRECACHE, type CacheState } from './cache-state.js';
-import type { Incoming } from './exchange.js';
-import { send, usualType, type Network } from './network.js';
-import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from './responses.js';
-import { CacheFirst } from './strategies.js';
+import { evictable, PRECACHE, type CacheState } from '../flow/cache-state.js';
+import type { Incoming } from '../flow/exchange.js';
+import { send, usualType, type Network } from '../flow/network.js';
+import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from '../flow/responses.js';
+import { CacheFirst } from '../flow/strategies.js';
 
 /** Answers a request with a strategy. */
 type Respond = (incoming: Incoming, strategy: CacheFirst) => Promise<Response>;

@@ -7,7 +7,7 @@
  */
 
 import type { StrategyConfig } from '../storage/options.js';
-import type { CacheState } from './cache-state.js';
+import type { CacheState } from '../flow/cache-state.js';
 import { isOnline } from './worker-scope.js';
 
 /**

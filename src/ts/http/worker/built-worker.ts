@@ -13,7 +13,7 @@ import {
 import { storedOr } from '../storage/timeouts.js';
 import { leavesForm } from './forms.js';
 import { Pages, type PageOptions } from './pages.js';
-import { isUnwantedRedirect } from './responses.js';
+import { isUnwantedRedirect } from '../flow/responses.js';
 import { cacheRules, networkRule, type RoutePrefix } from './static-routes.js';
 import type { AddListener, Clients, WorkerEvent } from './worker-scope.js';
 

@@ -3,7 +3,7 @@
 import { within } from '../../base/waiting.js';
 import type { HandlerContext, RouteCall } from '../rules/types.js';
 import { folderOf, hasQuery, type PrecacheList } from '../storage/precache-list.js';
-import { isUnwantedRedirect, withoutRedirectFlag } from './responses.js';
+import { isUnwantedRedirect, withoutRedirectFlag } from '../flow/responses.js';
 import { isOnline } from './worker-scope.js';
 
 /** The precached files of a handler, and which of them answer navigations. */

@@ -12,12 +12,12 @@
  * A failure of the storage never fails a request.
  */
 
-import { supportUsing } from '../../base/dispose.js';
-import { CacheError, className, describe, wrongType } from '../../base/errors.js';
-import { checkIsObject, checkNames, readString } from '../../base/options.js';
-import { warnOnce } from '../../base/warning.js';
-import { retryCompileAsync, httpModule } from '../rules/module.js';
-import { retainRequests } from '../rules/retain.js';
+import { supportUsing } from '../base/dispose.js';
+import { CacheError, className, describe, wrongType } from '../base/errors.js';
+import { checkIsObject, checkNames, readString } from '../base/options.js';
+import { warnOnce } from '../base/warning.js';
+import { retryCompileAsync, httpModule } from './rules/module.js';
+import { retainRequests } from './rules/retain.js';
 import type {
   AppShell,
   FetchFunction,
@@ -29,22 +29,22 @@ import type {
   PrecacheResult,
   PurgeOptions,
   RouteCall,
-} from '../rules/types.js';
-import { checkOpaque, readHttpOptions, readSeconds, readUrl } from '../storage/options.js';
-import type { ListedFile } from '../storage/precache-list.js';
-import { notRemoved } from '../storage/storage.js';
-import { callFetch, readCall } from './any-fetch.js';
-import { CacheState, statsOf } from './cache-state.js';
-import { Exchange, type Incoming } from './exchange.js';
-import { forgetTarget, leavesForm, needsForms } from './forms.js';
-import { isOwn, type Network } from './network.js';
-import { ifPreloaded, Pages } from './pages.js';
-import { Precache } from './precache.js';
-import { withoutRedirectFlag, isRead } from './responses.js';
-import { findAnswer, readMatch, registered, type AnyRoute, type Routed } from './routes.js';
-import { withShortcut } from './shortcut.js';
-import { HttpSemantics, planOf, type Strategy } from './strategies.js';
-import type { AddListener, Clients } from './worker-scope.js';
+} from './rules/types.js';
+import { checkOpaque, readHttpOptions, readSeconds, readUrl } from './storage/options.js';
+import type { ListedFile } from './storage/precache-list.js';
+import { notRemoved } from './storage/storage.js';
+import { callFetch, readCall } from './flow/any-fetch.js';
+import { CacheState, statsOf } from './flow/cache-state.js';
+import { Exchange, type Incoming } from './flow/exchange.js';
+import { forgetTarget, leavesForm, needsForms } from './worker/forms.js';
+import { isOwn, type Network } from './flow/network.js';
+import { ifPreloaded, Pages } from './worker/pages.js';
+import { Precache } from './worker/precache.js';
+import { withoutRedirectFlag, isRead } from './flow/responses.js';
+import { findAnswer, readMatch, registered, type AnyRoute, type Routed } from './worker/routes.js';
+import { withShortcut } from './flow/shortcut.js';
+import { HttpSemantics, planOf, type Strategy } from './flow/strategies.js';
+import type { AddListener, Clients } from './worker/worker-scope.js';
 
 declare const addEventListener: AddListener;
 declare const clients: Clients;

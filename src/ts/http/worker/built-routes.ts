@@ -5,11 +5,17 @@ import { MAX_BYTES, type StrategyConfig } from '../storage/options.js';
 import type { ListedFile } from '../storage/precache-list.js';
 import { BUILT } from '../storage/precache-store.js';
 import { serveFiles, type BuiltOptions } from './built-worker.js';
-import { CacheState } from './cache-state.js';
-import { Exchange } from './exchange.js';
-import { cacheFirst, cacheOnly, networkFirst, networkOnly, staleWhileRevalidate } from './flows.js';
+import { CacheState } from '../flow/cache-state.js';
+import { Exchange } from '../flow/exchange.js';
+import {
+  cacheFirst,
+  cacheOnly,
+  networkFirst,
+  networkOnly,
+  staleWhileRevalidate,
+} from '../flow/flows.js';
 import { forgetTarget, leavesForm, needsForms } from './forms.js';
-import { isRead } from './responses.js';
+import { isRead } from '../flow/responses.js';
 import type { AddListener } from './worker-scope.js';
 
 declare const addEventListener: AddListener;

@@ -3,10 +3,10 @@
 import { describe, wrongType } from '../../base/errors.js';
 import { isA } from '../../base/platform.js';
 import type { RouteCall, RouteHandler, RouteMatch } from '../rules/types.js';
-import type { NamedRoute } from './exchange.js';
+import type { NamedRoute } from '../flow/exchange.js';
 import { matcherOf } from './matchers.js';
-import { isRead } from './responses.js';
-import { planOf, Strategy } from './strategies.js';
+import { isRead } from '../flow/responses.js';
+import { planOf, Strategy } from '../flow/strategies.js';
 
 /** A strategy or a function, with a condition for its requests. */
 export interface Route<H = Strategy> {
