@@ -34,6 +34,9 @@ const REVALIDATES = /(^|[ ,])(no-cache|max-age=0) *(,|$)/i;
  */
 type Wait = 'none' | 'lead' | 'write' | 'part' | 'queue';
 
+/** Resolves with a stored response for a request, if it may get one. */
+type LookUp = (exchange: Exchange) => Promise<Response | undefined>;
+
 /** All that decides how a request waits. */
 interface Situation {
   /** Whether it is a GET, and not a HEAD. */
@@ -104,16 +107,31 @@ function situationOf(exchange: Exchange, flight: string): Situation {
  * Waits for an equal request that is in progress, and resolves with what `lookUp` finds then. With
  * `undefined` this request has to ask the network, and keeps its turn until it stores the response.
  */
-export async function collapse(
-  exchange: Exchange,
-  lookUp: (exchange: Exchange) => Promise<Response | undefined>,
-): Promise<Response | undefined> {
+export async function collapse(exchange: Exchange, lookUp: LookUp): Promise<Response | undefined> {
+  const other = exchange.state.flights.current(exchange.flight);
+  const stored = await waitOnce(exchange, lookUp);
+  if (stored !== undefined || other === undefined || !hasWaitedForRemoved(exchange, other)) {
+    return stored;
+  }
+  // Those who have waited share one more download. Only one, or steady purges would form a queue.
+  return waitOnce(exchange, lookUp);
+}
+
+async function waitOnce(exchange: Exchange, lookUp: LookUp): Promise<Response | undefined> {
   exchange.turn = await takeTurn(exchange);
   const stored = exchange.turn?.hasWaited === true ? await lookUp(exchange) : undefined;
   if (stored !== undefined) {
     exchange.endTurn();
   }
   return stored;
+}
+
+/** Whether a purge or a write may be why the wait for the turn `other` has brought nothing. */
+function hasWaitedForRemoved(exchange: Exchange, other: Turn): boolean {
+  const { bucket, head, key, turn } = exchange;
+  // After an abort it may have got the turn itself, and the others wait for it already.
+  const hasWaitedInVain = turn?.hasWaited === true && !turn.blocksOthers && other.hasEndedInTime;
+  return hasWaitedInVain && bucket.mayHaveRemoved({ url: head.url, key }, other.askedAt);
 }
 
 /** Waits as {@link waitOf} says. Resolves with a turn, unless no request concerns this one. */

@@ -70,8 +70,9 @@ export interface PluginCall {
 export interface Plugin {
   /**
    * Returns the response to store: the one passed in, another, or `null` to store none. Strategies
-   * other than `HttpSemantics` then store statuses other than 200 too, but not 206 and 304. It
-   * cannot override the origin's `no-store` or `Vary: *`.
+   * other than `HttpSemantics` then store statuses other than 200 too, but not 206, 304, 412 and
+   * 416. It cannot override the origin's `no-store` or `Vary: *`. If its result is not stored, an
+   * older stored response stays.
    */
   cacheWillUpdate?(
     call: PluginCall & { readonly response: Response },
@@ -119,14 +120,15 @@ export interface StrategyOptions {
   maxEntries?: number;
   /**
    * The maximum size of the bodies and headers under this `cacheName`: bytes, or a string such as
-   * `'50MB'`.
+   * `'50MB'`. If another strategy uses that name first, its limit applies until this one is used.
    * @defaultValue the limit set in `createCache`
    */
   maxBytes?: ByteSize;
   /**
    * The maximum age of a response, in **seconds**. Older ones are never served, and are fetched
    * again if the strategy uses the network. Under `listen`, they are also deleted if all strategies
-   * with their explicit `cacheName` set this.
+   * with their explicit `cacheName` set this. With `HttpSemantics`, a request with the cache mode
+   * `force-cache` or `only-if-cached` still gets a response of any age.
    * @defaultValue no limit
    */
   maxAgeSeconds?: number;

@@ -80,3 +80,17 @@ export function isRemoved(
       requestedAt <= removal.at && ((hasOverflowed && at === 0) || matchesRemoval(removal, record)),
   );
 }
+
+/** Whether a removal may apply to a response that was requested at `askedAt`, whatever its tags. */
+export function mayBeRemoved(
+  removals: readonly Removal[],
+  { url, key }: Pick<StoredRecord, 'url' | 'key'>,
+  askedAt: number,
+): boolean {
+  const hasOverflowed = removals.length === REMEMBERED_MAX;
+  const mayMatch = (removal: Removal, at: number): boolean =>
+    (hasOverflowed && at === 0) ||
+    removal.tag !== undefined ||
+    matchesRemoval(removal, { url, key, tags: [] });
+  return removals.some((removal, at) => askedAt <= removal.at && mayMatch(removal, at));
+}

@@ -10,10 +10,13 @@ import { PLUGINS, SITE } from './plans.mjs';
 
 /** When an `older` reply may answer, although the same request has got a `newer` version. */
 const OLDER_IS_ACCEPTED = {
+  // "Limits": "After the origin has changed its `Vary`, a response from before can still answer".
   'after a change of Vary they are two variants, each with its own lifetime': (older, newer) =>
     older.vary !== newer.vary,
+  // "Strategies": "the other strategies store only status 200".
   'a named strategy stores no part, and keeps its whole copy for offline use': (_, newer) =>
     newer.status === 206 && newer.visit.strategy.kind !== 'HttpSemantics',
+  // `cacheWillUpdate`: "If its result is not stored, an older stored response stays."
   'a response that is refused after cacheWillUpdate removes nothing': (_, newer, config) =>
     config.shared &&
     isOfOneUser(newer) &&
@@ -86,6 +89,27 @@ export class Model {
     }
     if (got.isHit) this.#checkAge(got, expect);
     if (this.#mustHit(visit)) expect(got.isHit, 'a fresh response is a hit');
+  }
+
+  /**
+   * Throws a `Fault` if overlapping requests like the visit `first` have caused too many downloads.
+   * They share one, and each removal adds at most two.
+   */
+  checkDownloads(first, replies, removals) {
+    const { maxBytes, maxEntries, limits, shared } = this.#config;
+    const { strategy, reply } = first;
+    const page = replies[0];
+    // "Strategies": the others ask the origin for each request, or never. A timeout ends a wait.
+    const waits = /Semantics|CacheFirst/.test(strategy.kind) && !strategy.networkTimeoutSeconds;
+    // "Protect the origin": after a response that was not stored, requests do not wait.
+    const isStorable = (one) => /max-age=100/.test(one.control) && !(shared && isOfOneUser(one));
+    // "Storage and size": a full cache may refuse a response.
+    const mayBeFull = maxBytes || maxEntries || limits;
+    if (!waits || mayBeFull || !reply || !page || !isStorable(page)) return;
+    if (replies.length > 1 + 2 * removals) {
+      const statuses = replies.map(({ status }) => status);
+      throw new Fault('overlapping requests share a download', { step: first.step, statuses });
+    }
   }
 
   #checkPrivacy({ visit, head, body = head }, expect) {
@@ -161,9 +185,11 @@ export class Model {
     const age = (this.#clock.now() - Date.parse(headers.get('date'))) / 1000;
     const lifetime = secondsOf('max-age', head.control) + secondsOf('revalidate', head.control);
     expect(body.control !== 'no-store', 'no-store is obeyed');
+    // `maxAgeSeconds`: with `HttpSemantics`, `force-cache` "still gets a response of any age".
     if (kind !== 'HttpSemantics' || call.mode !== 'force-cache') {
       expect(age <= maxAgeSeconds, 'maxAgeSeconds is obeyed');
     }
+    // "Strategies": stale responses are served "if the origin cannot be reached".
     if (kind === 'HttpSemantics' && call.mode !== 'force-cache' && !mayFail) {
       expect(age < lifetime, 'an expired response is revalidated');
     }
@@ -202,6 +228,7 @@ export class Model {
   /** Returns the reply that the cache must have had for a visit's user and variant, if any. */
   #surelyStored(visit) {
     const { maxBytes, maxEntries, limits, shared } = this.#config;
+    // "Storage and size": a full cache evicts, and "may refuse a large response".
     if (maxBytes || maxEntries || limits || !visit.isCalm) return undefined;
     const earlier = this.#repliesBefore(visit);
     const last = earlier.findLast(

@@ -18,6 +18,12 @@ const USUAL_STRATEGY = { kind: 'CacheFirst', cacheName: 'default' };
 const sum = (items, read) => items.reduce((total, item) => total + read(item), 0);
 const isPlanned = (error) => error === RESET || /^(Abort|Timeout)Error$/.test(error?.name);
 
+/** Like `Promise.all`, but rejects only when all have settled. */
+async function allOf(promises) {
+  const failed = (await Promise.allSettled(promises)).find(({ status }) => status === 'rejected');
+  if (failed) throw failed.reason;
+}
+
 /**
  * Rejects with a `Fault` if a plan breaks a rule. `builds` has the modules `full` and `lite`.
  * Resolves with the headers of all responses, in their order.
@@ -101,6 +107,26 @@ class Run {
     await this.cache.warm([SITE + call.path], this.#strategyOf(this.warming.strategy));
   }
 
+  /** Sends equal requests that overlap, perhaps beside a removal, and counts the downloads. */
+  async crowd({ visitors, emptiedBy, removal, removalMs, ...call }, { step }) {
+    const circumstances = { step, isCalm: false };
+    const read = (more) => this.read({ ...call, op: 'read', ...more }, circumstances);
+    // Whether requests wait depends on the last response for their URL.
+    await this.cache.settled();
+    await read({ mode: 'reload' });
+    await this.cache.settled();
+    const first = this.visits.at(-1);
+    await this[emptiedBy]({ seconds: 160, filter: { url: SITE + call.path } });
+    const before = this.origin.replies.length;
+    const reads = Array.from({ length: visitors }, (_, at) =>
+      elapse(2 * at).then(() => read({ ms: 8 })),
+    );
+    const removing =
+      removal && elapse(removalMs).then(() => this[removal.op](removal, circumstances));
+    await allOf([...reads, removing]);
+    this.model.checkDownloads(first, this.origin.replies.slice(before), removal ? 1 : 0);
+  }
+
   edit({ path, to }) {
     this.origin.edit(path, to);
   }
@@ -131,7 +157,7 @@ class Run {
     await this.cache.close();
     this.#open();
     const after = isAudited && (await this.#audit());
-    // The limits of `createCache` apply to a directory until a strategy brings higher ones.
+    // `maxBytes` of a strategy: "If another strategy uses that name first, its limit applies".
     const mayLose = this.config.isLazy && this.config.limits;
     if (before !== after && !mayLose) throw new Fault('a restart loses nothing', { before, after });
   }
@@ -143,9 +169,7 @@ class Run {
       if (call.ms && call.via === undefined) await elapse(call.ms);
       await this[call.op](call, { step, isCalm: calls.length === 1 && !isHurried });
     };
-    const results = await Promise.allSettled(calls.map(perform));
-    const failed = results.find(({ status }) => status === 'rejected');
-    if (failed) throw failed.reason;
+    await allOf(calls.map(perform));
     if (!isHurried) {
       await this.cache.settled();
       this.#checkLimits([...new Set(this.strategies.map((one) => one.cacheName))]);

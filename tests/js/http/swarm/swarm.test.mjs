@@ -39,6 +39,8 @@ const isSemantic = ({ strategies }) => strategies.every(({ kind }) => kind === '
 
 /** The rules that 0.9.0 breaks. To save time, only the plans that can show it are run. */
 const BROKEN_IN_RELEASE = {
+  'overlapping requests share a download': (config, calls) =>
+    isSemantic(config) && calls.some((call) => call.removal),
   'a cookie stays with its user': (config, calls) =>
     config.shared && calls.some((call) => call.getsCookie),
   'a body stays with its user': (config, calls) =>
