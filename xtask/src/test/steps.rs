@@ -193,7 +193,8 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
-        tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, FRAMEWORKS],
+        tier: Wide, counting: NodeTest,
+        needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters"]],
         commands: &["{offline-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
     },
