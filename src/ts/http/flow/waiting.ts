@@ -128,9 +128,10 @@ async function waitOnce(exchange: Exchange, lookUp: LookUp): Promise<Response | 
 
 /** Whether a purge or a write may be why the wait for the turn `other` has brought nothing. */
 function hasWaitedForRemoved(exchange: Exchange, other: Turn): boolean {
-  const { bucket, head, key, turn } = exchange;
+  const { bucket, flight, head, key, state, turn } = exchange;
   // After an abort it may have got the turn itself, and the others wait for it already.
-  const hasWaitedInVain = turn?.hasWaited === true && !turn.blocksOthers && other.hasEndedInTime;
+  const isLeading = state.flights.current(flight) === turn;
+  const hasWaitedInVain = turn?.hasWaited === true && !isLeading && other.hasEndedInTime;
   return hasWaitedInVain && bucket.mayHaveRemoved({ url: head.url, key }, other.askedAt);
 }
 
