@@ -108,7 +108,7 @@ function situationOf(exchange: Exchange, flight: string): Situation {
  * `undefined` this request has to ask the network, and keeps its turn until it stores the response.
  */
 export async function collapse(exchange: Exchange, lookUp: LookUp): Promise<Response | undefined> {
-  const other = exchange.state.flights.current(exchange.flight);
+  const other = exchange.state.flights.current(flightOf(exchange));
   const stored = await waitOnce(exchange, lookUp);
   if (stored !== undefined || other === undefined || !hasWaitedForRemoved(exchange, other)) {
     return stored;
@@ -128,16 +128,17 @@ async function waitOnce(exchange: Exchange, lookUp: LookUp): Promise<Response | 
 
 /** Whether a purge or a write may be why the wait for the turn `other` has brought nothing. */
 function hasWaitedForRemoved(exchange: Exchange, other: Turn): boolean {
-  const { bucket, flight, head, key, state, turn } = exchange;
+  const { bucket, head, key, state, turn } = exchange;
   // After an abort it may have got the turn itself, and the others wait for it already.
-  const isLeading = state.flights.current(flight) === turn;
+  const isLeading = state.flights.current(flightOf(exchange)) === turn;
   const hasWaitedInVain = turn?.hasWaited === true && !isLeading && other.hasEndedInTime;
   return hasWaitedInVain && bucket.mayHaveRemoved({ url: head.url, key }, other.askedAt);
 }
 
 /** Waits as {@link waitOf} says. Resolves with a turn, unless no request concerns this one. */
 async function takeTurn(exchange: Exchange): Promise<Turn | undefined> {
-  const { flight, request, state } = exchange;
+  const { request, state } = exchange;
+  const flight = flightOf(exchange);
   const pending = state.flights.pending(flight);
   switch (waitOf(situationOf(exchange, flight))) {
     case 'none':
@@ -209,7 +210,7 @@ export function share(
   }
   if (!turn || !reusableHead) {
     exchange.endTurn();
-    return state.flights.enterUnshared(exchange.flight);
+    return state.flights.enterUnshared(flightOf(exchange));
   }
   turn.share(reusableHead, () => {
     body.setPace('store');

@@ -7,7 +7,7 @@ import type { RoutePrefix } from '../worker/static-routes.js';
 import type { PrecacheEntry } from '../rules/types.js';
 import type { Settings } from './options.js';
 
-/** Functions of `http/worker`, each bundled alone as an expression, so that no bundler is needed. */
+/** Functions of `http/worker`, each bundled as an expression, so that no bundler is needed. */
 declare const WORKER_RUNTIME: Record<
   'matcherOf' | 'removeWorker' | 'serveFiles' | 'serveRoutes',
   string
