@@ -21,6 +21,10 @@ const ACCEPTED = [
     cells: /, Apache: caller's date$/,
     reason: "Apache never matches its own `-gzip` ETag, and ours overrules the caller's date",
   },
+  {
+    cells: /^proxy, (Express JSON|Hono|Koa|Fastify JSON): (refused )?range$/,
+    reason: '`fetch` asks for a range without compression, which is a second variant for a proxy',
+  },
 ];
 
 /** Returns why a cell may cause more downloads, or `undefined` if it may not. */
