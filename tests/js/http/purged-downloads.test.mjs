@@ -81,3 +81,16 @@ for (const Strategy of [HttpSemantics, CacheFirst]) {
     assert.deepEqual([await first, site.renders], ['TimeoutError', 2]);
   });
 }
+
+test('a purge that also removes the last Vary leaves no turn behind', async () => {
+  const site = setUp(HttpSemantics, { vary: 'accept-language' });
+  const headers = { 'accept-language': 'de' };
+  await site.visit({ headers });
+  await elapse(61_000);
+  const first = site.visit({ headers, signal: AbortSignal.timeout(50) }).catch(() => undefined);
+  const waiting = timeOf(() => Promise.all([1, 2, 3].map(() => site.visit({ headers }))));
+  await elapse(10);
+  await site.cache.purge({ url: PAGE });
+  assert.equal(Math.round((await waiting) / RENDER_MS), 2);
+  await first;
+});

@@ -80,6 +80,19 @@ test('a 304 to our validators does not call the copy of the caller current', asy
   assert.equal(site.requests.at(-1).get('if-modified-since'), null);
 });
 
+test('if the request after such a 304 fails, the stored response stands in', async () => {
+  const fields = { 'cache-control': 'max-age=60, stale-if-error=600' };
+  const answers = [
+    [200, { ...fields, etag: '"1"' }, 'page'],
+    [304, { etag: '"2"' }],
+    [503, {}],
+  ];
+  const site = setUp(() => answers.shift());
+  await site.get();
+  site.now += 61_000;
+  assert.deepEqual([await site.get(), site.statuses], ['page', [200, 304, 503]]);
+});
+
 test('a 304 to the validator of a reload is passed on, and renews no other version', async () => {
   const site = Object.assign(setUp(byDate), { isBare: true });
   await site.get();
@@ -164,6 +177,10 @@ for (const Strategy of [HttpSemantics, CacheFirst]) {
     assert.deepEqual(
       [await site.get({ headers: { range: 'bytes=1-2' } }), kept()],
       ['id', ['repr-digest']],
+    );
+    assert.deepEqual(
+      [await site.get({ headers: { range: 'bytes=9-' } }), kept()],
+      [416, ['repr-digest']],
     );
     assert.deepEqual([await site.get(), kept(), site.statuses], ['tides', names, [200]]);
   });

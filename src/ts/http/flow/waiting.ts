@@ -128,10 +128,9 @@ async function waitOnce(exchange: Exchange, lookUp: LookUp): Promise<Response | 
 
 /** Whether a purge or a write may be why the wait for the turn `other` has brought nothing. */
 function hasWaitedForRemoved(exchange: Exchange, other: Turn): boolean {
-  const { bucket, head, key, state, turn } = exchange;
+  const { bucket, head, key, turn } = exchange;
   // After an abort it may have got the turn itself, and the others wait for it already.
-  const isLeading = state.flights.current(flightOf(exchange)) === turn;
-  const hasWaitedInVain = turn?.hasWaited === true && !isLeading && other.hasEndedInTime;
+  const hasWaitedInVain = turn?.hasWaited === true && !turn.blocksOthers && other.hasEndedInTime;
   return hasWaitedInVain && bucket.mayHaveRemoved({ url: head.url, key }, other.askedAt);
 }
 
