@@ -119,3 +119,24 @@ test('Hono: the page behind a 304 is stored only if Vary names each credential',
     assert.equal((await site.get()).body, 'guest');
   }
 });
+
+test('Hono: after a 304 for an API key, the next guest fills the cache', async (t) => {
+  const site = await afterRevalidating(t, APPS.Hono, { 'x-api-key': 'ada' });
+  assert.deepEqual([(await site.get()).isHit, (await site.get()).isHit], [false, true]);
+});
+
+test('Hono: both caches see a cookie that etag() drops from its 304', async () => {
+  const { responseCache, routeCache } = need('tidecache/hono');
+  const app = new (need(HONO).Hono)().use(need(`${HONO}/etag`).etag(), async (context, next) => {
+    await next();
+    context.header('set-cookie', 'id=1');
+  });
+  const cache = new TTLCache();
+  app.use(responseCache(app, need('tidecache/http').createCache({ shared: true })));
+  app.get('/', routeCache(cache, { ttl: '1m' }), (context) =>
+    context.html('a', 200, { etag: '"a"' }),
+  );
+  const ask = (headers) => app.fetch(new Request('http://a.test/', { headers }));
+  assert.equal((await ask({ 'if-none-match': '"a"' })).status, 304);
+  assert.doesNotMatch((await ask()).headers.get('cache-status'), /hit/);
+});
