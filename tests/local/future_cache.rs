@@ -1,12 +1,21 @@
 //! The cache that async tasks share: one load a key, whatever becomes of those who wait for it.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
+#[path = "../cluster/sim/dice.rs"]
+#[expect(dead_code, clippy::cast_possible_wrap, reason = "the simulator uses the rest")]
+mod dice;
 #[path = "future_cache/entry.rs"]
 mod entry;
 #[path = "future_cache/loads.rs"]
 mod loads;
+#[path = "future_cache/model.rs"]
+mod model;
+#[path = "../lib/search.rs"]
+mod search;
 #[path = "future_cache/sizes.rs"]
 mod sizes;
+#[path = "future_cache/tags.rs"]
+mod tags;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;

@@ -11,6 +11,8 @@ mod search;
 mod shrinking;
 #[path = "sync_cache/surface.rs"]
 mod surface;
+#[path = "sync_cache/tags.rs"]
+mod tags;
 #[path = "sync_cache/update.rs"]
 mod update;
 

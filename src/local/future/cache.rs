@@ -263,8 +263,7 @@ where
                 if let Some(result) = outcome.await.and_then(downcast_error) {
                     return result.or_else(|error| self.stale(key).ok_or(error));
                 }
-                drop(caller);
-                joined = self.join_unless(load_id, key, || self.peek(key));
+                joined = self.join_again(load_id, key, caller);
             }
         }
     }
@@ -330,6 +329,27 @@ impl<K: Hash + Eq, V: Clone + MaybeSend + 'static, S: BuildHasher> Cache<K, V, S
             caller.end(Some(&Ok(value.clone())));
             Ok(value)
         })
+    }
+
+    /// Joins the next load of `key` for a call whose `previous` wait had no outcome. The call keeps
+    /// its epoch, or a loader that invalidates its own tag would run once for each caller.
+    pub(super) fn join_again<Q>(
+        &self,
+        load_id: LoadId,
+        key: &Q,
+        previous: Caller<'_, K, V, S>,
+    ) -> Result<V, Caller<'_, K, V, S>>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+    {
+        let epoch = previous.epoch;
+        drop(previous);
+        let mut joined = self.join_unless(load_id, key, || self.peek(key));
+        if let Err(caller) = &mut joined {
+            caller.epoch = epoch;
+        }
+        joined
     }
 }
 

@@ -419,7 +419,7 @@ pub(super) const STEPS: &[Step] = &[
         affected_by: &[RUST, &["*.rs", "tests/golden", "docs/from-moka.md"]],
         commands: &[
             "{optimised-test} --test cluster --test wire --test store --test policies_twins \
-             --test http_oracle --test from_moka --test sync_cache",
+             --test http_oracle --test from_moka --test sync_cache --test future_cache",
         ],
     },
     Step {

@@ -1,0 +1,67 @@
+//! Calls that begin after a tag of a running load was invalidated.
+
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::thread;
+
+use tidecache::sync::{Cache, Loaded};
+
+const CROWD: u64 = 4;
+
+/// Waits for this many misses. A call joins a load under the lock under which it counts its miss.
+fn await_misses(cache: &Cache<u64, u64>, misses: u64) {
+    while cache.stats().misses < misses {
+        thread::yield_now();
+    }
+}
+
+/// Loads key 1 with the value 0 and the tag "rows". That load invalidates `tag`, and then lasts
+/// until a crowd of threads has run `call` up to this many misses. Returns the crowd's results.
+fn join_after(
+    cache: &Cache<u64, u64>,
+    tag: &str,
+    misses: u64,
+    call: impl Fn() -> u64 + Sync,
+) -> Vec<u64> {
+    thread::scope(|scope| {
+        let mut crowd = Vec::new();
+        let first = cache.get_or_load_entry(&1, || {
+            cache.invalidate_tag(tag);
+            crowd.extend((0..CROWD).map(|_| scope.spawn(&call)));
+            await_misses(cache, 1 + misses);
+            Loaded::new(0).tags(["rows"])
+        });
+        assert_eq!(first, 0);
+        crowd.into_iter().map(|thread| thread.join().unwrap()).collect()
+    })
+}
+
+#[test]
+fn calls_after_an_invalidation_share_one_more_load_unless_the_tag_is_unrelated() {
+    for (tag, expected) in [("rows", 1), ("other", 0)] {
+        let (cache, loads) = (Cache::new(10), AtomicU64::new(0));
+        let load = || Loaded::new(loads.fetch_add(1, SeqCst) + 1).tags(["rows"]);
+        let values = join_after(&cache, tag, CROWD, || cache.get_or_load_entry(&1, load));
+        assert_eq!(values, [expected; CROWD as usize], "{tag}");
+        assert_eq!((cache.get(&1), loads.load(SeqCst)), (Some(expected), expected), "{tag}");
+    }
+}
+
+#[test]
+fn a_loader_that_invalidates_its_own_tag_runs_twice_for_a_crowd() {
+    let (cache, loads) = (Cache::new(10), AtomicU64::new(0));
+    let load = || {
+        cache.invalidate_tag("rows");
+        await_misses(&cache, 1 + 2 * CROWD);
+        Loaded::new(loads.fetch_add(1, SeqCst) + 1).tags(["rows"])
+    };
+    let values = join_after(&cache, "rows", CROWD, || cache.get_or_load_entry(&1, load));
+    assert_eq!((values, cache.get(&1)), (vec![1; CROWD as usize], None));
+}
+
+#[test]
+fn a_loader_that_begins_after_an_invalidation_does_not_store_the_old_value_of_another_key() {
+    let cache = Cache::new(10);
+    let row = || cache.get_or_load_entry(&1, || Loaded::new(1).tags(["rows"]));
+    let values = join_after(&cache, "rows", CROWD + 1, || cache.get_or_load(&2, row));
+    assert_eq!((values, cache.get(&2)), (vec![1; CROWD as usize], Some(1)));
+}
