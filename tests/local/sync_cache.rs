@@ -5,6 +5,8 @@
 mod compute;
 #[path = "sync_cache/housekeeping.rs"]
 mod housekeeping;
+#[path = "sync_cache/listeners.rs"]
+mod listeners;
 #[path = "../lib/search.rs"]
 mod search;
 #[path = "sync_cache/shrinking.rs"]

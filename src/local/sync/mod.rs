@@ -13,7 +13,7 @@
 // lock. Threads wait for a load in `blocking`; the async cache joins loads through `tasks`.
 //
 // Lock order: the tag index, then a set. Removed entries are dropped, and the listener is called,
-// only after all locks are released, so both may use the cache.
+// only after all locks are released, so both may use the cache (`listener`).
 
 #![expect(clippy::inline_always, reason = "without it a hit makes three calls instead of none")]
 
@@ -24,6 +24,7 @@ mod clock;
 mod eviction;
 mod inner;
 mod limits;
+mod listener;
 mod loads;
 pub(crate) mod primitives;
 mod ranks;

@@ -86,7 +86,7 @@ impl Sweeper {
     }
 }
 
-/// A step. No other begins until it is dropped, so a listener that uses the cache does not recurse.
+/// A step. No other begins until it is dropped.
 pub(super) struct Step<'a> {
     sweeper: &'a Sweeper,
     next: u64,
