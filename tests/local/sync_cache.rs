@@ -417,6 +417,7 @@ fn crowd(max_entries: usize, keys: u64, steps: u64) {
                         assert!(found.0 >= last, "{key} went back from {last} to {}", found.0);
                         assert!(!is_mine || mine.get(&key) == Some(&found.0));
                     } else if is_mine && max_entries as u64 >= keys {
+                        // `Cache`: "Nothing is evicted while there is room."
                         assert_eq!(mine.get(&key), None, "{key} was lost");
                     }
                 }

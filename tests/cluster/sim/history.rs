@@ -8,7 +8,9 @@
 //!   its write had returned.
 //! - G4: no call fails while at most N − max(R, W) nodes are unavailable. `trouble` checks this.
 //!
-//! Reads with consistency `one` are exempt from G1, from G2, and from G3's rule for deletes.
+//! Each exemption quotes the sentence that grants it, from that page unless it names another.
+//! Reads with consistency `one` are exempt from G1, from G2, and from G3's rule for deletes: they
+//! "may be behind".
 //!
 //! When a request begins, it copies the highest versions that were acknowledged and read so far. So
 //! these checks need no search through the history. `memory` checks the replicas.
@@ -192,12 +194,14 @@ impl History {
 
     /// Raises the latest expiry time that a hit of this key may have. A touch or a fill starts its
     /// TTL at any moment up to its timeout, even if it fails. If clients' clocks may jump, only the
-    /// nodes' maximum TTL limits that time.
+    /// nodes' maximum TTL limits that time: "A failed write may still be applied", and G3 holds
+    /// "apart from the error of the clocks".
     fn note_touch(&mut self, now: u64, action: &Action) {
         if let Action::Touch { key, ttl }
         | Action::Fill { ticket: LoadLease { key, .. }, ttl, .. } = action
         {
-            // Three stalls of two timeouts each may extend the request's timeout.
+            // Three stalls of two timeouts each may extend the request's timeout. `excuse_stalls`:
+            // "a stall of the client, which extends the timeouts".
             let timeouts = if self.plan.excuses_stalls { 7 } else { 1 };
             let until_ms = EPOCH_MS + now / MS + timeouts * self.plan.timeout_ms;
             let until_ms = until_ms + ttl.as_millis() as u64 + self.slack_ms();
@@ -232,8 +236,9 @@ impl History {
                 wrong.push(format!("G1: {:?} is older than the ack {:?}", hit.version, op.acked));
             }
             // `done` is the latest time at which the value can have been written. A failed put has
-            // none, since it may still be applied. For a fill it is the start of the load, plus a
-            // margin for wrong clocks and for versions that are ahead of their clock.
+            // none: "A failed write may still be applied." For a fill it is the start of the load,
+            // plus a margin for wrong clocks and for versions that are ahead of their clock: "A
+            // loaded value may undo a change made just as its load began".
             let done = match by.loading_since {
                 Some(since) => Some(since + 3 * slack_ms * MS),
                 None => by.ended.filter(|_| matches!(by.outcome, Some(Outcome::Stored { .. }))),
@@ -250,7 +255,8 @@ impl History {
         }
         let seen_at = *state.seen_values.entry(writer).or_insert(now);
         // A value can be read, deleted and read again if its put had not returned before the
-        // delete. G3 allows that, so it is only counted.
+        // delete. That is only counted: G3 applies "if its `set` returned before an acknowledged
+        // `delete` began".
         let came_back =
             state.deleted.is_some_and(|(begun, acked)| seen_at < begun && acked < op.begun);
         let node_known = op.known.get(hit.node as usize).copied().unwrap_or_default();
@@ -298,6 +304,7 @@ impl History {
         let longest = self.plan.timeout_ms * MS;
         let is_late = |elapsed: u128| elapsed > u128::from(longest) + u128::from(MS);
         let has_late = causes.iter().any(|missing| is_late(missing.elapsed.as_nanos()));
+        // `excuse_stalls`: "a stall of the client, which extends the timeouts".
         let is_paused = self.plan.faults.client_pause_ppm > 0;
         if nodes.len() != causes.len() || !(least..=total).contains(&named) {
             self.violations.push(format!("request {id} names {named} of {total}: {error:?}"));
@@ -330,6 +337,7 @@ impl History {
     }
 
     /// Returns the tolerance for clock errors: 2 × `max_drift_ms` + the longest usual delay + 60.
+    /// "No entry is served after its deadline, apart from the error of the clocks."
     pub(super) fn slack_ms(&self) -> u64 {
         2 * self.plan.max_drift_ms + self.plan.faults.delay_us_max / 1_000 + 60
     }

@@ -113,6 +113,7 @@ impl World {
         let Op { begun, .. } = self.history.ops[id];
         let is_awake = self.clients[client as usize].paused_until + MS < self.now;
         let late = (self.now - begun).saturating_sub(self.plan.timeout_ms * MS);
+        // `excuse_stalls`: "a stall of the client, which extends the timeouts".
         let was_awake = is_awake && self.clients[client as usize].paused_until < begun;
         if late > MS && was_awake && !waited {
             self.history
@@ -129,6 +130,8 @@ impl World {
     }
 
     /// Whether request `id` is a load whose timeout may have begun again, as a lease was denied.
+    /// `docs/rust-cluster.md`: "The client's timeout does not apply to it, and other clients wait
+    /// for it for up to a minute."
     fn waited_for_load(&self, id: usize) -> bool {
         let Op { client, action, begun, .. } = &self.history.ops[id];
         matches!(action, Action::Load { .. })

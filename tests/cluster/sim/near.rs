@@ -185,10 +185,13 @@ impl World {
     }
 }
 
-/// How long a copy may be served after it has expired, in addition to `History::slack_ms`.
+/// How long a copy may be served after it has expired, in addition to `History::slack_ms`. G3
+/// holds "apart from the error of the clocks".
 pub(crate) const SLACK_MS: u64 = 2;
 
-/// Returns the maximum age of a copy, counted from the start of its read.
+/// Returns the maximum age of a copy, counted from the start of its read. The module
+/// `cluster::near`: "a copy may be older than an acknowledged write by at most `life` and the
+/// duration of its read".
 pub(crate) const fn copy_age_max(near_life_ms: u64, timeout_ms: u64) -> u64 {
     (near_life_ms + timeout_ms) * MS
 }

@@ -256,7 +256,8 @@ impl Plan {
     }
 
     /// Whether G1 and G2 apply. They do not if nodes restart empty while their clocks are too far
-    /// off.
+    /// off. `docs/nodes/quorum-cluster.md` has the condition: "The clocks of the nodes are within
+    /// half of `maxDrift` of the true time".
     pub(crate) fn has_firm_clocks(&self) -> bool {
         let faults = &self.faults;
         let restarts = faults.crash_ppm > 0 || faults.has_epochs;
@@ -264,7 +265,8 @@ impl Plan {
     }
 
     /// Whether the timeout is long enough to wait for a silent node, and then make a few round
-    /// trips.
+    /// trips. `docs/distributed/overview.md`: "If the backend does not answer within `timeout`,
+    /// which is one second by default, the call rejects."
     pub(crate) const fn has_time_to_spare(&self) -> bool {
         self.timeout_ms * 1_000 >= 20 * self.faults.delay_us_max
     }

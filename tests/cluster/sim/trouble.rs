@@ -3,7 +3,9 @@
 //! Each fault of a message, link, node or clock is recorded as *trouble* between a client and a
 //! node. A request may fail only if it had trouble with more replicas than G4 tolerates. Trouble
 //! outlasts its fault, because a link needs a new greeting, and the other nodes' clocks have to
-//! reach a version that was drawn above a floor.
+//! reach a version that was drawn above a floor. `docs/nodes/quorum-cluster.md`, which the quotes
+//! below are from too, counts neither node as up: it is "`suspect` while it is connecting", and "A
+//! node whose clock is too far off can refuse writes. It then counts as `down`".
 
 use tidecache::cluster::{Action, Cause, Consistency, Error, Outcome, QuorumError};
 
@@ -46,7 +48,9 @@ impl Trouble {
 
 impl World {
     /// Checks that a request with a quorum error had trouble with more replicas than G4 tolerates.
-    /// Skips clients of an old epoch, and plans with loose clocks or a short timeout.
+    /// Skips clients of an old epoch, because a set of nodes "rejects clients with a different
+    /// epoch". Also skips the plans that [`Plan::has_time_to_spare`] excludes, and those with loose
+    /// clocks: G4 needs clocks "within half of `maxDrift` of the true time".
     pub(crate) fn check_excuse(&mut self, client: u32, id: usize, outcome: &Outcome) {
         let Outcome::Failed(Error::Quorum(error)) = outcome else { return };
         let is_left_behind = self.clients[client as usize].epoch != self.plan.epoch;
@@ -61,6 +65,7 @@ impl World {
         };
         let quorum = self.plan.quorum;
         let spare = match op.action {
+            // "To ask one replica or all of them in a read, pass `consistency: 'one'` or `'all'`."
             Action::Get { consistency: Consistency::All, .. } => 0,
             _ => quorum.replicas - quorum.read.max(quorum.write),
         };
@@ -79,7 +84,8 @@ impl World {
     }
 
     /// Whether the timeout was too short for a node's clock to reach the version of a write. A
-    /// clock may be behind a version by up to `max_drift_ms`.
+    /// clock may be behind a version by up to `max_drift_ms`: "Keep `timeout` above `maxDrift`, or
+    /// a write can fail right after a `clear`."
     fn was_too_short(&self, error: &QuorumError) -> bool {
         self.plan.timeout_ms < self.plan.max_drift_ms
             && error.causes.iter().any(|missing| missing.cause == Cause::Clock)

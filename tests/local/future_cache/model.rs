@@ -238,8 +238,8 @@ impl World {
         if succeeds && !is_disturbed {
             assert_eq!(self.cache.peek(&key), Some(value), "a valid value is not stored");
         }
-        // docs/rust.md: "only calls that began earlier get it". `try_get_with`: "All waiting
-        // callers get the same error."
+        // `invalidate_tag`: later calls "wait for the load, and then share one more. So do earlier
+        // calls, if another tag was invalidated between the start of that load and their own."
         let may_wait_again = succeeds && is_disturbed;
         for call in self.tasks.iter_mut().filter_map(|task| task.call.as_mut()) {
             if call.woken_by == Some(value) {

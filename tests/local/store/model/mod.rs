@@ -205,7 +205,8 @@ impl Pair {
         assert_eq!(self.cache.is_empty(), living.is_empty());
     }
 
-    /// The next deadline is never later than the first that is held.
+    /// The next deadline is never later than the first that is held. `Cache::next_deadline`: "the
+    /// earliest deadline, or earlier if that entry was removed".
     fn check_deadline(&self) {
         if let Some(first) = self.twin.first_deadline() {
             assert!(self.cache.next_deadline().is_some_and(|next| next <= first));

@@ -38,7 +38,8 @@ pub(crate) struct Twin {
     pub(crate) stats: Stats,
     /// What the listener got and was not judged yet.
     pub(crate) events: VecDeque<Removed>,
-    /// Whether one step of the sweep sees every slot.
+    /// Whether one step of the sweep sees every slot. A larger cache may keep dead entries, because
+    /// `Cache::advance` frees only "the expired entries among the next `SWEEP_SLOTS` slots".
     pub(crate) is_small: bool,
     kind: PolicyKind,
     setup: Setup,
@@ -223,7 +224,8 @@ impl Twin {
         None
     }
 
-    /// Accepts what a step of the sweep has freed: anything, if it is dead.
+    /// Accepts what a step of the sweep has freed: anything, if it is dead. `Cache` promises no
+    /// time for that: an entry is a miss "even if its memory has not been freed".
     fn accept_swept(&mut self) {
         while let Some(&(key, _, RemovalReason::Expired)) = self.events.front() {
             let dead = |held: &Held| held.key == key && held.deadline <= self.now;
@@ -248,6 +250,7 @@ impl Twin {
     }
 
     /// Whether the policy, as the cache says, has not let in what is heavy and seldom asked for.
+    /// `PolicyKind`: "May reject entries heavier than an eighth of the weight limit."
     fn is_turned_away(&mut self, key: u16, value: Value, given_back: bool) -> bool {
         let refused = (key, value, RemovalReason::Refused);
         if !given_back && self.events.front() != Some(&refused) {
