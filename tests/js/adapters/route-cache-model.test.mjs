@@ -4,6 +4,11 @@
  * lib/route-site.mjs checks every request: it ends in time, and gets no response that may not be
  * shared with it, that is incomplete or expired, or that is from before a finished invalidation.
  * This file draws the traffic, and checks that nobody waits in vain and that hits come back.
+ *
+ * What it allows is in docs/http/routes.md: requests wait "for at most ten seconds. Then each runs
+ * its own". After a response that was not stored, "the next requests run their handlers without
+ * waiting or storing". Between processes, docs/distributed/overview.md adds: "Several loaders can
+ * run after a load that stores nothing".
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -178,6 +183,28 @@ async function stall(site) {
   await hitsFollow(site, route);
 }
 
+/**
+ * The handler names the tag, and each of its runs is outdated before it ends. The requests after a
+ * write share the next run, and wait for no third.
+ */
+async function steadyWrites(site) {
+  const route = Object.assign(site.newRoute(), { hasLateTag: true });
+  const handlerMs = 1_000;
+  const send = () => site.send(route, { handlerMs });
+  const requests = [send()];
+  await elapse(handlerMs / 2);
+  for (let writes = 0; writes < 4; writes++) {
+    await site.write(route);
+    requests.push(send(), send(), send());
+    await elapse(handlerMs);
+  }
+  await allEnded(requests);
+  assert.equal(runsOf(requests), 5);
+  for (const { sentAt, foundAt } of requests) {
+    assert.ok(foundAt - sentAt < 2 * handlerMs, 'a request has waited for three handlers');
+  }
+}
+
 /** From now on all requests are anonymous, and their responses storable. */
 async function hitsFollow(site, route, hasValidator = site.random.happens(0.3)) {
   if (route.hadTooLarge) await elapse(TOO_LARGE_MS);
@@ -237,6 +264,10 @@ for (const kind of ['one process', 'two processes']) {
     });
   }
 }
+
+virtualTest('routeCache: on a TTLCache, requests after each write share one more handler', () =>
+  withSite('one process', new Random(1), steadyWrites),
+);
 
 virtualTest('routeCache: a hit on a TTLCache sets no timer', () =>
   withSite('one process', new Random(1), async (site) => {

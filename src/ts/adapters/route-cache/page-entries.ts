@@ -13,6 +13,8 @@ export class PageEntries {
   readonly cache: CommonCache;
   /** The option `ttl` of a load. */
   readonly ttlOf: (bytes: unknown) => number;
+  /** Whether the cache is a `TTLCache`, or a namespace of one. */
+  readonly isLocal: boolean;
   /** Options that keep the defaults of a local cache from prolonging a cached response. */
   readonly fixedTtl: object;
   readonly uncacheable = new UncacheableKeys();
@@ -24,8 +26,8 @@ export class PageEntries {
     this.cache = cache;
     this.ttlOf = (bytes) => Math.min(readPage(bytes)?.ttl ?? 0, host?.maxTtl ?? Infinity);
     // Only a `TTLCache` and its namespaces have this method, and the option `sliding`.
-    const isLocal = Symbol.for('tidecache.forEver') in cache;
-    this.fixedTtl = isLocal ? { sliding: false } : {};
+    this.isLocal = Symbol.for('tidecache.forEver') in cache;
+    this.fixedTtl = this.isLocal ? { sliding: false } : {};
   }
 
   /** Logs a failure that no request gets, at most once a minute. */

@@ -263,7 +263,8 @@ class Site {
     if (route.hasVary) assert.equal(first.language, request.language);
     assert.ok(version >= request.oldestVersion, 'a response is from before an invalidation');
     const { maxAge, whileRevalidate, ifError } = first.lifetime;
-    const seconds = route.isPublic ? maxAge + Math.max(whileRevalidate, ifError) : Infinity;
+    const ownSeconds = maxAge + Math.max(whileRevalidate, ifError);
+    const seconds = route.isPublic ? ownSeconds : ROUTE_TTL_SECONDS;
     assert.ok(request.sentAt <= madeAt + 1000 * seconds + MESSAGES_MS, 'a response has expired');
     const isUnchanged = request.headers['if-none-match'] === `"${version}"`;
     assert.equal(pages.headOfHit(cached, request, new FieldMap()).status, isUnchanged ? 304 : 200);
