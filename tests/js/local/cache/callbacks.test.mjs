@@ -275,3 +275,17 @@ test('a set in onEvicted during close throws ERR_CACHE_CLOSED', async () => {
   await closing.close();
   assert.deepEqual(outcomes, ['ERR_CACHE_CLOSED', 'ERR_CACHE_CLOSED']);
 });
+
+test('increment reports the expired entry that it finds, even if weigh throws', async () => {
+  const told = [];
+  let now = 0;
+  const { cache } = makeCache((key, value, reason) => told.push(reason), {
+    clock: { now: () => now },
+    maxWeight: 10,
+    weigh: (count) => (count === 1 ? 1 : assert.fail('unknown weight')),
+  });
+  await cache.set('a', 1, 10);
+  now = 10;
+  await assert.rejects(cache.increment('a', 2), /unknown weight/);
+  assert.deepEqual(told, ['expired']);
+});
