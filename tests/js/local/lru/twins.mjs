@@ -125,7 +125,7 @@ export class Twins {
   compare() {
     const [ours, theirs] = [this.ours, this.theirs].map(seenOf);
     assert.deepEqual(ours, theirs);
-    // Within one operation: ours tells of values when it is done, theirs before.
+    // docs/from-lru-cache.md: "Callbacks run after the operation, not in the middle of it."
     const sorted = this.told.map((told) => [
       ...told.filter(([name]) => name === 'dispose'),
       ...told.filter(([name]) => name === 'after'),

@@ -17,7 +17,7 @@ const ORDERS = {
   lfu: (a, b) => a.uses < b.uses || (a.uses === b.uses && a.counted < b.counted),
   fifo: (a, b) => a.arrived < b.arrived,
 };
-/** Those that may refuse what is heavier than an eighth of the limit. */
+/** `RemovalReason`: these "may also refuse a value from an eighth of `maxWeight` on". */
 const ADMITTING = ['w-tinylfu', 'adaptive'];
 
 export class Model {

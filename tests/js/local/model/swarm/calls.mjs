@@ -75,9 +75,9 @@ export const READS = {
 };
 
 export const WRITES = {
-  async set(world, { api, space, key, id, value, options, given }) {
+  async set(world, { api, space, name, key, id, value, options, given }) {
     const expected = write(world, space, key, id, withDefaultCondition(world, space, options));
-    expectStored(world, 'set', await api.set(key, value, given), expected);
+    expectStored(world, 'set', { name, id }, await api.set(key, value, given), expected);
   },
 
   async setMany(world, { cache, space, pairs, keys, options, given }) {
@@ -109,7 +109,9 @@ export const WRITES = {
     model.write(name, world.entry(space, by, options), isMet && old === undefined);
     model.step.increments.push({ name, by, old: isMet ? old : undefined });
     const sum = await cache.increment(key, by, given);
-    if (world.mayRefuse) return;
+    // `increment` returns "the cached number, or 0" if the sum is not stored.
+    const sums = [by, ...model.candidates(name).map(({ id }) => id + by)];
+    if (sums.some((id) => world.mayRefuseValue(name, id))) return;
     world.expect('increment', sum, (old?.id ?? 0) + (isMet ? by : 0));
     world.check(sum > 0 || 'ifVersion' in options, 'increment is lost', { name });
   },
@@ -119,7 +121,7 @@ export const WRITES = {
       options.ifVersion ?? versionOf(world, name, variant < 40 ? 'last' : 'earlier');
     const expected = write(world, space, key, id, { ...options, ifVersion });
     const isStored = await cache.compareAndSet(key, ifVersion, value, given);
-    expectStored(world, 'compareAndSet', isStored, expected);
+    expectStored(world, 'compareAndSet', { name, id }, isStored, expected);
   },
 
   async touch(world, { cache, name, key, variant }) {
@@ -171,7 +173,9 @@ export const REMOVALS = {
     const expected = alive.filter(({ tags }) => tags.includes(tag)).length;
     world.model.remove('invalidated', tagged(tag));
     const count = await cache.invalidateTags(tag);
-    if (!world.has.cacheErrors) world.expect('invalidateTags', count, expected);
+    // It also removes the values that cached errors have kept; see `isKeptByError`.
+    const mayCountMore = world.has.cacheErrors && count > expected;
+    if (!mayCountMore) world.expect('invalidateTags', count, expected);
   },
 };
 
@@ -180,7 +184,10 @@ export function versionOf(world, name, which) {
   return world.model.versions.get(name)?.[which] ?? -1;
 }
 
-/** Whether `getEntry` has found an expired value that a cached error may keep in the cache. */
+/**
+ * Whether `getEntry` has found an expired value that a cached error may keep. `allowStale`: such an
+ * error "keeps the old value available here until that error expires".
+ */
 export function isKeptByError(world, name, entry) {
   if (!world.has.cacheErrors || entry?.state !== 'stale') return false;
   const held = world.model.held.get(name);
@@ -200,8 +207,8 @@ function write(world, space, key, id, options) {
   return isMet;
 }
 
-function expectStored(world, kind, isStored, expected) {
-  if (isStored || !world.mayRefuse) world.expect(kind, isStored, expected);
+function expectStored(world, kind, { name, id }, isStored, expected) {
+  if (isStored || !world.mayRefuseValue(name, id)) world.expect(kind, isStored, expected);
 }
 
 function freshKeys({ model }, space) {

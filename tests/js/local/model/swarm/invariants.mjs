@@ -30,11 +30,11 @@ function checkResults(world) {
   }
 }
 
-/** No event waits for the next call, unless `weigh` or `clone` has thrown. */
+/** No event waits for the next call. */
 async function checkDelivery(world) {
   const { length } = world.reports;
   await world.cache.has('unused');
-  world.check(world.reports.length === length || world.model.step.hasThrown, 'a report is late');
+  world.check(world.reports.length === length, 'a report is late');
 }
 
 /** Reads the entries that may be alive. Reading an expired one would remove it. */
@@ -73,7 +73,8 @@ function mayLeave(world, name, entry, reason) {
   if (removals.some(([asked, matches]) => asked === reason && matches(name, entry))) return true;
   if (reason === 'expired') return !isAlive(entry) || entry.hasUnknownTtl;
   if (reason === 'replaced') return model.mayBeWritten(name);
-  if (reason !== 'evicted' && reason !== 'refused') return false;
+  if (reason === 'refused') return world.mayRefuseValue(name, entry.id);
+  if (reason !== 'evicted') return false;
   return !knowsAllEntries(world) || !fits(world, [...model.held, ...possible]);
 }
 
@@ -130,6 +131,7 @@ function checkEntry(world, name, entry, actual, isUndecided) {
   world.check(model.unreported.get(entry.id) > 0, 'reported, but still cached', details);
   world.check(tags.join() === entry.tags.join(), 'tags', details);
   if (!isUndecided) {
+    // in-memory.md: `jitter` "shortens each TTL".
     const isOnTime = world.has.jitter ? until < entry.until + 0.01 : until === entry.until;
     world.check(isOnTime || entry.hasUnknownTtl, 'deadline', details);
     world.check((version === last) === (entry.version !== undefined), 'version', details);
@@ -142,7 +144,10 @@ function checkEntry(world, name, entry, actual, isUndecided) {
   if (version !== last) model.versions.set(name, { last: version, earlier: last });
 }
 
-/** Whether an entry may have got another slot, so that an open iterator misses or repeats it. */
+/**
+ * Whether an open iterator may miss or repeat an entry. `entries`: those "added or removed
+ * meanwhile may be missing". in-memory.md: it "may skip or repeat" those that a batch rewrites.
+ */
 function mayHaveMoved({ model, reports, has }, name) {
   if (model.step.isMixed || model.step.batch.includes(name)) return true;
   return has.reports
@@ -183,11 +188,16 @@ async function checkTotals(world) {
   if (world.has.listeners) checkCounters(world, stats, world.counts[space]);
 }
 
-/** The counters agree with the events. The removal of a cached error has no event. */
+/**
+ * The counters agree with the events. `cacheErrors`: an error "counts as an entry for `maxSize`,
+ * `evictions` and `expirations`, but its removal emits no event".
+ */
 function checkCounters(world, stats, events) {
-  for (const counter of world.has.cacheErrors ? ['hits', 'misses'] : Object.keys(COUNTERS)) {
+  for (const counter of Object.keys(COUNTERS)) {
     const expected = events[COUNTERS[counter]] ?? 0;
-    world.check(stats[counter] === expected, `stats.${counter}`, { stats, expected });
+    const mayBeHigher = world.has.cacheErrors && ['evictions', 'expirations'].includes(counter);
+    const isRight = mayBeHigher ? stats[counter] >= expected : stats[counter] === expected;
+    world.check(isRight, `stats.${counter}`, { stats, expected });
   }
 }
 
@@ -195,7 +205,7 @@ function checkSubscribers(world) {
   for (const [name, subscriber] of world.subscribers) {
     const entry = world.model.held.get(name);
     const id = isFresh(entry) ? entry.id : undefined;
-    // A timer that is set at an outdated reading of the clock is late.
+    // in-memory.md: "consecutive calls share one reading of the clock", so a timer can be late.
     const mayBeLate = world.has.slow && id === undefined;
     const isInformed = id === subscriber.id || subscriber.wasCalled || mayBeLate;
     world.check(isInformed, 'a subscriber is not called', name);
@@ -223,7 +233,7 @@ function checkUnrelatedCache(world) {
   world.check(isIntact, 'an unrelated cache is damaged');
 }
 
-/** Cached errors take up room unseen, and so do entries that expire while they are written. */
+/** Cached errors and entries that expire while they are written take up room unseen. */
 function knowsAllEntries({ has }) {
   return has.reports && !has.cacheErrors && !has.slow;
 }

@@ -56,7 +56,10 @@ export const LIFECYCLE = {
     store.isDown = isCrash;
     await world.cache.close();
     store.isDown = false;
-    for (const { id, result } of model.loads.splice(0)) result.resolve(world.values.encode(id));
+    for (const load of model.loads.splice(0)) {
+      model.origins.set(load.id, { name: load.name, number: model.step.number });
+      load.result.resolve(world.values.encode(load.id));
+    }
     await turn();
     passTime(5);
     expectRestart(world);
@@ -83,7 +86,7 @@ export const LIFECYCLE = {
   },
 };
 
-/** Resolves with whether `flush` succeeds. It may fail only during an outage. */
+/** Resolves with whether `flush` succeeds. persistence.md: it "rejects if the store fails". */
 async function flush(world) {
   try {
     await world.cache.flush();
@@ -103,14 +106,14 @@ function continueWithCopy(store) {
   store.file++;
 }
 
-/** All entries come back, and evicted ones may. */
+/** All entries come back. persistence.md: "An evicted entry may come back after a restart." */
 function expectRestart({ model, has }) {
   const restored = { source: 'load', version: undefined };
-  if (has.channel) {
-    // On a channel, a removal wins over a write of the same millisecond.
-    model.step.removals.push(['invalidated', () => true]);
-    model.step.isMixed = true;
-  }
+  // persistence.md: a new cache drops an entry "if the others have removed it since it was set, or
+  // in the same millisecond".
+  const mayBeRemoved = (name, entry) => has.channel && model.isRemovedSinceSet(name, entry);
+  model.step.removals.push(['invalidated', mayBeRemoved]);
+  model.step.isRestart = true;
   model.unreported.clear();
   model.versions.clear();
   for (const [name, entry] of model.evicted) {
@@ -119,6 +122,7 @@ function expectRestart({ model, has }) {
   }
   for (const [name, entry] of model.held) {
     if (isAlive(entry)) model.write(name, { ...entry, ...restored });
+    if (mayBeRemoved(name, entry)) model.step.undecided.add(name);
   }
   model.held.clear();
 }

@@ -3,7 +3,8 @@
  *
  * A name is `space + key`, as in events. An entry has the `id` of its value, the end `until` of its
  * TTL, its longer stale `window`, the TTL `slide` that a hit restarts, and `tags`. Its `source` is
- * a `set`, a `load` or a `snapshot`. Once it was seen in the cache, it also has a `version`.
+ * a `set`, a `load` or a `snapshot`, and `setAt` the time of its write. Once it was seen in the
+ * cache, it also has a `version`.
  */
 import { time } from './platform.mjs';
 
@@ -24,10 +25,11 @@ export const tagged = (tag) => (_, entry) => entry.tags.includes(tag);
 class Effects {
   /**
    * Whether calls overlap, or a callback throws or takes time. Then any of the possible outcomes
-   * may be the last, and results are not compared. All other checks still apply.
+   * may be the last, and results are not compared. All other checks still apply. This is a limit of
+   * the model, which knows neither the order within a step nor the victims of a policy.
    */
   isMixed = false;
-  hasThrown = false;
+  isRestart = false;
   /** The final entry of each changed name; `undefined` after a removal. */
   certain = new Map();
   /** Every entry that may have been written, as `[name, entry]`. */
@@ -66,6 +68,10 @@ export class Model {
   versions = new Map();
   /** The loaders that have not returned yet. */
   loads = [];
+  /** The calls that may ask once more, as `{ names, isEnded }`. */
+  lateCalls = [];
+  /** The removals and expirations of earlier steps, as `[time, filter]`. */
+  #removed = [];
 
   constructor(hasKeyPrefix) {
     this.hasKeyPrefix = hasKeyPrefix;
@@ -144,6 +150,16 @@ export class Model {
     if (reason === 'deleted') this.step.changed.add(name);
   }
 
+  /** Whether a removal covers an entry, and is from the millisecond of its write or later. */
+  isRemovedSinceSet(name, entry) {
+    return this.#removed.some(([at, matches]) => at >= entry.setAt && matches(name, entry));
+  }
+
+  /** timeouts.md: if a running loader adds a tag, a call of its key "may ask once more". */
+  mayRepeat(name) {
+    return this.loads.some((load) => load.name === name && load.addsTags);
+  }
+
   /** Notes that neither a running load nor a store may bring back these entries. */
   outdate(matches) {
     for (const [name, entry] of this.evicted) {
@@ -156,6 +172,7 @@ export class Model {
   endStep() {
     const { step } = this;
     this.#addSums();
+    this.#allowSecondLookups();
     for (const [name, { source }] of step.possible) {
       for (const result of source === 'set' ? this.resultsOf(name) : []) {
         if (!step.isMixed && step.changed.has(name)) {
@@ -166,9 +183,20 @@ export class Model {
         }
       }
     }
+    for (const [, matches] of step.isRestart ? [] : step.removals) {
+      this.#removed.push([time.now, matches]);
+    }
     for (const load of this.loads) {
       load.mayBeDropped ||= step.isMixed || step.undecided.has(load.name);
     }
+  }
+
+  /** loading.md: a late call "counts as two lookups". The second may restart a sliding TTL. */
+  #allowSecondLookups() {
+    for (const name of this.lateCalls.flatMap(({ names }) => names)) {
+      if (this.fresh(name)?.slide) this.amend(name, { hasUnknownTtl: true });
+    }
+    this.lateCalls = this.lateCalls.filter(({ isEnded }) => !isEnded);
   }
 
   /** `increment` may have added to any value that its key had before. */

@@ -105,8 +105,11 @@ function shortestForm(world, options) {
 /** Every call ends, and closing reports all entries that are left. */
 async function checkEnd(world) {
   const { model } = world;
-  while (model.loads.length > 0) settle(world, model.loads[0], true);
-  await turn();
+  // A call that asks once more starts its load only when its other loads have ended.
+  for (let round = 0; round < 2; round++) {
+    while (model.loads.length > 0) settle(world, model.loads[0], true);
+    await turn();
+  }
   world.check(world.waiting === 0, 'a call never ends');
   await world.cache[Symbol.asyncDispose]();
   for (const [name, { id }] of world.has.reports ? model.held : []) {

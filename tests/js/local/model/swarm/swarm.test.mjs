@@ -4,7 +4,8 @@
  * should do, and `invariants.mjs` compares the cache with it after each step.
  *
  * It does not check which victim a policy picks, nor when exactly a caller times out. The models
- * in the folder above do that.
+ * in the folder above do that. Where it allows more than one result, a comment quotes the page of
+ * docs/caching or the doc comment that does.
  */
 import test from 'node:test';
 

@@ -56,6 +56,7 @@ async function endOf(world, commit, lastAttempt) {
   try {
     await commit;
   } catch (error) {
+    // `commit` throws if "the writes are too heavy for the cache".
     if (error instanceof RangeError && /holds at most/.test(error.message)) return 'too large';
     world.allow(error, CONFLICT, TIMEOUT);
     return error.code ?? 'thrown';

@@ -53,6 +53,17 @@ export class World {
     this.mayRefuse = this.has.maxWeight || this.has.disabled;
   }
 
+  /**
+   * Whether the cache may refuse this value. `RemovalReason`: "it is heavier than `maxWeight`", and
+   * two policies "may also refuse a value from an eighth of `maxWeight` on".
+   */
+  mayRefuseValue(name, id) {
+    const weight = this.values.totalWeight([[name, { id }]]).most;
+    const isSelective = ['adaptive', 'w-tinylfu'].includes(this.has.policy);
+    const isHeavy = isSelective ? 8 * weight >= this.maxWeight : weight > this.maxWeight;
+    return this.has.disabled || isHeavy;
+  }
+
   check(isRight, kind, details) {
     if (!isRight) this.fault ??= new Fault(kind, details);
   }
@@ -99,6 +110,7 @@ export class World {
       slide: option('sliding') ? ttl : 0,
       tags: [...new Set([...(defaults.tags ?? []), ...(options.tags ?? [])])],
       source,
+      setAt: time.now,
       version: undefined,
       hasUnknownTtl: false,
     };
@@ -192,7 +204,6 @@ export class World {
     // A listener that throws must change nothing.
     if (interruption.throws && place === 'event') throw PLANNED;
     this.model.step.isMixed = true;
-    this.model.step.hasThrown = interruption.throws;
     if (interruption.throws) throw PLANNED;
     if (interruption.takesMs) time.now += interruption.takesMs;
     if (interruption.step) this.perform(this, interruption.step);
