@@ -5,7 +5,7 @@
  * 1. No tab and no visit sees a value from before a removal that covers it, or from before a
  *    flushed `set` of its key.
  * 2. After any other `set`, the pages that were running see no older value. A page that starts
- *    later may: that is a stated limit.
+ *    later may, since "writes are saved after a `delay`" (docs/caching/persistence.md, as below).
  * 3. No value from before an `expire` of its key is fresh.
  * 4. A flushed value stays in the store until a call concerns it.
  */
@@ -64,7 +64,10 @@ export class Model {
     }
   }
 
-  /** Notes a removal whose message has come after the `set` of this step, and has removed it. */
+  /**
+   * Notes a removal whose message has come after the `set` of this step, and has removed it:
+   * "The same entries are removed" when it arrives.
+   */
   noteLateMessage(call, step) {
     // A `delete` or an `expire` that is older than the last `set` of its key is ignored.
     if (call.kind in COVERS && call.kind !== 'delete') this.#noteRemoval(call, step, step);
@@ -110,7 +113,10 @@ export class Model {
     return this.#ofSlot(call).filter((value) => value.step < step);
   }
 
-  /** Whether no other value of the key overlaps a load. Otherwise either may be the stored one. */
+  /**
+   * Whether no other value of the key overlaps a load. Otherwise either may be the stored one:
+   * loading.md stores no value if "the key was written, deleted or invalidated during the load".
+   */
   #isAlone(load) {
     return this.#ofSlot(load).every((value) => value === load || value.endStep < load.step);
   }

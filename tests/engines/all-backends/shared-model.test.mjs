@@ -68,7 +68,8 @@ class History {
   async change(kind, subject, call) {
     const [begun, start] = [++this.step, performance.now()];
     await call();
-    // On nodes, `expire` may undo a write that is slower than `maxDrift`, and leave a stale value.
+    // `expire`: "On nodes, it may undo a simultaneous write that takes longer than `maxDrift`".
+    // That leaves a stale value.
     const isSlow = !this.isEngine && performance.now() - start > MAX_DRIFT_MS;
     const allowsStale = kind === 'expire' || isSlow;
     this.#changes.push({ kind, subject, begun, ended: ++this.step, allowsStale });
@@ -78,7 +79,8 @@ class History {
   reloaded(begun, subject, id) {
     if (id === undefined) return;
     if (this.#values[id].step < begun) this.faults.push(`fresh got an earlier load of ${subject}`);
-    // On nodes, a concurrent `expire` can bring the old value back as stale.
+    // On nodes, a concurrent `expire` can bring the old value back as stale. loading.md says of
+    // `fresh`: "If the old value must no longer be served, [...] delete the entry instead."
     const limits = { allowsStale: !this.isEngine, needsLeaseUntil: performance.now() };
     this.#changes.push({ kind: 'fresh', subject, begun, ended: ++this.step, ...limits });
   }
@@ -165,7 +167,8 @@ class Call {
   #loader = async ({ key, setOptions }) => {
     const subjects = [`${this.space}/${key}`, this.space, ...this.tags, ...this.added];
     // A load that has lost its lease may win against `fresh`. A busy machine can cause that, and
-    // old clients release the lease when their callers leave, even during the write.
+    // old clients release the lease when their callers leave, even during the write. `reloaded`
+    // quotes the manual.
     const leaseMs = this.isOld && this.mayLeave ? 0 : LEASE_MS / 2;
     const isUnguarded = this.world.unguarded.get(this.client)?.has(subjects[0]);
     const value = this.history.value(subjects, {
@@ -328,6 +331,7 @@ function watchSharedReads(t) {
 /**
  * Returns the names of the keys whose last guard NATS has refused, because of a concurrent write.
  * Up to 0.10.0 a client loads anyway, and its later calls join that load even after a delete.
+ * The changelog lists that fault, and only clients of those releases are exempt.
  */
 function watchGuards(store, backend) {
   const names = new Set();

@@ -36,7 +36,10 @@ const CONCURRENT_SEEDS = 20;
 const RETRY_MS = 60;
 /** Longer than the cache pauses between its attempts to connect. */
 const IDLE_MS = 1300;
-/** For how long failed probes keep the cache from connecting the client. */
+/**
+ * For how long failed probes keep the cache from connecting the client. docs/distributed/redis.md:
+ * "The cache reconnects it if it has stopped retrying".
+ */
 const PROBING_MS = 30_000;
 
 /** `create` gets the pause after the n-th failed attempt, which is `undefined` to give up. */
@@ -266,6 +269,7 @@ class Model {
     this.redis.line.mend();
     for (const outcomes of await Promise.all(this.waiting.splice(0))) {
       // node-redis may send its queue with the greeting of a retry, and so lose it by chance.
+      // That happens without a cache too, so the two clients cannot be compared.
       if (!/ECONNRESET|EPIPE|Socket closed/.test(outcomes[1])) this.#compare(outcomes);
     }
     if (!this.givesUp) await this.#untilSettled();

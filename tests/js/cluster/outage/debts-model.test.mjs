@@ -7,7 +7,8 @@
  * 3. When the client owes nothing, the same holds for another client.
  *
  * Further rows are in the handlers of Next.js, and are revalidated. For those, the second rule
- * holds only if the client owes nothing when the call begins.
+ * holds only if the client owes nothing when the call begins. docs/adapters/nextjs.md: "Until the
+ * revalidation arrives, any instance may serve the old entry, even the one that revalidated it."
  */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
@@ -72,7 +73,7 @@ class Model {
       [(one) => one.path === row.path, () => view.clear()],
     ]);
     const changed = this.rows.filter(covers);
-    // Of two changes at once either may win, so the application makes them one after the other.
+    // docs/distributed/overview.md: "Await a write before you read or change its key."
     if (changed.some(({ changes }) => changes > 0)) return;
     changed.forEach((one) => (one.value++, one.changes++));
     await call();
@@ -137,7 +138,7 @@ class NextModel {
     const { random, cache } = this;
     const isChanged = (one) => one === row || (one.kind === row.kind && random.happens(0.2));
     const changed = this.rows.filter(isChanged).map((one) => [one, ++one.value]);
-    // A result from the very time of a revalidation counts as newer.
+    // A result from the very time of a revalidation counts as newer, as in Next's own handler.
     await elapse(1);
     const tags = changed.map(([one]) => one.tag);
     const [{ debts }, start] = [cache.getStats(), performance.now()];

@@ -95,7 +95,8 @@ export class Call {
       value.unstored = 'a refused value';
       const isCurrent = before !== undefined && before === this.history.find(seen?.value);
       oracle.assert(!isCurrent, 'the current version is refused');
-      // `ifAbsent` also gives up if an entry that is not live ends during the call.
+      // `ifAbsent` also gives up if an entry that is not live ends during the call. overview.md:
+      // "If the result is `false`, read the entry again and retry."
       const isStable = !this.run.config.tiny && !this.history.shortLived.has(value.name);
       if (ifAbsent && isStable && oracle.isAlone) oracle.checkPresence(key, true);
       oracle.require(before);
@@ -141,7 +142,7 @@ export class Call {
 
   #written(values) {
     this.oracle.changed();
-    // A write that an outage has hidden may still arrive.
+    // Guarantee 5: a write that an outage has hidden "may still take effect".
     if (this.run.outage) return;
     for (const value of values) {
       value.tick = this.history.tick();
@@ -206,7 +207,7 @@ export class Call {
         ttl: Math.max(ttl, value.ttl),
       });
     }
-    // Beside a write, the TTL may be off by a stale window.
+    // `touch`: beside a write, the TTL may be off by "the difference between the stale windows".
     if (!oracle.isAlone) history.withUnknownTtl.add(name);
     const isTouched = await this.cache.touch(key, { ttl: given }, options);
     oracle.checkPresence(key, isTouched);
@@ -230,7 +231,7 @@ export class Call {
     const loader = (missing, { of }) => this.#load(missing.map((key) => of(key)));
     const { keys } = this.call;
     const found = await this.cache.getOrSetMany(keys, loader, this.options).catch((error) => {
-      // The writes of its other keys may still be under way.
+      // The loads of its other keys go on, so the test does not know when their TTLs begin.
       for (const key of keys) this.history.withUnknownTtl.add(this.oracle.nameOf(key));
       throw error;
     });
@@ -290,7 +291,8 @@ export class Call {
       oracle.check(key, data, allowsStale);
       const value = history.find(data);
       oracle.assert(!fresh || value?.tick > oracle.begun, 'fresh has an earlier value', { key });
-      // Added tags can cost another load, and so can an entry that ends during its refresh.
+      // invalidation.md: with added tags, it "sometimes has to load such a value once more".
+      // loading.md: it does not store a value "if the key's old entry expires" during the load.
       const mayBeLost = call.loader.options?.tags || history.shortLived.has(value?.name);
       const isOwn = this.#loaded.includes(value) && !value.unstored;
       if (isOwn && !mayBeLost && this.run.mustHaveStored(call)) oracle.require(value);

@@ -55,7 +55,10 @@ export class History {
     return this.#values.filter((value) => value.name === name && time <= value.freshUntil);
   }
 
-  /** Records a change that has just ended. A pending one counts only for the client `by`. */
+  /**
+   * Records a change that has just ended. A pending one counts only for the client `by`.
+   * outages.md: "Other processes do not know about a pending delete."
+   */
   change(subjects, { method, by, begun, isPending }) {
     const change = { method, by, begun, isPending, ended: this.tick() };
     for (const subject of subjects) {

@@ -48,6 +48,7 @@ export class Oracle {
     this.isAlone = this.#disturbed.size === 0;
     const isRead = !WRITES.includes(call.method) && !['touch', 'keys'].includes(call.method);
     const hasCopies = !backend.isEngine || (backend.reportsChanges && config.near !== undefined);
+    // Guarantee 1: "The exceptions are reads with `consistency: 'one'`".
     this.#mayLag = isRead && hasCopies && this.settings.consistency === 'one';
     // An outdated copy of a tag marker makes a new entry a miss.
     const mayMiss = this.#mayLag && !run.areCopiesCurrent;
@@ -73,8 +74,9 @@ export class Oracle {
   checkPresence(key, isPresent) {
     if (this.expected(key)) this.run.count('required hits');
     this.assert(isPresent || !this.expected(key), 'an entry is lost', { key });
-    if (isPresent && !this.#mayLag) {
-      const isLive = (value) => !value.unstored && this.history.outdating(value, this).length === 0;
+    if (isPresent) {
+      const isLive = (value) =>
+        !value.unstored && this.#mayOverlook(this.history.outdating(value, this));
       const values = this.history.unexpired(this.nameOf(key), this.time);
       this.assert(values.some(isLive), 'an entry has come back', { key });
     }
@@ -89,12 +91,13 @@ export class Oracle {
     if (!isOwn) return this.assert(false, 'a value is foreign or damaged', { key, data });
     this.assert(!value.unstored || !value.isSettled, `${value.unstored} is stored`, { key, data });
     const mayBeStale = allowsStale && value.hasWindow;
+    // `expire` "keeps the value for `staleWhileRevalidate` and `staleIfError`".
     const isBinding = ({ method }) => method !== 'expire' || !mayBeStale;
     const changes = this.history.outdating(value, this).filter(isBinding);
     const hasExpired = !mayBeStale && this.time > value.freshUntil;
     if (changes.length === 0 && !hasExpired) return undefined;
-    const isUnaware = this.run.mayMissWrites || changes.every(({ by }) => by !== this.by);
-    if (this.#mayLag && isUnaware && (!hasExpired || value.isTouched)) {
+    // The change that a copy has missed may be a `touch` that has shortened the TTL.
+    if (this.#mayLag && this.#mayOverlook(changes) && (!hasExpired || value.isTouched)) {
       return this.run.lagging.push({ call: this.call, key, value });
     }
     const kind = hasExpired ? 'a value has expired' : 'a value is outdated';
@@ -137,6 +140,19 @@ export class Oracle {
     if (value?.ttl >= HOUR && this.#isUndisturbed(value)) {
       this.history.required.set(value.name, value);
     }
+  }
+
+  /**
+   * Whether the call may be behind all these changes. near-cache.md: a copy is outdated "after a
+   * write in another process", and `has` and `getEntry` can be behind "another process's
+   * `invalidateTags`, or its `clear` of a namespace".
+   */
+  #mayOverlook(changes) {
+    const { backend, mayMissWrites } = this.run;
+    const readsEntry = backend.isEngine && ['has', 'getEntry'].includes(this.call.method);
+    const isUnseen = ({ by, method }) =>
+      by !== this.by && (!readsEntry || ['invalidateTags', 'clear'].includes(method));
+    return changes.every((change) => this.#mayLag && (mayMissWrites || isUnseen(change)));
   }
 
   #isUndisturbed({ subjects }) {

@@ -8,6 +8,9 @@
  * 4. Only loaders, timeouts, signals and outages cause errors. The statistics match the events.
  * 5. In virtual time, overlapping misses run one loader, and no call waits for a lease to expire.
  *
+ * Each exception to these rules quotes the page or doc comment that grants it. "Guarantee" means
+ * one in docs/distributed/overview.md. The second allows all misses: "Any read may also be a miss".
+ *
  * A backend has the traits `isEngine`, `isVirtual`, `canEvict`, `canList`, `reportsChanges`,
  * `shortTtl` and `waitMs`. Its `place(config, defer)` resolves with a function that opens a client
  * of an empty place, `{ cache }`. In virtual time, a client also has `disconnect` and `reconnect`.
@@ -79,7 +82,7 @@ class Run {
   outage;
   loads = [];
   lagging = [];
-  /** Whether a node may lack a write, so that `consistency: 'one'` can lag for any time. */
+  /** quorum-cluster.md: reads with `'one'` "ask one node, which may have missed a write". */
   mayMissWrites = false;
   #calls = [];
   #background = [];
@@ -148,7 +151,10 @@ class Run {
     });
   }
 
-  /** By how much a client may misjudge a deadline: by the longest round trip, and by rounding. */
+  /**
+   * By how much a client may misjudge a deadline: by the longest round trip, and by rounding.
+   * quorum-cluster.md: no entry is served after its deadline, "apart from the error of the clocks".
+   */
   get clockErrorMs() {
     if (this.backend.isVirtual) return 5;
     return 5 + Math.max(this.#longestStepMs, performance.now() - this.#stepStart);
@@ -161,7 +167,8 @@ class Run {
 
   /**
    * Whether an undisturbed load has stored. In real time, it may meet the lease of an earlier step,
-   * or lose its own in a pause. It then has to count its value as `unstored`.
+   * or lose its own in a pause (guarantee 3). It then has to count its value as `unstored`.
+   * timeouts.md: after a timeout, "its late value is dropped".
    */
   mustHaveStored(call) {
     if (this.backend.isVirtual) return !mayGiveUp(call);
@@ -226,6 +233,7 @@ class Run {
     if (!isExpected) this.fail(`unexpected ${error.code ?? error.name}`, { call, error });
   }
 
+  /** outages.md: even with `'load'`, "`connect`, `keys`, conditional writes" get an error. */
   #mayReject({ method, by, defaults, options }) {
     const { whenUnavailable, ifAbsent, ifVersion } = { ...this.config, ...defaults, ...options };
     const isConditional = method.startsWith('set') && (ifAbsent || ifVersion);
@@ -235,6 +243,7 @@ class Run {
 
   #checkLeases() {
     if (performance.now() - this.#stepStart >= LEASE_MS / 2) this.fail('a call has stalled');
+    // Guarantee 3: "Several loaders can run after a load that stores nothing".
     const storesValue = ({ options, loader = {} }) =>
       !loader.outcome && !loader.options && options.shouldCache !== false;
     const reloads = ({ options }) => options.fresh || options.refreshAhead !== undefined;
