@@ -3,8 +3,8 @@
  *
  * A name is `space + key`, as in events. An entry has the `id` of its value, the end `until` of its
  * TTL, its longer stale `window`, the TTL `slide` that a hit restarts, and `tags`. Its `source` is
- * a `set`, a `load` or a `snapshot`, and `setAt` the time of its write. Once it was seen in the
- * cache, it also has a `version`.
+ * a `set`, a `load` or a `snapshot`, and `setAt` the time when the step of its write began. Once it
+ * was seen in the cache, it also has a `version`.
  */
 import { time } from './platform.mjs';
 
@@ -30,6 +30,7 @@ class Effects {
    */
   isMixed = false;
   isRestart = false;
+  begun = time.now;
   /** The final entry of each changed name; `undefined` after a removal. */
   certain = new Map();
   /** Every entry that may have been written, as `[name, entry]`. */

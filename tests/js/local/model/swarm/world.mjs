@@ -110,7 +110,7 @@ export class World {
       slide: option('sliding') ? ttl : 0,
       tags: [...new Set([...(defaults.tags ?? []), ...(options.tags ?? [])])],
       source,
-      setAt: time.now,
+      setAt: this.model.step.begun,
       version: undefined,
       hasUnknownTtl: false,
     };
