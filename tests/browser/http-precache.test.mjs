@@ -49,12 +49,15 @@ const version = (number, base = '/') => ({
 /** Starts a host and a visitor. What is in `site.wrong` is sent in place of a file. */
 async function visit(t) {
   const site = { files: {}, wrong: {}, headers: {} };
-  const origin = await startOrigin(t, async (_, response, { pathname, search }) => {
+  const origin = await startOrigin(t, async (request, response, { pathname, search }) => {
     const path = decodeURIComponent(pathname);
     const type = TYPES[path.split('.').at(-1)] ?? 'text/html';
     const body = path.endsWith('/blank') ? '' : site.files[path];
     const [fields, text = body, status] = (await site.wrong[path]?.(search)) ?? [];
     const headers = { 'content-type': type, ...site.headers, ...fields };
+    if (headers.etag && headers.etag === request.headers['if-none-match']) {
+      return site.dropsConditional ? request.socket.destroy() : reply(response, headers, '', 304);
+    }
     reply(response, headers, text ?? 'not found', status ?? (text === undefined ? 404 : 200));
   });
   const context = await browser.newContext();
@@ -209,6 +212,39 @@ test('precache bypasses an outdated CDN, and replaces a changed file later', asy
   site.wrong = {};
   await until('it is replaced', async () => (await site.get('/assets/app-1.js')) === 'script1');
 });
+
+for (const [habit, rewrite, dropsConditional] of [
+  ['keeps its ETag', (text) => text],
+  ['keeps its ETag and rewrites files', (text) => `${text};`],
+  ['fails conditional requests', (text) => text, true],
+]) {
+  test(`a new version serves no old file of a host that ${habit}`, async (t) => {
+    const site = await visit(t);
+    site.dropsConditional = dropsConditional;
+    const entry = (url, text) => ({
+      ...plain(url, text),
+      digest: digestOf(url.endsWith('.js') ? text.replaceAll(' ', '') : text),
+    });
+    // The two scripts have the same digest.
+    for (const [number, script] of [
+      [1, '"a b"'],
+      [2, '"ab"'],
+    ]) {
+      const page = `<!doctype html><p>page${number}</p>`;
+      const files = { '/index.html': page, '/data.json': `${number}`, '/words.js': script };
+      const sent = {
+        '/index.html': `${rewrite(page)}<meta name=tidecache content=${digestOf(page)}>`,
+        '/data.json': rewrite(`${number}`),
+        '/words.js': rewrite(script),
+      };
+      for (const [path, text] of Object.entries(sent)) {
+        site.wrong[path] = () => [{ etag: '"same"', 'cache-control': 'max-age=600' }, text];
+      }
+      await site.install(files, { entry });
+      for (const [path, text] of Object.entries(sent)) assert.equal(await site.get(path), text);
+    }
+  });
+}
 
 test('an installation replaces the unverified files of a failed installation', async (t) => {
   const site = await visit(t);
