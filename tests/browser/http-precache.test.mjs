@@ -149,6 +149,27 @@ test('files answer any Vary, escape and range, and a purge removes them', async 
   assert.deepEqual([await hasCopy(), await storedIn(site.page)], [false, []]);
 });
 
+test('only built code and fonts with a hash in their names answer any query', async (t) => {
+  const site = await visit(t);
+  const served = ['js', 'mjs', 'css', 'wasm', 'woff2', 'ttf'].map((type) => `/assets/a.${type}`);
+  const asked = ['/assets/a.png', '/assets/a.json', '/assets/by-hand.js', '/plain.js'];
+  const files = Object.fromEntries([...served, ...asked].map((url) => [url, 'built']));
+  const moved = '/assets/moved.js';
+  files[moved] = 'postMessage(location.search)';
+  site.wrong[moved] = (search) => [{ location: `/target.js${search}` }, '', 302];
+  site.wrong['/target.js'] = () => [{}, files[moved]];
+  const entry = (url, text) => (url.includes('by-hand') ? plain : withDigest)(url, text);
+  await site.install(files, { entry });
+  for (const url of [...Object.keys(files), '/target.js']) site.wrong[url] = () => [{}, 'host'];
+  for (const url of served) assert.equal(await site.get(`${url}?v=1#a`), 'built', url);
+  for (const url of asked) assert.equal(await site.get(`${url}?v=1`), 'host', url);
+  const start = (url) =>
+    new Promise((resolve, reject) => {
+      Object.assign(new Worker(url), { onmessage: ({ data }) => resolve(data), onerror: reject });
+    });
+  assert.equal(await site.page.evaluate(start, `${moved}?vfs=opfs`), '?vfs=opfs');
+});
+
 test('apps of one origin, and versions that install, keep their files', async (t) => {
   const site = await visit(t);
   await site.install(version(1, '/shop/'), { base: '/shop/' });

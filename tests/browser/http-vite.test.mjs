@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { cp, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
@@ -9,7 +10,9 @@ import * as vite from 'vite';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { untilInPage } from '../lib/browsers/page-waits.mjs';
+import { findUpdate, firstVisit, startStaticHost } from '../lib/browsers/static-host.mjs';
 import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
+import { loadReleased } from '../lib/releases/releases.mjs';
 
 const EXAMPLE = inRoot('examples/service-worker');
 const TYPES = {
@@ -19,6 +22,8 @@ const TYPES = {
   '.svg': 'image/svg+xml',
 };
 
+const databaseRoot = await makeProject('vite-database');
+const { serviceWorker } = createRequire(`${databaseRoot}/`)('tidecache/vite');
 const browser = await startChromium();
 after(() => browser.close());
 
@@ -261,4 +266,86 @@ test('development removes the worker of a build, and hot reloading works', async
   await write(app.root, { 'index.html': page.replace('<h1>Harbours', '<h1>Ports') });
   server.watcher.emit('change', path.join(app.root, 'index.html'));
   await shows(tab, 'Ports');
+});
+
+/** An app whose web worker starts another one with a query, as SQLite does. */
+const DATABASE_APP = {
+  'index.html': `<!doctype html><link rel="icon" href="data:,"><h1>first</h1>
+    <script type="module" src="/main.js"></script>`,
+  'main.js': `import './style.css';
+    globalThis.table = '${'a'.repeat(100_000)}';
+    const worker = new Worker(new URL('./database.js', import.meta.url));
+    globalThis.opened = new Promise((resolve) => {
+      worker.onmessage = ({ data }) => resolve(data);
+      worker.onerror = () => resolve('failed');
+    });`,
+  'database.js': `const url = new URL('./proxy.js', import.meta.url);
+    url.search = '?vfs=opfs';
+    const proxy = new Worker(url);
+    proxy.onmessage = ({ data }) => postMessage(data);
+    proxy.onerror = () => postMessage('failed');`,
+  'proxy.js': `postMessage(location.search); // ${'too large to be inlined '.repeat(200)}`,
+  'style.css': `h1 { background: url(/logo.svg) } p::after { content: '${'a'.repeat(20_000)}' }`,
+  'public/logo.svg': `<svg xmlns="http://www.w3.org/2000/svg">${'<g/>'.repeat(5_000)}</svg>`,
+};
+
+const opened = (tab) => tab.evaluate(() => globalThis.opened);
+
+/** Builds that app with `files` added. Its host is down meanwhile. */
+async function deploy(host, plugins, files = {}) {
+  host.isDown = true;
+  await write(databaseRoot, { ...DATABASE_APP, ...files });
+  await vite.build({ configFile: false, logLevel: 'error', plugins, root: databaseRoot });
+  Object.assign(host, { isDown: false, sent: [] });
+}
+
+const startDatabaseHost = async (t) =>
+  Object.assign(await startStaticHost(t, path.join(databaseRoot, 'dist')), { hasEtags: true });
+
+test('a first visit downloads at most 5 % more than without a worker', async (t) => {
+  const host = await startDatabaseHost(t);
+  const bytesOfApp = () =>
+    host.sent
+      .filter(({ pathname }) => !pathname.endsWith('sw.js'))
+      .reduce((sum, { bytes }) => sum + bytes, 0);
+  await deploy(host, []);
+  const bare = await browser.newPage();
+  t.after(() => bare.close());
+  await bare.goto(host.url);
+  await opened(bare);
+  const without = bytesOfApp();
+  await deploy(host, [serviceWorker()]);
+  await opened(await firstVisit(t, browser, host.url));
+  assert.ok(without > 140_000 && bytesOfApp() <= 1.05 * without, `${bytesOfApp()} to ${without}`);
+});
+
+test('a web worker with a query needs no host, also in a folder with routed files', async (t) => {
+  const host = await startDatabaseHost(t);
+  const options = { exclude: '**/*.css', routes: [{ match: '/*.css', strategy: 'CacheFirst' }] };
+  await deploy(host, [serviceWorker(options)]);
+  const tab = await firstVisit(t, browser, host.url);
+  host.status = 503;
+  await tab.reload();
+  assert.equal(await opened(tab), '?vfs=opfs');
+});
+
+test('a worker of 0.10.0 is updated with the changed files only, and works offline', async (t) => {
+  const host = await startDatabaseHost(t);
+  const released = await loadReleased('0.10.0', 'vite');
+  await deploy(host, [released.serviceWorker({ autoUpdate: true })]);
+  const tab = await firstVisit(t, browser, host.url);
+  await opened(tab);
+  const page = DATABASE_APP['index.html'].replace('first', 'second');
+  await deploy(host, [serviceWorker({ autoUpdate: true })], { 'index.html': page });
+  await findUpdate(tab);
+  await shows(tab, 'second');
+  assert.deepEqual(
+    host.sent.filter(({ pathname }) => pathname.startsWith('/assets/')),
+    [],
+  );
+  for (const trouble of [{ status: 503 }, { isDown: true }]) {
+    Object.assign(host, trouble);
+    await tab.reload();
+    assert.deepEqual([await tab.innerText('h1'), await opened(tab)], ['second', '?vfs=opfs']);
+  }
 });

@@ -221,8 +221,8 @@ test('a bundled worker gets the list of files, also in place and twice', async (
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 6_300],
-    [[ROUTE], 29_200],
+    [[], 6_700],
+    [[ROUTE], 30_500],
   ]) {
     await writeServiceWorker(folder, { routes });
     const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });

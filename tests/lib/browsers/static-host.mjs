@@ -1,4 +1,5 @@
 /** A host of static sites, and a visitor of one. */
+import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
@@ -15,10 +16,11 @@ const TYPES = {
 /**
  * Serves `host.root` during a test. Pages need no `.html`, and `host.fallback` names the page for
  * other navigations. The host fails while it `isDown` or has a `status`. While it has an array
- * `unanswered`, it is silent, and adds the requests to that.
+ * `unanswered`, it is silent, and adds the requests to that. With `hasEtags` it answers 304 where
+ * it can. `sent` has the path and the size of each file that it has sent.
  */
 export async function startStaticHost(t, folder, headers = {}) {
-  const host = { root: folder, isDown: false };
+  const host = { root: folder, isDown: false, sent: [] };
   const server = createServer(async (request, response) => {
     if (host.isDown) return request.socket.destroy();
     if (host.unanswered) return host.unanswered.push(request);
@@ -31,7 +33,14 @@ export async function startStaticHost(t, folder, headers = {}) {
       const body = await readFile(path.join(host.root, name)).catch(() => undefined);
       const type = TYPES[path.extname(name)] ?? 'text/plain';
       const fields = { 'cache-control': 'no-cache', 'content-type': type, ...headers };
-      if (body) return response.writeHead(200, fields).end(body);
+      if (!body) continue;
+      if (host.hasEtags) {
+        fields.etag = `"${createHash('sha256').update(body).digest('hex')}"`;
+        const isSame = request.headers['if-none-match'] === fields.etag;
+        if (isSame) return response.writeHead(304, fields).end();
+      }
+      host.sent.push({ pathname, bytes: body.length });
+      return response.writeHead(200, fields).end(body);
     }
     response.writeHead(404).end('not found');
   });

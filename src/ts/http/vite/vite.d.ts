@@ -27,6 +27,7 @@ export interface OutputFile {
 export interface OutputOptions {
   readonly dir?: string;
   readonly assetFileNames?: unknown;
+  readonly plugins?: unknown;
 }
 
 export interface UserConfig {
@@ -55,6 +56,7 @@ export interface ResolvedConfig {
   readonly define?: object;
   readonly resolve: object;
   readonly build: BuildOptions;
+  readonly worker: { rollupOptions: { readonly output?: OutputOptions | OutputOptions[] } };
   readonly server: { readonly proxy?: Record<string, string | ProxyRule | null | undefined> };
   readonly logger: { info(message: string): void; warn(message: string): void };
 }
