@@ -182,6 +182,21 @@ test("the plugin takes the guide's routes, and an upload without one has progres
   assert.equal(await get(tab, '/photos/b'), 'failed');
 });
 
+test("the guide's download makes the parts of a file available offline", async (t) => {
+  const section = await textOf('http/service-worker.md#Download for offline');
+  const options = await optionsOf(`export default { routes: [${/`(\{.+\})`/.exec(section)[1]}] }`);
+  const files = { 'download.js': await exampleUnder('Download for offline') };
+  const { host, tab } = await visit(t, files, options);
+  await write(host.folder, { 'videos/a.mp4': 'frames' });
+  const download = (url) =>
+    tab.evaluate(async (one) => (await import('/download.js')).download(one), url);
+  await assert.rejects(download('/videos/gone.mp4'), /status 404/);
+  await download('/videos/a.mp4');
+  host.isDown = true;
+  const getPart = () => get(tab, '/videos/a.mp4', { headers: { range: 'bytes=1-3' } });
+  await until('a part is served', async () => (await getPart()) === 'ram');
+});
+
 test('a route keeps its limits, and its expired responses leave the device', async (t) => {
   const routes = [
     { match: /\/FEW\//i, strategy: 'CacheFirst', cacheName: 'few', maxEntries: 1 },
