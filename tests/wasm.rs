@@ -1,7 +1,7 @@
 //! The door of the local caches, called from inside WebAssembly as
 //! `src/ts/local/slots/slot-table.ts` calls it from outside: by its methods and by views of memory.
 //!
-//! Its modules test the other doors, the client and the cache for async code.
+//! Its modules test the other doors, the client, the clock and the cache for async code.
 //!
 //! There is no `wasm_bindgen_test_configure!`, so this runs in Node, or in the kind of worker that
 //! a variable such as `WASM_BINDGEN_USE_SERVICE_WORKER` names; `tests/wasm_page.rs` runs it in a
@@ -11,6 +11,8 @@
 
 #[path = "wasm/client/mod.rs"]
 mod client;
+#[path = "wasm/clock.rs"]
+mod clock;
 #[path = "wasm/cluster/mod.rs"]
 mod cluster;
 #[path = "wasm/door.rs"]

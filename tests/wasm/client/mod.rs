@@ -12,11 +12,14 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{join, join_all, select};
 use gloo_timers::future::TimeoutFuture;
-use js_sys::JSON;
+use js_sys::{JSON, Promise};
 use nodes::{Nodes, until};
 use tidecache::cluster::{Client, ClientError, NodeAddress};
 use wasm_bindgen::JsValue;
+use wasm_bindgen_futures::JsFuture;
 use wasm_bindgen_test::wasm_bindgen_test;
+
+use super::clock::{HOUR, HOUR_MS, WallClock};
 
 #[wasm_bindgen_test]
 fn a_client_and_the_address_of_a_port_may_go_to_other_threads() {
@@ -85,6 +88,21 @@ async fn a_call_to_silent_nodes_ends_by_its_timeout() {
     nodes.silence();
     let hasty = client.with_timeout(Duration::from_millis(50));
     assert!(matches!(hasty.get::<u8>("k").await, Err(ClientError::Quorum(_))));
+}
+
+/// The client notices sleep by the difference between its two clocks.
+#[wasm_bindgen_test]
+async fn the_monotonic_clock_of_a_client_does_not_follow_the_wall_clock() {
+    let (nodes, wall) = (Nodes::new(), WallClock::new());
+    let client = nodes.client();
+    client.connect().await.expect("the nodes answer");
+    let mut call = Box::pin(client.set("k", &1));
+    assert!((&mut call).now_or_never().is_none());
+    // The client's task sends the request in a microtask, and the nodes get it in a later task.
+    JsFuture::from(Promise::resolve(&JsValue::NULL)).await.expect("it is resolved");
+    wall.shift(48.0 * HOUR_MS);
+    let Err(ClientError::Quorum(failure)) = call.await else { panic!("its timeout has passed") };
+    assert!(failure.causes[0].elapsed < 24 * HOUR, "{failure:?}");
 }
 
 #[wasm_bindgen_test]
