@@ -50,6 +50,11 @@ export async function checkSite(t, site, root) {
     await npm(root, 'exec', '--call', script);
     await cp(path.join(root, output), folder, { recursive: true });
   }
+  await checkLife(t, site, folders);
+}
+
+/** Asserts the table of a site, whose two built versions are in `folders`. */
+export async function checkLife(t, site, folders) {
   const browser = await startChromium();
   t.after(() => browser.close());
   const table = await liveThrough(t, browser, site, folders);

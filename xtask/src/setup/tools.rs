@@ -70,19 +70,18 @@ pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
     })
 }
 
-/// Brings actionlint from conda-forge, unless the machine has one.
-pub(super) fn actionlint(project: &Project) -> Result<String, Failure> {
-    const PACKAGE: &str = "actionlint=1.7.12";
-    if find(project, "actionlint").is_some() {
+/// Brings a program from conda-forge, unless the machine has one.
+pub(super) fn prebuilt(project: &Project, name: &str, version: &str) -> Result<String, Failure> {
+    if find(project, name).is_some() {
         return Ok("is there".into());
     }
-    let folder = project.work_dir("actionlint");
-    if !conda::install(project, &folder, &[PACKAGE], "actionlint") {
-        return Err(Failure::new(
-            "actionlint is missing: install micromamba, or actionlint itself",
-        ));
+    let folder = project.work_dir(name);
+    if !conda::install(project, &folder, &[&format!("{name}={version}")], name) {
+        return Err(Failure::new(format!(
+            "{name} is missing: install micromamba, or {name} itself"
+        )));
     }
-    link(&folder.join("bin/actionlint"), &bin(project, "actionlint"))?;
+    link(&folder.join("bin").join(name), &bin(project, name))?;
     Ok("installed".into())
 }
 

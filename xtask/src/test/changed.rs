@@ -79,6 +79,7 @@ mod tests {
             ("tests/sim_traces.rs", "sim-wasm"),
             ("tests/wasm.rs", "wasm-chrome-service-worker"),
             ("tests/frameworks/vitepress.test.mjs", "offline-site"),
+            ("tests/frameworks/leptos/src/main.rs", "leptos"),
             ("xtask/js/size.mjs", "size"),
             ("tests/www/live.test.mjs", "www-more"),
             ("tests/js/local/store/keys.test.mjs", "js-release"),

@@ -353,7 +353,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "offline-site", about: "a VitePress site survives outages and a deployment",
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS, SITE],
         affected_by: &[&["tests/frameworks", "docs/http"]],
-        commands: &["{node-test} {tests:tests/frameworks!newest}"],
+        commands: &["{node-test} {tests:tests/frameworks!newest,leptos}"],
     },
     Step {
         name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
@@ -539,6 +539,18 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[],
         commands: &["{node-test} {tests:tests/frameworks/newest}"],
+    },
+    Step {
+        name: "leptos", about: "the guide's Leptos app, built by Trunk: outages and a deployment",
+        tier: Matrix, counting: NodeTest,
+        needs: &[Package, Cargo, RUNNER, BROWSERS, Wait::Setup(Prerequisite::Trunk)],
+        affected_by: &[
+            &["tests/frameworks/leptos", "tests/frameworks/leptos.test.mjs", "docs/rust.md"],
+        ],
+        commands: &[
+            // The target's name selects the compiler that has it.
+            "CARGO_BUILD_TARGET=wasm32-unknown-unknown {node-test} {tests:tests/frameworks/leptos}",
+        ],
     },
     Step {
         name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
