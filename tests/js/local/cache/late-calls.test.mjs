@@ -193,3 +193,15 @@ test('close: a waiting call gets the value of its load instead of an error', asy
   await row.answer();
   assert.deepEqual(await late, [1, 1]);
 });
+
+test('cacheErrors keeps no error from before the invalidation of an added tag', async () => {
+  const cache = new TTLCache();
+  const options = { cacheErrors: '1h' };
+  const forbidden = async ({ setOptions }) => {
+    setOptions({ tags: ['rights'] });
+    await cache.invalidateTags('rights');
+    throw new Error('forbidden');
+  };
+  await assert.rejects(cache.getOrSet('page', forbidden, options), /forbidden/);
+  assert.equal(await cache.getOrSet('page', () => 'allowed', options), 'allowed');
+});
