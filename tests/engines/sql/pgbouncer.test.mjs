@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { postgresEngine } from '../../../pkg/postgres.js';
 import { runSuite } from '../../lib/run-suite.mjs';
 import { GUARDED_ROLE, poolAt, Postgres, startPgBouncer } from '../../lib/servers/postgres.mjs';
+import { until } from '../../lib/wait.mjs';
 import { cacheOn, LOAD } from '../lib/sql-rules.mjs';
 import { SUITES } from '../lib/suites.mjs';
 
@@ -31,5 +32,29 @@ test('a wrong password is not hidden, and no setting stays in a session', async 
   for (let session = 0; session < 6; session++) {
     assert.deepEqual((await pool.query('SHOW lock_timeout')).rows, [{ lock_timeout: '0' }]);
   }
+  await pool.end();
+});
+
+test('a read-only period costs no connection to the server, and writes resume', async (t) => {
+  const server = await Postgres.start();
+  const bouncer = await startPgBouncer(server);
+  t.after(() => Promise.all([bouncer.stop(), server.stop()]));
+  const pool = poolAt(bouncer.port);
+  const cache = cacheOn(t, postgresEngine({ pool }));
+  const setReadOnly = async (mode) => {
+    await server.query(`ALTER SYSTEM SET default_transaction_read_only = ${mode}`);
+    await server.query('SELECT pg_reload_conf()');
+  };
+  const canWrite = () => cache.set('other', 1).catch(() => false);
+  await cache.set('k', 1);
+  const [{ pid }] = (await pool.query('SELECT pg_backend_pid() AS pid')).rows;
+
+  await setReadOnly('on');
+  await until('writes fail', async () => !(await canWrite()));
+  assert.equal(await cache.get('k'), 1);
+  await setReadOnly('off');
+  await until('writes work again', canWrite);
+  assert.equal((await server.query(`SELECT FROM pg_stat_activity WHERE pid = ${pid}`)).length, 1);
+  await cache.close();
   await pool.end();
 });

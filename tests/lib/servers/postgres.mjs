@@ -36,7 +36,10 @@ function programOf(name) {
 export const GUARDED_ROLE = 'guarded';
 
 const HOST = '127.0.0.1';
-const ACCESS = `host all ${GUARDED_ROLE} ${HOST}/32 scram-sha-256\nhost all all ${HOST}/32 trust\n`;
+const ACCESS = `host all ${GUARDED_ROLE} ${HOST}/32 scram-sha-256
+host all all ${HOST}/32 trust
+host replication all ${HOST}/32 trust
+`;
 
 async function newFolder(name) {
   const folder = await mkdtemp(path.join(tmpdir(), `tidecache-${name}-`));
@@ -80,6 +83,10 @@ export class Postgres {
     const made = ['-D', folder, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync'];
     await run(programOf('initdb'), made, optionsIn(folder));
     await writeFile(path.join(folder, 'pg_hba.conf'), ACCESS);
+    return Postgres.#startIn(folder);
+  }
+
+  static async #startIn(folder) {
     const [port] = await reservePorts(1);
     const url = `postgres://postgres@${HOST}:${port}/postgres`;
     const server = Object.assign(new Postgres(), { folder, port, url });
@@ -87,10 +94,19 @@ export class Postgres {
     return server;
   }
 
+  /** Starts a standby of this server, with streaming replication; the caller stops it. */
+  async startStandby() {
+    const folder = await newFolder('standby');
+    const flags = ['-D', folder, '-d', this.url, '-R', '--no-sync', '--checkpoint=fast'];
+    await run(programOf('pg_basebackup'), flags, optionsIn(folder));
+    return Postgres.#startIn(folder);
+  }
+
   /** Starts the server again after {@link halt}. */
   async resume() {
     const flags = ['-D', this.folder, '-h', HOST, '-p', String(this.port), '-k', '', '-F'];
-    const ready = 'ready to accept connections';
+    // A standby accepts "read-only connections".
+    const ready = 'ready to accept ';
     Object.assign(this, await startProgram(programOf('postgres'), flags, this.folder, ready));
   }
 
