@@ -136,9 +136,6 @@ export interface Attachable {
   attach(): Extension;
 }
 
-/** Name of the method by which other files of the package get the host of a cache. */
-export const HOST = Symbol.for('tidecache.host');
-
 /** Returns a value that can be attached to one cache only. */
 export function once(make: () => Extension): Attachable {
   let isTaken = false;

@@ -29,7 +29,7 @@ async function start(t) {
 const local = () => new TTLCache({ maxSize: 10 });
 
 function shared(t, driver = new ListedRows().driver()) {
-  const cache = new DistributedCache({ engine: customEngine(driver), timeout });
+  const cache = new DistributedCache({ engine: customEngine(driver), timeout, defaultTtl: '1h' });
   t.after(() => cache.close());
   return cache;
 }

@@ -4,8 +4,9 @@
  */
 
 import { setTimer } from '../../base/clock.js';
-import { IN_REQUEST, type InRequestContext } from '../../base/common-cache.js';
+import type { InRequestContext } from '../../base/common-cache.js';
 import type { Loaded, LoaderContext } from '../../base/load-types.js';
+import { IN_REQUEST } from '../../base/symbols.js';
 import { LOAD_MS_MAX } from '../../wasm/numbers/timing.js';
 import type { AwaitedLoad, Waiter } from './load-waits.js';
 import type { PageEntries } from './page-entries.js';

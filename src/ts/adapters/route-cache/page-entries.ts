@@ -1,8 +1,9 @@
 /** What the requests of one `routeCache` share. */
 
-import { WRAP_HOST, type CommonCache, type WrapHost } from '../../base/common-cache.js';
+import type { CommonCache } from '../../base/common-cache.js';
 import { describe } from '../../base/errors.js';
 import { isError } from '../../base/platform.js';
+import { FOR_EVER, WRAP_HOST, type CacheHooks } from '../../base/symbols.js';
 import { LogLimiter, say } from '../../base/warning.js';
 import { LoadWaits } from './load-waits.js';
 import { UncacheableKeys } from './page-notes.js';
@@ -22,11 +23,11 @@ export class PageEntries {
   readonly #log = new LogLimiter();
 
   constructor(cache: CommonCache) {
-    const host = (cache as { [WRAP_HOST]?: () => WrapHost })[WRAP_HOST]?.();
+    const host = (cache as CacheHooks)[WRAP_HOST]?.();
     this.cache = cache;
     this.ttlOf = (bytes) => Math.min(readPage(bytes)?.ttl ?? 0, host?.maxTtl ?? Infinity);
     // Only a `TTLCache` and its namespaces have this method, and the option `sliding`.
-    this.isLocal = Symbol.for('tidecache.forEver') in cache;
+    this.isLocal = FOR_EVER in cache;
     this.fixedTtl = this.isLocal ? { sliding: false } : {};
   }
 

@@ -9,6 +9,7 @@ import {
   type NodeCause,
 } from '../../base/errors.js';
 import { isError } from '../../base/platform.js';
+import { FINAL } from '../../base/symbols.js';
 import { NONCHARACTER } from './noncharacter.js';
 
 /** A node or an engine cannot be reached or rejects an operation; the `code` says why. */
@@ -225,12 +226,6 @@ export function connectionError(message: string, cause?: unknown): CacheConnecti
   const reason = isError(cause) ? `: ${cause.message}` : '';
   return new CacheConnectionError('ERR_CACHE_CONNECTION', message + reason, { cause });
 }
-
-/**
- * True on an error that no retry can end, and on a transport whose client the application has
- * closed. All entries of the package share it.
- */
-export const FINAL = /* @__PURE__ */ Symbol.for('tidecache.final');
 
 /** Returns a connection error that no retry can end: the application has closed its client. */
 export function finalError(message: string): CacheConnectionError {

@@ -1,13 +1,7 @@
 /**
  * The interface between the adapters for Hono and Fastify and `flow/shortcut.ts`. It is not public.
- * Adapters and caches are separate bundles, so a change of it needs another symbol.
+ * Adapters and caches are separate bundles, so a change of it needs another `SHORTCUT`.
  */
-
-/**
- * If a `network` has this property, so has `cache.fetch(network)`: a {@link Shortcut}. A program
- * that wraps either function hides it, and so still sees every request.
- */
-export const SHORTCUT: unique symbol = /* @__PURE__ */ Symbol.for('tidecache.shortcut.1');
 
 /** The part of a platform's execution context that keeps a request alive. */
 export interface Execution {

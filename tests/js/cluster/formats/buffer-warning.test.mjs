@@ -49,9 +49,9 @@ test('a Buffer causes no warning with its type, with a codec, or from an adapter
     for (const value of [bytes, { bytes }]) {
       await open({ types: BUFFER }).set('k', value);
       await open({ codec: { encode: () => bytes, decode: () => value } }).set('k', value);
-      await unstorageDriver(open()).setItemRaw('k', value);
+      await unstorageDriver(open({ defaultTtl: '1h' })).setItemRaw('k', value);
     }
-    await unstorageDriver(open({ types: ID })).setItemRaw('k', [bytes, new Id()]);
+    await unstorageDriver(open({ types: ID, defaultTtl: '1h' })).setItemRaw('k', [bytes, new Id()]);
     await open({ types: ID }).set('k', new Id());
     await open().set('k', [new Uint8Array(1)]);
   });

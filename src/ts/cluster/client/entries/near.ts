@@ -2,6 +2,7 @@
 
 import type { Freshness } from '../../../base/load-rules.js';
 import { isObject } from '../../../base/platform.js';
+import { METRICS, NEAR_STORES, type CacheHooks } from '../../../base/symbols.js';
 import type { Key } from '../../../base/types.js';
 import { warnOnce } from '../../../base/warning.js';
 import type { NearStore } from '../../links/types.js';
@@ -201,14 +202,11 @@ interface Store<V> extends NearStore<V> {
   has?(key: Key): Promise<boolean>;
 }
 
-/** The namespaces in use as `near`, by their cache. All copies of the package share it. */
-const RESERVED = /* @__PURE__ */ Symbol.for('tidecache.near');
-
 /** Reserves a store. Returns a function that releases it; `undefined` if it is reserved already. */
 function reserve(store: object): (() => void) | undefined {
-  const scope = globalThis as { [RESERVED]?: WeakMap<object, Set<string>> };
-  scope[RESERVED] ??= new WeakMap<object, Set<string>>();
-  const reserved = scope[RESERVED];
+  const scope = globalThis as { [NEAR_STORES]?: WeakMap<object, Set<string>> };
+  scope[NEAR_STORES] ??= new WeakMap<object, Set<string>>();
+  const reserved = scope[NEAR_STORES];
   const { of, prefix } = placeOf(store);
   const prefixes = reserved.get(of) ?? new Set<string>();
   if (prefixes.has(prefix)) {
@@ -221,8 +219,7 @@ function reserve(store: object): (() => void) | undefined {
 /** Returns where a store keeps its entries: each call of `namespace` returns another object. */
 function placeOf(store: object): { of: object; prefix: string } {
   try {
-    const hooks = store as Record<symbol, () => ReturnType<typeof placeOf>>;
-    return hooks[Symbol.for('tidecache.metrics')]!();
+    return (store as CacheHooks<ReturnType<typeof placeOf>>)[METRICS]!();
   } catch {
     // It is no `TTLCache`.
     return { of: store, prefix: '' };

@@ -1,7 +1,7 @@
 /** The state of one `getOrSet` for one key, from attempt to attempt. */
 
-import { IN_REQUEST } from '../../../base/common-cache.js';
 import type { Loaded } from '../../../base/load-types.js';
+import { IN_REQUEST } from '../../../base/symbols.js';
 import type { Key } from '../../../base/types.js';
 import { LOAD_MS_MAX } from '../../../wasm/numbers/timing.js';
 import type { Loader } from '../../links/types.js';

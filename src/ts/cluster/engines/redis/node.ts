@@ -9,9 +9,9 @@
 import { supportUsing } from '../../../base/dispose.js';
 import { kindOf, wrongType } from '../../../base/errors.js';
 import { checkIsObject, checkNames } from '../../../base/options.js';
+import { FINAL } from '../../../base/symbols.js';
 import type { Duration } from '../../../base/types.js';
 import { abortable } from '../../../base/waiting.js';
-import { FINAL } from '../../links/errors.js';
 import type { NodeOptions, Transport } from '../../links/types.js';
 import { joinBytes } from '../../links/wire.js';
 import { readNodeLimits } from '../../node/options.js';

@@ -1,10 +1,11 @@
 /** The functions that `tidecache/persist` exports. */
 
 import { CacheError, describe, wrongType } from '../../../base/errors.js';
-import { HOST, once, type Attachable, type ExtensionHost } from '../../../base/extension.js';
+import { once, type Attachable, type ExtensionHost } from '../../../base/extension.js';
 import { milliseconds } from '../../../base/inputs.js';
 import { checkNames, readString } from '../../../base/options.js';
 import { nodeBuiltin } from '../../../base/platform.js';
+import { HOST, type CacheHooks } from '../../../base/symbols.js';
 import type { Duration } from '../../../base/types.js';
 import { FileStore, type FileSystem, type Paths } from './file.js';
 import { IndexedDbStore } from './indexed-db.js';
@@ -154,9 +155,9 @@ export function file(path: string, options?: PersistOptions): Attachable {
 }
 
 async function hostOf(cache: DumpedCache): Promise<ExtensionHost> {
-  const open = (Object(cache) as Record<symbol, unknown>)[HOST];
+  const open = (Object(cache) as CacheHooks)[HOST];
   if (typeof open !== 'function') {
     throw wrongType(`the cache is ${describe(cache)}; pass a TTLCache of this version`);
   }
-  return open.call(cache) as Promise<ExtensionHost>;
+  return open.call(cache);
 }
