@@ -1,4 +1,4 @@
-/** nginx, Apache and twemproxy on loopback, from Debian's packages. Each ends with its test. */
+/** Debian's nginx, Apache, HAProxy and twemproxy on loopback. Each ends with its test. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -61,6 +61,24 @@ export async function startApache(t, modules, directives) {
     ${directives}
   `;
   return start(t, ['apache2', '-X', '-d', '.', '-f', 'config'], config, port);
+}
+
+/** Starts HAProxy, which passes `/ID/` to the `HOST:PORT` of that id; resolves with its port. */
+export async function startHaproxy(t, servers) {
+  const [port] = await reservePorts(1);
+  const backends = Object.entries(servers).map(
+    ([id, address]) => `backend ${id}
+      http-request replace-path /${id}(/.*) \\1
+      server ${id} ${address} check`,
+  );
+  const config = `defaults
+      mode http
+    frontend nodes
+      bind 127.0.0.1:${port}
+      use_backend %[path,field(2,/)]
+    ${backends.join('\n')}
+  `;
+  return start(t, ['haproxy', '-db', '-f', 'config'], `${config.trimEnd()}\n`, port);
 }
 
 /** Starts twemproxy before the port of a Redis server; resolves with its own. */

@@ -57,6 +57,12 @@ pub(super) fn pooler(project: &Project) -> String {
     system_programs(project, || is_there() || find(project, "pgbouncer").is_some(), &["pgbouncer"])
 }
 
+/// Brings HAProxy.
+pub(super) fn haproxy(project: &Project) -> String {
+    let is_there = || Path::new("/usr/sbin/haproxy").exists();
+    system_programs(project, || is_there() || find(project, "haproxy").is_some(), &["haproxy"])
+}
+
 /// nginx and twemproxy: Debian's packages, whose programs have the same names.
 const PROXIES: [&str; 2] = ["nginx", "nutcracker"];
 

@@ -158,7 +158,9 @@ pub(super) const STEPS: &[Step] = &[
         name: "node", about: "tidecache-node: real clients, strangers, threads",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/node"]],
-        commands: &["{node-test} --test-force-exit --test-concurrency=3 {tests:tests/node}"],
+        commands: &[
+            "{node-test} --test-force-exit --test-concurrency=3 {tests:tests/node!haproxy}",
+        ],
     },
     Step {
         name: "gateways", about: "clients of tidecache-node before real engines",
@@ -396,6 +398,13 @@ pub(super) const STEPS: &[Step] = &[
         needs: &[Package, Programs, ENGINES, Wait::Setup(Prerequisite::PgBouncer)],
         affected_by: &[&["tests/engines"]],
         commands: &["{node-test} {tests:tests/engines/sql/pgbouncer}"],
+    },
+    Step {
+        name: "haproxy", about: "a cluster behind HAProxy, which answers 503 for a dead node",
+        tier: Matrix, counting: NodeTest,
+        needs: &[Package, Programs, Wait::Setup(Prerequisite::Haproxy)],
+        affected_by: &[&["tests/node"]],
+        commands: &["{node-test} {tests:tests/node/haproxy}"],
     },
     Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",

@@ -123,8 +123,15 @@ function nodeError(cause: NodeCause): CacheConnectionError {
   });
 }
 
+/** The causes whose 503 seems to be a proxy's. They differ from others only in their message. */
+const proxyCauses = /* @__PURE__ */ new WeakSet<NodeCause>();
+
 /** Returns the meaning and remedy of a state. Browsers hide why a connection failed. */
-function meaningOf({ state, reason }: NodeCause): string {
+function meaningOf(cause: NodeCause): string {
+  const { state, reason } = cause;
+  if (proxyCauses.has(cause)) {
+    return `answered with ${reason!}; a proxy may have answered for a node that is down`;
+  }
   if (reason?.startsWith(STATUS) === true) {
     const isKnown = state === 'auth' || state === 'busy';
     return isKnown ? `${STATES[state][1]} (${reason})` : `answered with ${reason}`;
@@ -214,7 +221,10 @@ function quorumMessage(failure: QuorumFailure, { key }: CacheErrorOptions): stri
 }
 
 /** Why a node did not contribute to a quorum. `nodes`: its clients have a different node list. */
-type FailureCause = Omit<NodeCause, 'state'> & { readonly state: NodeCause['state'] | 'nodes' };
+interface FailureCause extends Omit<NodeCause, 'state'> {
+  readonly state: NodeCause['state'] | 'nodes';
+  readonly isFromProxy?: true;
+}
 
 /** The reason with which a request of the coordinator rejects. */
 export type Failure =
@@ -262,6 +272,14 @@ export function tooLarge(
   );
 }
 
+function publicCause({ isFromProxy, ...fields }: FailureCause): NodeCause {
+  const cause = Object.freeze(fields) as NodeCause;
+  if (isFromProxy && cause.reason?.startsWith(STATUS) === true) {
+    proxyCauses.add(cause);
+  }
+  return cause;
+}
+
 /** Converts a failure of the coordinator to an error; returns other values unchanged. */
 export function errorOf(failure: unknown, key?: string): unknown {
   const about = key === undefined ? {} : { key };
@@ -271,7 +289,7 @@ export function errorOf(failure: unknown, key?: string): unknown {
   const known = failure as Failure;
   switch (known.kind) {
     case 'quorum': {
-      const causes = known.causes.map((cause) => Object.freeze({ ...cause }) as NodeCause);
+      const causes = known.causes.map(publicCause);
       return new CacheQuorumError({ ...known, causes: Object.freeze(causes) }, about);
     }
     case 'ttl':

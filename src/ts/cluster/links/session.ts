@@ -84,6 +84,13 @@ export interface SessionListener {
   longestMs(): number;
 }
 
+/** What is added to the cause of a node that did not count. */
+interface Refusal {
+  readonly reason: string;
+  readonly cause?: unknown;
+  readonly isFromProxy?: true;
+}
+
 /** One connection to a node, from the attempt to open it to its end. */
 export class Session {
   readonly host: SessionListener;
@@ -96,7 +103,9 @@ export class Session {
   /** How far its WebSocket has got; `'none'` on other transports, and until there is a token. */
   socketPhase: 'none' | 'created' | 'opened' = 'none';
   /** Why the node refused the last greeting, or why TLS or HTTP failed. */
-  refusal: { readonly reason: string; readonly cause?: unknown } | null | undefined;
+  refusal: Refusal | null | undefined;
+  /** Whether a proxy has answered 503 since the node's last response. It is only reported. */
+  isSuspect = false;
   /** Set while the session is up. */
   writer: FrameWriter | undefined;
   /** Closes the transport's connection. */
@@ -202,7 +211,7 @@ const REFUSAL_BYTES_MAX = 5_000;
 const LOCKED_OUT = 'too many wrong tokens came from its address; wait ten seconds (status 429)';
 
 /** Returns the reason for the status of a request or of a WebSocket's handshake. */
-const statusFailure = (status: number): Session['refusal'] => ({
+const statusFailure = (status: number): Refusal => ({
   reason: status === 429 ? LOCKED_OUT : statusText(status),
 });
 
@@ -332,13 +341,29 @@ function openFetch(session: Session, url: string, token: string | undefined): vo
     const { status } = response;
     // The connection is reused only after the body is read, even the body of an error.
     const bytes = await readBody(response, status === 200 ? ANSWER_BYTES_MAX : ERROR_BYTES_MAX);
-    if (status !== 200) {
-      session.refusal = statusFailure(status);
-    }
+    recordResponse(session, response);
     return status === 200 && bytes !== undefined && bytes.length > 0
       ? [ANSWERED, bytes]
       : [STATUSES[status] ?? FAILED];
   });
+}
+
+/**
+ * Records what a response says about its node. A node sends `Retry-After` with a 503, and a proxy
+ * whose node is down does not. A page may not see that header in a response of another origin.
+ */
+function recordResponse(session: Session, { status, headers, type }: Response): void {
+  if (status === 200) {
+    session.isSuspect = false;
+    return;
+  }
+  session.refusal = statusFailure(status);
+  if (status === 503) {
+    session.isSuspect = type !== 'cors' && !headers.has('retry-after');
+    if (session.isSuspect) {
+      session.refusal = { ...session.refusal, isFromProxy: true };
+    }
+  }
 }
 
 /** Opens a session over a transport of the application. */

@@ -10,9 +10,9 @@
 import { WeakMembers } from '../../../base/platform.js';
 import type { ClusterMember } from '../../links/addresses.js';
 import { hasPushes } from '../../links/session.js';
-import type { DistributedStats } from '../../links/types.js';
+import type { DistributedStats, NodeHealth } from '../../links/types.js';
 import type { StatesListener } from '../backend.js';
-import type { Coordinator, Health, HeldEntry, ReplaceKind } from './coordinator.js';
+import type { Coordinator, HeldEntry, ReplaceKind } from './coordinator.js';
 import type { Membership } from '../options.js';
 
 /** Makes a coordinator that reports to `events` after each event. */
@@ -60,8 +60,8 @@ export class CoordinatorPool {
   }
 
   /** Returns the last known states of the nodes. */
-  health(): Health | undefined {
-    return this.#informed?.health();
+  reportedNodes(): NodeHealth[] | undefined {
+    return this.#informed?.reportedNodes();
   }
 
   /** Returns the sum of the counters of all coordinators. */
@@ -144,7 +144,7 @@ export class CoordinatorPool {
     }
     this.#informed = one;
     if (this.#events.isUsed) {
-      this.#events.update(one.health().nodes);
+      this.#events.update(one.reportedNodes());
     }
   }
 

@@ -140,7 +140,7 @@ export class Coordinator implements SessionListener, FrameSource {
     this.links = this.#linksTo(membership);
     this.#longestMs = config.timeout;
     // Sets the initial states, so that the change from down to connecting emits no event.
-    events.reset(this.health().nodes);
+    events.reset(this.reportedNodes());
   }
 
   /** Sends a request whose key and value are within the limits; rejects with a {@link Failure}. */
@@ -229,7 +229,7 @@ export class Coordinator implements SessionListener, FrameSource {
     this.#ids = idsOf(membership);
     this.links = this.#linksTo(membership);
     this.#sender.reset();
-    this.#events.reset(this.health().nodes);
+    this.#events.reset(this.reportedNodes());
     this.#isStarted = false;
     former.forEach((link) => {
       link.stop();
@@ -256,14 +256,12 @@ export class Coordinator implements SessionListener, FrameSource {
     }
   }
 
-  /** Returns the states of the nodes. */
-  health(): Health {
-    const numbers = this.#core.health(performance.now(), Date.now());
-    const nodes = this.#ids.map((id, node) => {
-      const [state, cause, rttMs] = numbers.subarray(1 + 3 * node);
-      return { id, state: NODE_STATES[state!]!, rttMs: rttMs!, cause: causeOf(cause!) };
+  /** Returns the states that the application sees: a proxy's 503 makes a node suspect only here. */
+  reportedNodes(): NodeHealth[] {
+    return this.#health().nodes.map((health, node) => {
+      const isSuspect = health.state === 'up' && this.links[node]?.session?.isSuspect === true;
+      return isSuspect ? { ...health, state: 'suspect' } : health;
     });
-    return { warmAt: numbers[0]!, nodes };
   }
 
   /**
@@ -336,6 +334,16 @@ export class Coordinator implements SessionListener, FrameSource {
 
   setFull(node: number, isFull: boolean): void {
     this.#turn(FULL, node, Number(isFull));
+  }
+
+  /** Returns the states of the nodes, as the module knows them. */
+  #health(): Health {
+    const numbers = this.#core.health(performance.now(), Date.now());
+    const nodes = this.#ids.map((id, node) => {
+      const [state, cause, rttMs] = numbers.subarray(1 + 3 * node);
+      return { id, state: NODE_STATES[state!]!, rttMs: rttMs!, cause: causeOf(cause!) };
+    });
+    return { warmAt: numbers[0]!, nodes };
   }
 
   #linksTo({ nodes }: Membership): NodeLink[] {
@@ -414,7 +422,7 @@ export class Coordinator implements SessionListener, FrameSource {
     let wakeAt = output.wakeAt;
     if (this.#connects.size > 0) {
       const { read, write } = this.#membership;
-      const health = this.health();
+      const health = this.#health();
       for (const pending of this.#connects) {
         settleIfDecided(pending, health, Math.max(read, write));
       }
@@ -443,7 +451,7 @@ export class Coordinator implements SessionListener, FrameSource {
       }
     }
     if (this.#events.isUsed) {
-      this.#events.update(this.health().nodes);
+      this.#events.update(this.reportedNodes());
     }
     return output;
   }
@@ -492,7 +500,7 @@ export class Coordinator implements SessionListener, FrameSource {
 const idsOf = ({ nodes }: Membership): string[] => nodes.map(({ id }) => id);
 
 /** The state of all nodes. */
-export interface Health {
+interface Health {
   /** When the nodes that are up will accept all writes after their start; 0 if they do now. */
   readonly warmAt: number;
   readonly nodes: (NodeHealth & { readonly cause: CauseName })[];

@@ -101,7 +101,7 @@ export class Quorum implements Backend {
     this.checkOpen();
     // The coordinator keeps its order when the nodes of its epoch are passed in another one.
     const nodes: readonly (Pick<NodeHealth, 'id'> & Partial<NodeHealth>)[] =
-      this.#coordinator?.health()?.nodes ?? this.membership.nodes;
+      this.#coordinator?.reportedNodes() ?? this.membership.nodes;
     return nodes.map(({ id, state = 'down', rttMs = 0 }) => ({ id, state, rttMs }));
   }
 
