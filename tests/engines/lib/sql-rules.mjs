@@ -163,6 +163,15 @@ function testFormat(newPlace) {
     assert.equal((await sql(`SELECT value FROM ${table}`))[0].value, 'theirs');
   });
 
+  test('the error for a table without the comment says to drop a restored one', async (t) => {
+    const { engine, sql, table } = await newPlace(t);
+    await sql(foreignTable(table));
+    const cache = cacheOn(t, engine());
+    await assert.rejects(cache.get('k'), /left out comments, drop the restored table/);
+    await sql(`DROP TABLE ${table}`);
+    assert.equal(await cache.set('k', 1), true);
+  });
+
   test('a table of a newer version is an error, and is not changed', async (t) => {
     const place = await newPlace(t);
     await cacheOn(t, place.engine()).set('k', 1);
