@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Limited};
+use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use hyper::header::{AUTHORIZATION, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use hyper::{Request, StatusCode};
@@ -116,18 +116,54 @@ impl RequestContext {
         if body.size_hint().lower() > max as u64 {
             return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE));
         }
-        match timeout(BODY_TIMEOUT, Limited::new(body, max).collect()).await {
-            Ok(Ok(body)) => Ok(body.to_bytes()),
-            Ok(Err(error)) if error.is::<http_body_util::LengthLimitError>() => {
-                Err(error_response(StatusCode::PAYLOAD_TOO_LARGE))
-            }
-            Ok(Err(_)) => Err(error_response(StatusCode::BAD_REQUEST)),
-            Err(_) => Err(error_response(StatusCode::REQUEST_TIMEOUT)),
-        }
+        let bytes = timeout(BODY_TIMEOUT, read_to_end(body, max)).await;
+        bytes.map_err(|_| error_response(StatusCode::REQUEST_TIMEOUT))?.map_err(error_response)
     }
+}
+
+/// Copies each chunk when it arrives. `BodyExt::collect` would keep them all, and a chunk of one
+/// byte takes 32 bytes and holds on to the buffer that it was read into.
+async fn read_to_end(
+    mut body: impl Body<Data = Bytes> + Unpin,
+    max: usize,
+) -> Result<Bytes, StatusCode> {
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|_| StatusCode::BAD_REQUEST)?;
+        let Some(chunk) = frame.data_ref() else { continue };
+        if bytes.len() + chunk.len() > max {
+            return Err(StatusCode::PAYLOAD_TOO_LARGE);
+        }
+        bytes.extend_from_slice(chunk);
+    }
+    Ok(bytes.into())
 }
 
 /// The time for a request's body to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(15);
 
 const BEARER: &[u8] = b"Bearer ";
+
+#[cfg(test)]
+mod tests {
+    use futures::executor::block_on;
+    use futures::stream;
+    use http_body_util::StreamBody;
+    use hyper::body::Frame;
+
+    use super::*;
+
+    #[test]
+    fn read_to_end_keeps_no_chunk_and_refuses_a_byte_too_many() {
+        let chunk = Bytes::from(b"ab".to_vec());
+        let read = |max| {
+            let frames = (0..3).map(|_| {
+                assert!(chunk.is_unique(), "the previous chunk is still held");
+                Ok::<_, ()>(Frame::data(chunk.clone()))
+            });
+            block_on(read_to_end(StreamBody::new(stream::iter(frames)), max))
+        };
+        assert_eq!(read(6), Ok(Bytes::from("ababab")));
+        assert_eq!(read(5), Err(StatusCode::PAYLOAD_TOO_LARGE));
+    }
+}
