@@ -143,8 +143,7 @@ impl CommandSplitter<'_> {
             return Intercepted::No;
         }
         frame.append_to(self.commands_for(to));
-        self.expect(ReplySource::Shard(to as u8), out);
-        Intercepted::Yes
+        self.expect(ReplySource::Shard(to as u8), out)
     }
 
     fn commands_for(&mut self, to: usize) -> &mut Vec<u8> {
@@ -222,16 +221,17 @@ impl CommandSplitter<'_> {
     }
 
     fn expect_merged(&mut self, shards: u64, rule: MergeRule, out: &[u8]) -> Intercepted {
-        self.expect(ReplySource::Joined(Box::new((shards, rule))), out);
+        let taken = self.expect(ReplySource::Joined(Box::new((shards, rule))), out);
         // The session counts only its own replies towards the limit.
-        if self.own.bytes() > FRAME_BYTES_MAX { Intercepted::Last } else { Intercepted::Yes }
+        if self.own.bytes() > FRAME_BYTES_MAX { Intercepted::Last } else { taken }
     }
 
-    fn expect(&mut self, source: ReplySource, out: &[u8]) {
+    fn expect(&mut self, source: ReplySource, out: &[u8]) -> Intercepted {
         if self.pending.capacity() == 0 {
             self.pending.reserve(16);
         }
         self.pending.push(PendingReply { at: out.len(), protocol: self.now.protocol, source });
+        if self.pending.len() < PENDING_MAX { Intercepted::Yes } else { Intercepted::Last }
     }
 
     /// Switches the protocol version for the following replies.
@@ -459,6 +459,10 @@ fn text(reply: &[u8]) -> &[u8] {
     first_line(&mut rest);
     &rest[..rest.len().saturating_sub(2)]
 }
+
+/// A batch ends when it expects this many replies, since each takes far more memory than a short
+/// command.
+const PENDING_MAX: usize = 4096;
 
 /// The overhead that a session counts for each value.
 const VALUE_HEADER_BYTES: usize = 16;
