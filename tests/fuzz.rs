@@ -27,6 +27,8 @@ mod targets {
     #[cfg(fuzzing)]
     mod state_file;
     #[cfg(fuzzing)]
+    mod upstash;
+    #[cfg(fuzzing)]
     mod values;
 }
 

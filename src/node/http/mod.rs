@@ -44,6 +44,8 @@ use reply::{
 };
 use request::RequestContext;
 pub(crate) use request::Routes;
+#[cfg(all(any(test, fuzzing), feature = "node"))]
+pub use upstash::fuzz as fuzz_upstash;
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve<S>(worker: Rc<Worker>, stream: S, from: IpAddr, routes: Routes)

@@ -259,8 +259,20 @@ impl ClientSession {
 
     /// Runs a command and returns its reply.
     pub(crate) async fn run(&mut self, protocol: Protocol, words: &[&[u8]]) -> Vec<u8> {
-        let mut out = self.run_now(protocol, words);
+        let mut bytes = Vec::new();
+        Encoder::new(&mut bytes, protocol).command(words);
+        self.run_encoded(&bytes).await
+    }
+
+    /// Runs an encoded command to its end, and returns its reply. A reply that is longer than a
+    /// frame may be cut off after one: the replies of a transaction can add up to gigabytes.
+    pub(crate) async fn run_encoded(&mut self, command: &[u8]) -> Vec<u8> {
+        let mut out = Vec::new();
+        self.receive(command, &mut out);
         self.settle(&mut out).await;
+        while !self.is_settled() {
+            self.settle(&mut Vec::new()).await;
+        }
         out
     }
 

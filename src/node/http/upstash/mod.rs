@@ -4,14 +4,20 @@
 //! `/multi-exec` run several and return an array. With one thread and no engine, no other command
 //! runs between them. With `Upstash-Encoding: base64`, strings except `OK` are returned as base64.
 
+#[cfg(all(any(test, fuzzing), feature = "node"))]
+pub mod fuzz;
+mod reader;
+
 use data_encoding::BASE64;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::reply::{HandlerResult, HttpResponse, method_not_allowed, text_response};
 use super::request::RequestContext;
-use crate::cluster::wire::{Decoder, Protocol, Value as RespValue};
+use crate::cluster::wire::limits::{ARGUMENTS_MAX, VALUE_BYTES_MAX};
+use crate::cluster::wire::{Decoder, Protocol, Value as RespValue, WireError};
 use crate::node::net::session::ClientSession;
+use reader::{BodyKind, COMMANDS_MAX, EncodedCommand, NO_ARRAY};
 
 /// Executes the commands of a request body.
 pub(crate) async fn answer(mut context: RequestContext, path: &str) -> HandlerResult {
@@ -29,13 +35,13 @@ pub(crate) async fn answer(mut context: RequestContext, path: &str) -> HandlerRe
         StatusCode::PAYLOAD_TOO_LARGE => error(StatusCode::PAYLOAD_TOO_LARGE, LONG_BODY),
         _ => response,
     })?;
-    // The parser refuses deep nesting.
-    let Ok(Value::Array(given)) = serde_json::from_slice(&body) else {
-        return Err(error(StatusCode::BAD_REQUEST, NO_ARRAY));
-    };
+    let kind = if path == "/" { BodyKind::Command } else { BodyKind::Pipeline };
+    let given =
+        reader::read(&body, kind).ok_or_else(|| error(StatusCode::BAD_REQUEST, NO_ARRAY))?;
+    drop(body);
     let mut runner = CommandRunner { session: context.session(trust, Protocol::Resp2)?, is_base64 };
-    if path == "/" {
-        let result = runner.answer(&given).await;
+    if let (BodyKind::Command, [command]) = (kind, &given[..]) {
+        let result = runner.answer(command).await;
         let result = result.map_err(|text| error(StatusCode::BAD_REQUEST, &text))?;
         return Ok(json_response(StatusCode::OK, &json!({ "result": result })));
     }
@@ -56,14 +62,12 @@ struct CommandRunner {
 impl CommandRunner {
     /// Runs several commands and returns a JSON array. When the replies exceed the limit, the other
     /// commands return errors.
-    async fn answer_all(&mut self, given: &[Value]) -> String {
+    async fn answer_all(&mut self, given: &[EncodedCommand]) -> String {
         let mut text = String::from("[");
         for (at, command) in given.iter().enumerate() {
-            let answer = match command.as_array() {
-                _ if text.len() > REPLIES_BYTES_MAX => Err(LONG_REPLIES.into()),
-                Some(words) => self.answer(words).await,
-                None => Err(NO_ARRAY.into()),
-            };
+            let is_full = text.len() > REPLIES_BYTES_MAX;
+            let answer =
+                if is_full { Err(LONG_REPLIES.into()) } else { self.answer(command).await };
             if at > 0 {
                 text.push(',');
             }
@@ -78,15 +82,13 @@ impl CommandRunner {
     }
 
     /// Runs one command; the error is its text.
-    async fn answer(&mut self, words: &[Value]) -> Result<Value, String> {
-        let words: Option<Vec<Vec<u8>>> = words.iter().map(word).collect();
-        let words =
-            words.ok_or("ERR the arguments of a command must be strings, numbers or booleans")?;
-        let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let out = self.session.run(Protocol::Resp2, &borrowed).await;
+    async fn answer(&mut self, command: &EncodedCommand) -> Result<Value, String> {
+        let command = command.as_deref().map_err(|why| *why)?;
+        let out = self.session.run_encoded(command).await;
         let (mut decoder, mut input) = (Decoder::of_replies(), out.as_slice());
         match decoder.decode(&mut input) {
             Ok(Some(frame)) => self.json(frame.value()),
+            Err(WireError::TooLong | WireError::TooMany) => Err(LONG_REPLY.into()),
             _ => Err("ERR this command has no reply".into()),
         }
     }
@@ -120,16 +122,6 @@ impl CommandRunner {
     }
 }
 
-/// Returns an argument as RESP encodes it.
-fn word(value: &Value) -> Option<Vec<u8>> {
-    match value {
-        Value::String(text) => Some(text.as_bytes().to_vec()),
-        Value::Number(number) => Some(number.to_string().into_bytes()),
-        Value::Bool(is_true) => Some(is_true.to_string().into_bytes()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-    }
-}
-
 fn error(status: StatusCode, text: &str) -> HttpResponse {
     json_response(status, &json!({ "error": text }))
 }
@@ -143,7 +135,7 @@ const BODY_BYTES_MAX: usize = 10 << 20;
 const LONG_BODY: &str = "ERR the commands of a request are longer than 10 MiB together; send fewer";
 const REPLIES_BYTES_MAX: usize = 4 << 20;
 const LONG_REPLIES: &str = "ERR the replies are longer than 4 MiB together; send fewer commands";
-const NO_ARRAY: &str = "ERR a command must be a JSON array";
+const LONG_REPLY: &str =
+    "ERR the reply is longer than 1 MiB or has more than 32768 elements; ask for fewer at a time";
 
-/// The largest number of commands in a pipeline.
-const COMMANDS_MAX: usize = 1024;
+const _: () = assert!(VALUE_BYTES_MAX == 1 << 20 && ARGUMENTS_MAX == 32_768, "as the text says");
