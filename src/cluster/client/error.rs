@@ -4,6 +4,7 @@ use core::fmt;
 use core::time::Duration;
 use std::sync::Arc;
 
+use super::platform::PROXY_ANSWERED;
 use super::value::ValueError;
 use crate::cluster::Cause;
 
@@ -203,6 +204,9 @@ impl fmt::Display for QuorumFailure {
 
 impl fmt::Display for NodeFailure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.cause == Cause::Busy && self.reason.as_deref() == Some(PROXY_ANSWERED) {
+            return write!(out, "{} is unavailable: {PROXY_ANSWERED}", self.node);
+        }
         let (what, remedy) = match self.cause {
             Cause::Timeout => ("did not answer in time", ""),
             Cause::Pending => ("had not answered when too many others had failed", ""),

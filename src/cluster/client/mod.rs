@@ -507,7 +507,8 @@ impl ClientStats {
 pub struct NodeStatus {
     /// The id of the node, or the address of the server.
     pub id: String,
-    /// Whether it answers.
+    /// Whether it answers. After a 503 without `Retry-After`, which a proxy sends for a node that
+    /// is down, a node is not `Up` until a call has reached it again.
     pub state: NodeState,
     /// The smoothed response time; zero before the first answer.
     pub round_trip: Duration,

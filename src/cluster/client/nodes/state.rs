@@ -16,7 +16,7 @@ use crate::cluster::client::error::{ClientError, NodeFailure, QuorumFailure};
 use crate::cluster::client::platform::{LinkFailure, Received};
 use crate::cluster::client::{ClientStats, NodeStatus, TokenTarget, platform};
 use crate::cluster::coordinator::link::{
-    ALONE, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
+    ALONE, FAILED, KEEP_MS, LinkReport, NodeLink, ORDERED, ReplyReader, SentMessage,
 };
 use crate::cluster::wire::{Decoder, KnownNodes, Reply, Request};
 use crate::cluster::{
@@ -207,7 +207,11 @@ impl State {
         let nodes = self.peers.iter().zip(self.coordinator.nodes());
         let statuses = nodes.map(|(peer, health)| NodeStatus {
             id: peer.id.clone(),
-            state: if self.phase == Phase::Running { health.state } else { NodeState::Down },
+            state: if self.phase == Phase::Running {
+                peer.reported(health.state)
+            } else {
+                NodeState::Down
+            },
             round_trip: health.round_trip,
         });
         statuses.collect()
@@ -498,7 +502,10 @@ impl State {
                 }
                 peer.link.receive(&mut reader, bytes)
             }
-            Received::Answer { frame, status, ref bytes, ref reason } => {
+            Received::Answer { frame, status, ref bytes, ref reason, is_from_proxy } => {
+                if status < FAILED {
+                    peer.responder = if is_from_proxy { Responder::Proxy } else { Responder::Node };
+                }
                 peer.note_greeting(bytes);
                 if reason.is_some() {
                     peer.reason.clone_from(reason);
@@ -642,6 +649,15 @@ pub(super) struct Peer {
     /// Whether frames wait for the connection or for replies, either of which wakes the task.
     is_held: bool,
     session: Session,
+    responder: Responder,
+}
+
+/// Who has sent the last answer or refusal. It is only reported, and changes no call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Responder {
+    Node,
+    /// Probably a proxy, for a node that is down.
+    Proxy,
 }
 
 /// The handshake state of the current connection.
@@ -679,7 +695,14 @@ impl Peer {
             idle_failures: 0,
             is_held: false,
             session: Session::New,
+            responder: Responder::Node,
         }
+    }
+
+    /// Returns the state that the application sees, given the coordinator's.
+    fn reported(&self, state: NodeState) -> NodeState {
+        let is_doubtful = state == NodeState::Up && self.responder == Responder::Proxy;
+        if is_doubtful { NodeState::Suspect } else { state }
     }
 
     /// Whether it reconnects. A port that is lost stays lost: late replies to its last connection
@@ -737,3 +760,6 @@ fn printable(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(&text[..text.len().min(1000)]);
     text.chars().map(|char| if char < ' ' { ' ' } else { char }).collect()
 }
+
+#[cfg(test)]
+mod tests;

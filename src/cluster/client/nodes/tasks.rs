@@ -263,8 +263,14 @@ impl OpenLink<'_> {
             let is_late = alarm.poll_until(end, context).is_ready();
             if is_late {
                 self.connection.abandon(frame);
-                let (bytes, reason) = (Vec::new(), None);
-                self.receive(&Received::Answer { frame, status: LATE, bytes, reason });
+                let (bytes, reason, is_from_proxy) = (Vec::new(), None, false);
+                self.receive(&Received::Answer {
+                    frame,
+                    status: LATE,
+                    bytes,
+                    reason,
+                    is_from_proxy,
+                });
             }
             // New requests begin when the connection is polled.
             if is_late || self.sent != sent {

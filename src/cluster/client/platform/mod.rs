@@ -75,6 +75,8 @@ pub(super) enum Received {
         bytes: Vec<u8>,
         /// Why it was not answered, if that is known.
         reason: Option<String>,
+        /// Whether the response was a 503 without `Retry-After`, which nodes do not send.
+        is_from_proxy: bool,
     },
 }
 
@@ -126,6 +128,10 @@ pub(super) const ANSWER_BYTES_MAX: usize = 1 << 26;
 /// Why a node answers with the status 429.
 pub(super) const LOCKED_OUT: &str =
     "too many wrong tokens came from this address; wait ten seconds";
+
+/// The reason for a 503 without `Retry-After`.
+pub(super) const PROXY_ANSWERED: &str = "the status is 503 without Retry-After, so a proxy may \
+    have answered for a node that is down; check that the node runs";
 
 /// Returns the subprotocol that carries a token. A browser's socket has no headers, and a URL would
 /// end up in logs.

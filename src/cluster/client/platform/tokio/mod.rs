@@ -26,8 +26,8 @@ use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::{
-    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, PROTOCOL, Received, bearer_protocol,
-    lost,
+    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, PROTOCOL, PROXY_ANSWERED, Received,
+    bearer_protocol, lost,
 };
 use crate::cluster::Now;
 use crate::cluster::client::address::Endpoint;
@@ -181,6 +181,7 @@ async fn upgrade<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         Err(Error::Http(response)) => Err(match response.status().as_u16() {
             401 | 403 => LinkFailure::Auth,
             429 => lost(LOCKED_OUT),
+            503 if !response.headers().contains_key("retry-after") => lost(PROXY_ANSWERED),
             status @ 300..=399 => lost(format!("it answers with the status {status}; {REDIRECT}")),
             status => lost(format!("it answers with the status {status}; {NO_NODE}")),
         }),
@@ -226,4 +227,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection for Socket<S> {
 
 fn broken(_: Error) -> LinkFailure {
     LinkFailure::Lost(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::executor::block_on;
+    use futures::future::join;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+
+    use super::*;
+
+    #[test]
+    fn upgrade_names_a_proxy_only_after_a_503_without_retry_after() {
+        for (header, is_from_proxy) in [("", true), ("Retry-After: 1\r\n", false)] {
+            let (client, mut server) = duplex(4096);
+            let request = ClientRequestBuilder::new(Uri::from_static("ws://a"));
+            let respond = async {
+                server.read_u8().await.unwrap();
+                let response = format!("HTTP/1.1 503 Unavailable\r\n{header}\r\n");
+                server.write_all(response.as_bytes()).await.unwrap();
+            };
+            let failure = block_on(join(upgrade(request, client), respond)).0.err().unwrap();
+            assert_eq!(failure == lost(PROXY_ANSWERED), is_from_proxy, "{failure:?}");
+        }
+    }
 }

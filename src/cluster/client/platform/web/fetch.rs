@@ -17,7 +17,7 @@ use web_sys::{
 
 use super::{not_connected, property};
 use crate::cluster::client::platform::{
-    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, Received, lost,
+    ANSWER_BYTES_MAX, Connection, LOCKED_OUT, LinkFailure, PROXY_ANSWERED, Received, lost,
 };
 use crate::cluster::coordinator::link::{ANSWERED, BUSY, FAILED, NO_AUTH, NO_PERM};
 use crate::local::future::BoxFuture;
@@ -50,8 +50,15 @@ pub(super) struct Requests {
 struct Request {
     frame: u32,
     controller: AbortController,
-    /// The status and the body.
-    response: BoxFuture<Result<(u16, Vec<u8>), JsValue>>,
+    /// The head and the body.
+    response: BoxFuture<Result<(Head, Vec<u8>), JsValue>>,
+}
+
+/// What the status and the headers of a response say.
+#[derive(Clone, Copy)]
+struct Head {
+    status: u16,
+    is_from_proxy: bool,
 }
 
 impl Requests {
@@ -97,7 +104,7 @@ impl Requests {
                 return true;
             };
             self.results.push_back(match response {
-                Ok((status, body)) => answer(request.frame, status, body),
+                Ok((head, body)) => answer(request.frame, head, body),
                 Err(_) => Err(not_connected(&self.url)),
             });
             // `poll_receive` and `poll_ready` can both progress now, but the caller polls only one.
@@ -153,35 +160,49 @@ impl Drop for Request {
     }
 }
 
-/// Returns the status and the body of a response; no body if it is too long.
-async fn read(response: JsFuture) -> Result<(u16, Vec<u8>), JsValue> {
+/// Returns the head and the body of a response; no body if it is too long.
+async fn read(response: JsFuture) -> Result<(Head, Vec<u8>), JsValue> {
     let response: Response = response.await?.unchecked_into();
     let (status, mut body) = (response.status(), Vec::new());
+    let head = Head { status, is_from_proxy: status == 503 && lacks_retry_after(&response) };
     // The connection is not reused before the body was read, also that of an error.
     let limit = if status == 200 { ANSWER_BYTES_MAX } else { ERROR_BYTES_MAX };
-    let Some(stream) = response.body() else { return Ok((status, body)) };
+    let Some(stream) = response.body() else { return Ok((head, body)) };
     let reader: ReadableStreamDefaultReader = stream.get_reader().unchecked_into();
     loop {
         let chunk = property(&JsFuture::from(reader.read()).await?, "value");
         if chunk.is_undefined() {
-            return Ok((status, body));
+            return Ok((head, body));
         }
         let chunk: Uint8Array = chunk.unchecked_into();
         let (start, length) = (body.len(), chunk.length() as usize);
         if length > limit - start {
-            return Ok((status, Vec::new()));
+            return Ok((head, Vec::new()));
         }
         body.resize(start + length, 0);
         chunk.copy_to(&mut body[start..]);
     }
 }
 
+/// Whether a response is known to have no `Retry-After`. Another origin may hide it from a page.
+fn lacks_retry_after(response: &Response) -> bool {
+    let is_cors = property(response, "type").as_string().as_deref() == Some("cors");
+    !is_cors && matches!(response.headers().has("retry-after"), Ok(false))
+}
+
 /// Interprets a response. Frame 0 is the greeting: if it gets no valid answer, the whole link fails
 /// with a reason.
-fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailure> {
+fn answer(frame: u32, head: Head, body: Vec<u8>) -> Result<Received, LinkFailure> {
+    let Head { status, is_from_proxy } = head;
     let result = match (status, frame) {
         (200, _) if !body.is_empty() => {
-            return Ok(Received::Answer { frame, status: ANSWERED, bytes: body, reason: None });
+            return Ok(Received::Answer {
+                frame,
+                status: ANSWERED,
+                bytes: body,
+                reason: None,
+                is_from_proxy,
+            });
         }
         (401, _) => NO_AUTH,
         (403, _) => NO_PERM,
@@ -205,6 +226,10 @@ fn answer(frame: u32, status: u16, body: Vec<u8>) -> Result<Received, LinkFailur
         503 => Some("it is overloaded"),
         _ => Some("check the proxy before it"),
     };
-    let reason = remedy.map(|remedy| format!("it answers with status {status}; {remedy}"));
-    Ok(Received::Answer { frame, status: result, bytes: Vec::new(), reason })
+    let reason = if is_from_proxy {
+        Some(PROXY_ANSWERED.to_owned())
+    } else {
+        remedy.map(|remedy| format!("it answers with status {status}; {remedy}"))
+    };
+    Ok(Received::Answer { frame, status: result, bytes: Vec::new(), reason, is_from_proxy })
 }
