@@ -24,7 +24,7 @@ const CHANGES: [(&str, &str); 6] = [
         "async fn on_nodes(nodes: &[Node]) -> Result<(), C",
     ),
     ("#[tokio::main]\nasync fn main()", "async fn on_redis(url: &str)"),
-    ("tokio::time::sleep(Duration::from_millis(100))", "let_time_pass(100)"),
+    ("tokio::time::sleep(pause)", "let_time_pass(pause.as_millis() as u64)"),
     ("\nuse ", "\n# use "),
 ];
 
@@ -63,10 +63,12 @@ async fn invalidate(cache: &Client, key: String) {
 
 async fn retry_delete(cache: &Client, key: &str, limit: Duration) -> Result<bool, ClientError> {
     let start = Instant::now();
+    let mut pause = Duration::from_millis(100);
     loop {
         match cache.delete(key).await {
             Err(error) if error.is_unavailable() && start.elapsed() < limit => {
-                let_time_pass(100).await;
+                let_time_pass(pause.as_millis() as u64).await;
+                pause = (pause * 2).min(Duration::from_secs(1));
             }
             result => return result,
         }
