@@ -26,11 +26,15 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
+/** The most chunks that are kept apart. Each takes hundreds of bytes, even if it holds only one. */
+const CHUNKS_MAX = 256;
+
 /** Joins all chunks that `next` returns; `undefined` if they have more than `bytesMax` bytes. */
 export async function joinChunks(
   next: () => Promise<Uint8Array | undefined>,
   bytesMax: number,
 ): Promise<Uint8Array | undefined> {
+  const blocks: Uint8Array[] = [];
   const chunks: Uint8Array[] = [];
   let length = 0;
   for (let chunk = await next(); chunk !== undefined; chunk = await next()) {
@@ -38,9 +42,11 @@ export async function joinChunks(
     if (length > bytesMax) {
       return undefined;
     }
-    chunks.push(chunk);
+    if (chunks.push(chunk) === CHUNKS_MAX) {
+      blocks.push(joinBytes(chunks.splice(0)));
+    }
   }
-  return joinBytes(chunks);
+  return joinBytes([...blocks, ...chunks]);
 }
 
 /** Reads a body. Stops and returns `undefined` once it exceeds `bytesMax` bytes. */
