@@ -49,7 +49,7 @@ pub(crate) async fn answer(mut context: RequestContext, path: &str) -> HandlerRe
         let text = format!("ERR a pipeline has at most {COMMANDS_MAX} commands");
         return Err(error(StatusCode::BAD_REQUEST, &text));
     }
-    let text = runner.answer_all(&given).await;
+    let text = runner.answer_all(given).await;
     Ok(text_response(StatusCode::OK, "application/json", text))
 }
 
@@ -62,12 +62,13 @@ struct CommandRunner {
 impl CommandRunner {
     /// Runs several commands and returns a JSON array. When the replies exceed the limit, the other
     /// commands return errors.
-    async fn answer_all(&mut self, given: &[EncodedCommand]) -> String {
+    async fn answer_all(&mut self, given: Vec<EncodedCommand>) -> String {
         let mut text = String::from("[");
-        for (at, command) in given.iter().enumerate() {
+        // Each command is freed when it has run, since a transaction keeps its own copy.
+        for (at, command) in given.into_iter().enumerate() {
             let is_full = text.len() > REPLIES_BYTES_MAX;
             let answer =
-                if is_full { Err(LONG_REPLIES.into()) } else { self.answer(command).await };
+                if is_full { Err(LONG_REPLIES.into()) } else { self.answer(&command).await };
             if at > 0 {
                 text.push(',');
             }
