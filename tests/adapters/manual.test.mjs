@@ -13,6 +13,7 @@ import { project } from './lib/apps.mjs';
 /** By what an example needs: a function that returns the `Cache-Status` of its app's page. */
 const ASK = {
   'needs unstorage': undefined,
+  'needs a Nitro app': undefined,
   'needs a Redis client': undefined,
   'needs hono': `async () => {
     const response = await app.request('/');
@@ -27,6 +28,7 @@ const examples = [
   ...(await exampleModules('http/response-middleware.md')),
 ];
 const onRedis = examples.find(({ reason }) => reason === 'needs a Redis client');
+const inNitro = examples.find(({ reason }) => reason === 'needs a Nitro app');
 
 test('each example in the manual that needs a framework has a test', () => {
   assert.deepEqual(
@@ -52,7 +54,31 @@ test('the Keyv of the example on Redis takes a long key, and clears it', async (
   assert.equal(await keyv.get(key), undefined);
 });
 
-for (const { reason, code } of examples.filter((one) => one !== onRedis)) {
+test('the plugin for Nitro mounts the cache immediately, also in place of a folder', async () => {
+  const code = `import { TTLCache } from 'tidecache';
+    import { createStorage } from 'unstorage';
+    import memory from 'unstorage/drivers/memory';
+    const defineNitroPlugin = (plugin) => plugin;
+    const useStorage = () => app;
+    export const cache = new TTLCache();
+    let app;
+    export function start(plugin, isDevelopment) {
+      app = createStorage();
+      if (isDevelopment) app.mount('cache', memory());
+      plugin();
+      return app;
+    }
+    ${inNitro.code.replace("import { cache } from '../cache.js';", '')}`;
+  await write(project, { 'manual-nitro.mjs': code });
+  const app = await import(pathToFileURL(path.join(project, 'manual-nitro.mjs')).href);
+  for (const isDevelopment of [false, true]) {
+    await app.start(app.default, isDevelopment).setItem('cache:page', 'tides');
+    assert.equal((await app.cache.namespace('nitro').items()).length, 1);
+    await app.cache.clear();
+  }
+});
+
+for (const { reason, code } of examples.filter((one) => one !== onRedis && one !== inNitro)) {
   test(`the example that ${reason} does what it says`, async () => {
     const file = `manual-${reason.replaceAll(' ', '-')}.mjs`;
     await write(project, { [file]: `${code}\nexport const ask = ${ASK[reason]};\n` });

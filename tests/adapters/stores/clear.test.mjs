@@ -47,7 +47,11 @@ function clients(t) {
   const caches = [1, 2].map(() => {
     const { port1, port2 } = new MessageChannel();
     node.attach(port1);
-    return new DistributedCache({ nodes: [{ address: port2, id: 'a' }], timeout: LONG_TIMEOUT_MS });
+    return new DistributedCache({
+      defaultTtl: '1h',
+      nodes: [{ address: port2, id: 'a' }],
+      timeout: LONG_TIMEOUT_MS,
+    });
   });
   t.after(() => Promise.all([...caches, node].map((one) => one[Symbol.asyncDispose]())));
   return caches;
