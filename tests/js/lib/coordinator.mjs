@@ -47,6 +47,6 @@ export class TestClient extends source.Coordinator {
   }
 
   nodes() {
-    return this.health().nodes;
+    return this.reportedNodes();
   }
 }
