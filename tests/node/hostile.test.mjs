@@ -92,12 +92,17 @@ describe('in real time', { concurrency: true }, () => {
 
 test('too long messages close a WebSocket with 1009, and text with 1003', () =>
   withNative({}, async (native) => {
-    for (const [data, code] of [
-      [Buffer.alloc((1 << 20) + 4097), 1009],
-      ['text', 1003],
+    // Only the header of a masked binary frame. The server does not read such a payload, so sending
+    // it would reset the connection, at times before the client has read the close frame.
+    const header = Buffer.alloc(14);
+    header.set([0x82, 0xff]);
+    header.writeBigUInt64BE(BigInt((1 << 20) + 4097), 2);
+    for (const [send, code] of [
+      [(socket) => socket._socket.write(header), 1009],
+      [(socket) => socket.send('text'), 1003],
     ]) {
       const client = await Client.open(native.ws);
-      client.socket.send(data);
+      send(client.socket);
       assert.equal(await client.closed, code);
     }
   }));
