@@ -189,7 +189,8 @@ mod tests {
 
     #[test]
     fn every_search_in_rust_runs_with_all_seeds() {
-        let steps = STEPS.iter().filter(|step| step.name.starts_with("searches"));
+        let searches = |name: &str| name.starts_with("searches") || name == "schedules";
+        let steps = STEPS.iter().filter(|step| searches(step.name));
         let words: Vec<&str> =
             steps.flat_map(|step| step.commands).flat_map(|line| line.split(' ')).collect();
         let project = Project::locate();
