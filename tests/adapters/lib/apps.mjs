@@ -1,19 +1,25 @@
 /**
  * A project with the frameworks of apps/package.json, which `cargo xtask test --only adapters`
- * installs, and the packed package.
+ * installs, and the packed package. Test files share it and run side by side, so a file that two of
+ * them write needs `writeWhole` or `ownFolder`.
  */
-import { rm } from 'node:fs/promises';
+import { mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { inRoot, unpack, write } from '../../lib/projects/project.mjs';
+import { inRoot, unpackOnce, writeWhole } from '../../lib/projects/project.mjs';
 
 /** The project's folder. */
 export const project = inRoot('target/adapters');
 
-const own = path.join(project, 'node_modules/tidecache');
-await rm(own, { recursive: true, force: true });
-await unpack(own);
+await unpackOnce(project);
+
+/** Returns a new folder in the project, which is removed when this process ends. */
+export function ownFolder(name) {
+  const folder = mkdtempSync(path.join(project, `${name}-`));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
 
 /** Hono 5 needs Node 22, so the tests run with Hono 4 in Node 20, and once more in Node 24. */
 const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
@@ -22,6 +28,6 @@ const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
 export async function load(wanted) {
   const name = wanted.replace(/^hono(?=$|\/)/, HONO);
   const file = `load-${name.replaceAll(/\W+/g, '-')}.mjs`;
-  await write(project, { [file]: `export * from '${name}';\n` });
+  await writeWhole(project, { [file]: `export * from '${name}';\n` });
   return import(pathToFileURL(path.join(project, file)).href);
 }

@@ -8,13 +8,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http from 'node:http';
-import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 
 import { write } from '../../lib/projects/project.mjs';
 import { forSeeds, longer, Random, told } from '../../lib/random.mjs';
-import { load, project } from './apps.mjs';
+import { load, ownFolder } from './apps.mjs';
 
 const { createCache } = await load('tidecache/http');
 
@@ -28,7 +27,7 @@ export const KEEP = 'max-age=60, stale-while-revalidate=60';
 export const PUBLIC = `public, ${KEEP}`;
 
 /** The folder that holds `/files/a.txt`. */
-export const ROOT = path.join(project, 'static');
+export const ROOT = ownFolder('static');
 await write(ROOT, { 'files/a.txt': `a file${FILLER}` });
 
 const STEPS = 70;

@@ -8,7 +8,7 @@ import { examplesOf } from '../../lib/manual/examples.mjs';
 import { textOf } from '../../lib/manual/manual.mjs';
 import { write } from '../../lib/projects/project.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
-import { project } from './apps.mjs';
+import { ownFolder } from './apps.mjs';
 import { HONO, need } from './route-apps.mjs';
 
 const HOST = '127.0.0.1';
@@ -41,11 +41,12 @@ export function redisBlock(heading = 'Several processes') {
   return replaced(code, 'new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
 }
 
+const guide = ownFolder('guide');
 let folders = 0;
 
 /** Writes `code` into a new folder, and returns its path. */
 export async function written(code) {
-  const folder = path.join(project, 'guide', String(++folders));
+  const folder = path.join(guide, String(++folders));
   const app = code.replace("from 'hono'", `from '${HONO}'`);
   await write(folder, { 'app.mjs': app });
   return path.join(folder, 'app.mjs');

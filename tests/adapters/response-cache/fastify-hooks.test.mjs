@@ -7,11 +7,11 @@ import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
-import { write } from '../../lib/projects/project.mjs';
+import { writeWhole } from '../../lib/projects/project.mjs';
 import { until } from '../../lib/wait.mjs';
 import { load, project } from '../lib/apps.mjs';
 
-await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
+await writeWhole(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
 const { createCache } = await load('tidecache/http');
 const { responseCache } = await load('tidecache/fastify');
 const { fastify } = await load('./fastify.mjs');

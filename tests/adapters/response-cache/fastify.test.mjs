@@ -6,10 +6,10 @@ import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 
-import { write } from '../../lib/projects/project.mjs';
+import { writeWhole } from '../../lib/projects/project.mjs';
 import { load, project } from '../lib/apps.mjs';
 
-await write(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
+await writeWhole(project, { 'fastify.mjs': "export { default as fastify } from 'fastify';\n" });
 const { createCache } = await load('tidecache/http');
 const { responseCache } = await load('tidecache/fastify');
 const { fastify } = await load('./fastify.mjs');

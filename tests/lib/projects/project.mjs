@@ -5,7 +5,8 @@
  * another tarball than the one that `cargo xtask build` leaves.
  */
 import { execFile } from 'node:child_process';
-import { access, mkdir, rm, writeFile } from 'node:fs/promises';
+import { createHash, randomUUID } from 'node:crypto';
+import { access, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -40,13 +41,62 @@ export async function run(program, args, { cwd = root, env = {} } = {}) {
   }
 }
 
-/** Puts the tarball's files into `folder`. */
-export async function unpack(folder) {
-  await access(tarball).catch(() => {
+const requireTarball = () =>
+  access(tarball).catch(() => {
     throw new Error(`${tarball} is not there: cargo xtask build`);
   });
+
+/** Puts the tarball's files into `folder`. */
+export async function unpack(folder) {
+  await requireTarball();
   await mkdir(folder, { recursive: true });
   await run('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
+}
+
+/** Returns the files below `folder`, relative to it. */
+async function filesBelow(folder) {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true });
+  return entries
+    .filter((entry) => entry.isFile())
+    .map((entry) => path.relative(folder, path.join(entry.parentPath, entry.name)));
+}
+
+/**
+ * Puts the package into the node_modules of `project`, unless it is there. Several processes may do
+ * so at once: each renames whole files into place, so none takes away what another is reading.
+ */
+export async function unpackOnce(project) {
+  await requireTarball();
+  const wanted = createHash('sha256')
+    .update(await readFile(tarball))
+    .digest('hex');
+  const modules = path.join(project, 'node_modules');
+  const stamp = '.tidecache-unpacked';
+  if (wanted === (await readFile(path.join(modules, stamp), 'utf8').catch(() => ''))) return;
+  await rm(path.join(modules, stamp), { force: true });
+
+  const folder = path.join(modules, 'tidecache');
+  const draft = path.join(project, `unpacking-${randomUUID()}`);
+  await unpack(draft);
+  const names = await filesBelow(draft);
+  for (const name of names) {
+    await mkdir(path.dirname(path.join(folder, name)), { recursive: true });
+    await rename(path.join(draft, name), path.join(folder, name));
+  }
+  for (const name of await filesBelow(folder)) {
+    if (!names.includes(name)) await rm(path.join(folder, name), { force: true });
+  }
+  await rm(draft, { recursive: true });
+  await writeWhole(modules, { [stamp]: wanted });
+}
+
+/** Like `write`, for files that another process may be reading: it never sees a part of one. */
+export async function writeWhole(folder, files) {
+  for (const [name, text] of Object.entries(files)) {
+    const draft = `${name}.${randomUUID()}`;
+    await write(folder, { [draft]: text });
+    await rename(path.join(folder, draft), path.join(folder, name));
+  }
 }
 
 /** Writes `files` (name to text) below `folder`. */

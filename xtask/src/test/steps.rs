@@ -198,7 +198,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters"]],
-        commands: &["{offline-test} --test-concurrency=1 {tests:tests/adapters!next-webpack}"],
+        commands: &["{offline-test} --test-concurrency=3 {tests:tests/adapters!next-webpack}"],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
