@@ -108,6 +108,8 @@ soak http|persist [--kills N] [--seed S] | loads [--loads N] | node [--minutes N
 soak links [--only PATTERN] | deploy [--sequences N] [--seed S] | calls|shared|released [--seeds N]
 soak outages [--rounds N] [--seed S] | tabs|fetch [--seeds N] [--seed S]
 soak coverage [--only PATTERN] | fuzz [--seconds N] [--only TARGET,...] | seeds | matrix
+soak mutants [--count N] [--seed S] [--source PATTERN | --changed COMMIT | --keys FILE]
+               [--tests PATTERN] [--list]
 hit-ratio --traces DIR | --generate all | --uses | --help
 numbers        writes the constants of Rust that TypeScript needs
 docs           builds the site of the documentation in target/docs

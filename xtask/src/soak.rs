@@ -1,9 +1,10 @@
 //! Long runs of tests, which read their length and seed from environment variables.
 //!
 //! `cargo xtask soak WHAT` runs one of [`SOAKS`]; `soak seeds` runs the searches at their full
-//! length, `soak coverage` reports the coverage of `src/ts`, `soak fuzz` runs the targets of
-//! `fuzz/`, and `soak matrix` is a tier of the test steps. `cargo xtask sim` runs seeds of the
-//! cluster's simulator, or with `--states` every state of its model.
+//! length, `soak coverage` reports the coverage of `src/ts`, `soak mutants` breaks its lines,
+//! `soak fuzz` runs the targets of `fuzz/`, and `soak matrix` is a tier of the test steps.
+//! `cargo xtask sim` runs seeds of the cluster's simulator, or with `--states` every state of its
+//! model.
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
@@ -140,6 +141,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     if what == Some("coverage") {
         return coverage(project, &arguments[1..]);
     }
+    if what == Some("mutants") {
+        return mutants(project, &arguments[1..]);
+    }
     if what == Some("fuzz") {
         let values = variables(&arguments[1..], &[("--seconds", "600"), ("--only", "")])?;
         return fuzz::run(project, values[0].1, values[1].1);
@@ -148,7 +152,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
         let all: Vec<&str> = SOAKS.iter().map(|soak| soak.what).collect();
         let all = all.join(", ");
         return Err(Failure::new(format!(
-            "say what to soak: {all}, coverage, fuzz, seeds, matrix"
+            "say what to soak: {all}, coverage, mutants, fuzz, seeds, matrix"
         )));
     };
     let variables = variables(&arguments[1..], &[soak.length, SEED])?;
@@ -185,6 +189,16 @@ fn coverage(project: &Project, arguments: &[String]) -> Result<(), Failure> {
         .envs(setup::browser_environment(project))
         .envs(variables)
         .inherited()
+}
+
+/// Lists the breaks of `src/ts` that no test notices; xtask/js/mutants/README.md has the options.
+fn mutants(project: &Project, arguments: &[String]) -> Result<(), Failure> {
+    let needs = [Prerequisite::Npm, Prerequisite::Frameworks, Prerequisite::Engines];
+    in_parallel(&needs, |need| need.install(project))?;
+    build::package(project, Flavour::Development, Packages::All)?;
+    let server = ["build", "--quiet", "--bin", "tidecache-node", "--features", "node"];
+    Tool::new(project, "cargo").args(server).inherited()?;
+    Tool::new(project, "node").arg("xtask/js/mutants/main.mjs").args(arguments).inherited()
 }
 
 /// Runs the steps that search, at the length and with the combinations that CI has no time for.

@@ -317,6 +317,13 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["node tests/package/readme.mjs"],
     },
     Step {
+        name: "mutants", about: "`soak mutants` tells a killed mutant from a surviving one",
+        tier: if cfg!(target_os = "linux") { Wide } else { Matrix },
+        counting: NodeTest, needs: &[Package],
+        affected_by: &[PACKAGE, &["xtask/js", "tests/soak/mutants"]],
+        commands: &["{offline-test} {tests:tests/soak/mutants}"],
+    },
+    Step {
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
         tier: Wide, counting: ExitCode, needs: &[NPM],
         affected_by: &[&["*.rs", "*.mjs", "*.ts", "*.js", "*.cjs", "*.json", "rustfmt.toml"]],

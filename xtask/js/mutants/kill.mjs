@@ -1,0 +1,142 @@
+/**
+ * Finds for each mutant a test that fails with it, in as few runs as it can.
+ *
+ * 1. Each mutant is tried alone, on quick tests of its likeliest files. That kills most.
+ * 2. Each file is tried with all remaining mutants at once. A test that fails then runs with fewer
+ *    and fewer of them.
+ *
+ * A test has killed a mutant if it fails with only that one, and passes without it.
+ */
+import { inParallel } from './parallel.mjs';
+import { tryTests } from './test-file.mjs';
+
+/** In step 1, the files for each mutant, and the seconds for the tests of each file. */
+const LIKELY_FILES = 2;
+const QUICK_SECONDS = 0.6;
+/** Mutants within so many lines are usually killed by the same file. */
+const NEAR_LINES = 25;
+
+const costOf = ({ cpu, idle }) => cpu + idle / 4;
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+const isAlive = (mutant) => mutant.killer === undefined;
+const reachesAny = (test, mutants) => mutants.some(({ id }) => test.reached.has(id));
+
+/** The tests of one file, which has been observed without mutants. */
+class TestFile {
+  #root;
+  #usual;
+  #onKill;
+  #passesAlone = new Map();
+
+  constructor(root, usual, onKill) {
+    this.#root = root;
+    this.#usual = usual;
+    this.#onKill = onKill;
+    this.reached = new Set(usual.tests.flatMap((test) => [...test.reached]));
+    this.cost = sum([usual.start, ...usual.tests].map(costOf));
+  }
+
+  /** Returns the cheapest tests that reach `mutant`, in the file's order, and their cost. */
+  quickTests(mutant) {
+    const reaching = this.#usual.tests.filter((test) => test.reached.has(mutant.id));
+    const chosen = new Set();
+    let cost = 0;
+    for (const test of reaching.toSorted((one, other) => costOf(one) - costOf(other))) {
+      if (chosen.size > 0 && cost + costOf(test) > QUICK_SECONDS) break;
+      chosen.add(test);
+      cost += costOf(test);
+    }
+    const tests = reaching.filter((test) => chosen.has(test));
+    return { tests, cost: cost + costOf(this.#usual.start) };
+  }
+
+  /** Tries all tests with all of `mutants`. */
+  async tryAll(mutants) {
+    const group = mutants.filter((mutant) => isAlive(mutant) && this.reached.has(mutant.id));
+    const reached = await this.try(this.#usual.tests, group);
+    // One mutant may have barred the way to others.
+    const barred = group.filter(({ id }) => !reached.has(id));
+    if (barred.length < group.length) await this.tryAll(barred);
+  }
+
+  /** Tries those of `tests` that reach one of `mutants`. Returns the ids of the reached ones. */
+  async try(tests, mutants, reached = new Set()) {
+    const group = mutants.filter(isAlive);
+    const reaching = tests.filter((test) => reachesAny(test, group));
+    if (reaching.length === 0) return reached;
+    const result = await tryTests(this.#root, this.#usual, reaching, group);
+    for (const id of result.reached) reached.add(id);
+    if (result.failed === undefined) return reached;
+
+    const test = result.failed;
+    const needsOthers = !(await this.#isIndependent(test));
+    const needed = needsOthers ? this.#testsUpTo(test) : [test];
+    const suspects = group.filter(({ id }) => test.reached.has(id) || group.length === 1);
+    await this.#blame(needed, suspects);
+    // If only several mutants together fail a test, they would fail the next ones too.
+    const later = reaching.slice(reaching.indexOf(test) + 1);
+    for (const part of group.every(isAlive) ? halves(group) : [group]) {
+      await this.try(later, part, reached);
+    }
+    return reached;
+  }
+
+  /** Kills those of `mutants` with which one of `tests` fails. */
+  async #blame(tests, mutants) {
+    const group = mutants.filter(isAlive);
+    if (group.length === 0) return;
+    const { failed, reached } = await tryTests(this.#root, this.#usual, tests, group);
+    const suspects = group.filter(({ id }) => reached.has(id));
+    if (failed === undefined || suspects.length === 0) return;
+    if (group.length > 1) {
+      const others = group.filter(({ id }) => !reached.has(id));
+      for (const part of [...halves(suspects), others]) await this.#blame(tests, part);
+    } else if (isAlive(group[0])) {
+      group[0].killer = `${this.#usual.file}: ${failed.name}`;
+      this.#onKill(group[0]);
+    }
+  }
+
+  async #isIndependent(test) {
+    if (!this.#passesAlone.has(test)) {
+      this.#passesAlone.set(test, tryTests(this.#root, this.#usual, [test], []));
+    }
+    const { failed } = await this.#passesAlone.get(test);
+    return failed === undefined;
+  }
+
+  #testsUpTo(test) {
+    return this.#usual.tests.slice(0, this.#usual.tests.indexOf(test) + 1);
+  }
+}
+
+/** Separates neighbours, since they are the likeliest to act together. */
+function halves(mutants) {
+  return [0, 1].map((half) => mutants.filter((_, at) => at % 2 === half));
+}
+
+/** Returns the files that reach `mutant`. Cheap ones that reach much of the code near it lead. */
+function likeliest(mutant, all, files) {
+  const near = all.filter(
+    ({ file, line }) => file === mutant.file && Math.abs(line - mutant.line) < NEAR_LINES,
+  );
+  const scoreOf = (file) =>
+    near.filter(({ id }) => file.reached.has(id)).length ** 4 / file.quickTests(mutant).cost;
+  return files
+    .filter((file) => file.reached.has(mutant.id))
+    .map((file) => [scoreOf(file), file])
+    .sort(([one], [other]) => other - one)
+    .map(([, file]) => file);
+}
+
+/** Gives each of `mutants` that a test of the observed files notices its `killer`. */
+export async function kill({ root, mutants, all, observed, onKill }) {
+  const files = observed.map((usual) => new TestFile(root, usual, onKill));
+  await inParallel(mutants, async (mutant) => {
+    for (const file of likeliest(mutant, all, files).slice(0, LIKELY_FILES)) {
+      await file.try(file.quickTests(mutant).tests, [mutant]);
+    }
+  });
+  const cheapestFirst = files.toSorted((one, other) => one.cost - other.cost);
+  await inParallel(cheapestFirst, (file) => file.tryAll(mutants));
+}
