@@ -5,6 +5,8 @@ import { describe, test } from 'node:test';
 
 import '../lib/apps.mjs';
 import { serveHono } from '../../lib/servers/hono-server.mjs';
+import { turn } from '../../lib/tools.mjs';
+import { until } from '../../lib/wait.mjs';
 import { HONO, need } from '../lib/route-apps.mjs';
 import { ask } from '../lib/route-client.mjs';
 
@@ -123,6 +125,40 @@ test('Hono: the page behind a 304 is stored only if Vary names each credential',
 test('Hono: after a 304 for an API key, the next guest fills the cache', async (t) => {
   const site = await afterRevalidating(t, APPS.Hono, { 'x-api-key': 'ada' });
   assert.deepEqual([(await site.get()).isHit, (await site.get()).isHit], [false, true]);
+});
+
+/** Returns a Hono app whose handler waits for `gate`, and whose visitors all have a cookie. */
+function siteWithCookies() {
+  const site = { runs: 0 };
+  const app = new (need(HONO).Hono)().use(need(`${HONO}/etag`).etag());
+  app.get('/', need('tidecache/hono').routeCache(new TTLCache()), async (context) => {
+    site.runs++;
+    await site.gate;
+    return context.html('a', 200, { 'cache-control': 's-maxage=600', etag: '"a"' });
+  });
+  site.visit = (more) => app.request('/', { headers: { cookie: '_ga=1', ...more } });
+  site.poll = () => site.visit({ 'if-none-match': '"a"' });
+  return site;
+}
+
+test('Hono: new visitors with a cookie share one handler after or during a 304', async () => {
+  for (const isDuring of [false, true]) {
+    const site = siteWithCookies();
+    site.gate = turn();
+    const polling = site.poll();
+    await (isDuring ? undefined : polling);
+    await Promise.all([polling, ...Array.from({ length: 20 }, () => site.visit())]);
+    await site.poll();
+    assert.equal(site.runs, 2);
+  }
+});
+
+test('Hono: after a 304 for a cookie, such polls do not wait for each other', async () => {
+  const site = siteWithCookies();
+  await site.poll();
+  site.gate = until('each poll runs the handler', () => site.runs === 4);
+  await Promise.all([site.poll(), site.poll(), site.poll()]);
+  assert.equal(await site.gate.then(() => site.runs), 4);
 });
 
 test('Hono: both caches see a cookie that etag() drops from its 304', async () => {
