@@ -5,8 +5,11 @@
 //! was made from is recorded beside it. Between releases the sources move on, which a dry run
 //! accepts if the changelog says so. A second hash leaves out the documents, since a corrected word
 //! in one of them needs no entry in the changelog.
+//!
+//! A package may be kept again until its version is in `tests/released`. Then it never changes.
 
 use std::fs;
+use std::path::PathBuf;
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
@@ -24,7 +27,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     }
     let kept = Kept::of(project)?;
     if is_keeping {
+        // Before the build, which takes minutes.
         kept.check_unreleased()?;
+        check_gzip(project)?;
     } else if arguments == ["--dry-run"] {
         kept.check_changes_are_listed()?;
     } else {
@@ -139,11 +144,12 @@ impl<'a> Kept<'a> {
         Ok(recorded.lines().any(|line| line == hash))
     }
 
-    /// Copies the package of the last build, and records its inputs.
+    /// Keeps the package of the last build in place of an earlier one, and records its inputs.
     fn write(&self) -> Result<(), Failure> {
+        self.check_unreleased()?;
         let (all, code) = (self.hash_of(Inputs::All)?, self.hash_of(Inputs::Code)?);
         let [package, record] = ["tgz", "inputs"].map(|it| self.project.path(&self.file(it)));
-        fs::copy(self.project.path("target/package/tidecache.tgz"), &package)
+        fs::copy(compress_again(self.project)?, &package)
             .and_then(|_| fs::write(record, format!("{all}\n{code}\n")))
             .map_err(|error| Failure::writing(&package, &error))?;
         println!("{} is written", self.file("tgz"));
@@ -165,6 +171,31 @@ impl<'a> Kept<'a> {
             .map_err(|error| Failure::writing(&list, &error))?;
         git().arg("hash-object").arg(list).output()
     }
+}
+
+/// With `--rsyncable` a change in the tar has only a local effect, so git stores a package that is
+/// kept again as a small difference.
+const GZIP_OPTIONS: [&str; 2] = ["-9n", "--rsyncable"];
+
+/// Fails unless there is a gzip that knows [`GZIP_OPTIONS`].
+fn check_gzip(project: &Project) -> Result<(), Failure> {
+    // It compresses its empty input.
+    Tool::new(project, "gzip").args(GZIP_OPTIONS).output().map(drop).map_err(|failure| {
+        Failure::new(format!(
+            "release --keep needs a gzip with --rsyncable; put GNU gzip 1.7 or later first in \
+             your PATH ({failure})"
+        ))
+    })
+}
+
+/// Returns a file with the tar of the last build, compressed with [`GZIP_OPTIONS`].
+fn compress_again(project: &Project) -> Result<PathBuf, Failure> {
+    let copy = project.path("target/package/kept.tar.gz");
+    fs::copy(project.path("target/package/tidecache.tgz"), &copy)
+        .map_err(|error| Failure::writing(&copy, &error))?;
+    Tool::new(project, "gzip").arg("-df").arg(&copy).output()?;
+    Tool::new(project, "gzip").args(GZIP_OPTIONS).arg(copy.with_extension("")).output()?;
+    Ok(copy)
 }
 
 fn has_unreleased_entries(changelog: &str) -> bool {
@@ -190,6 +221,63 @@ fn put(project: &Project, file: &str, text: &str) {
     folder.and_then(|()| fs::write(path, text)).expect("target/ is writable");
 }
 
+/// Packs a package whose `index.js` has this text, as a build does.
+#[cfg(test)]
+fn put_built(project: &Project, text: &str) {
+    put(project, "target/package/package/index.js", text);
+    let words = ["-czf", "target/package/tidecache.tgz", "-C", "target/package", "package"];
+    Tool::new(project, "tar").args(words).output().expect("there is tar");
+}
+
+#[test]
+fn keep_replaces_the_package_until_its_version_is_released() {
+    let project = scratch("kept-again");
+    let kept = Kept { project: &project, version: "9.0.0".into() };
+    let tar_of = |file: &str| Tool::new(&project, "gzip").args(["-dc", file]).output().ok();
+    for text in ["first", "second"] {
+        put_built(&project, text);
+        kept.write().expect("it is kept");
+        let tar = tar_of(&kept.file("tgz"));
+        assert!(tar.as_ref().is_some_and(|tar| tar.contains(text)));
+        assert_eq!(tar, tar_of("target/package/tidecache.tgz"));
+    }
+
+    let files = || ["tgz", "inputs"].map(|it| fs::read(project.path(&kept.file(it))).ok());
+    let released = files();
+    put(&project, "tests/released/9.0.0/xtask.txt", "");
+    put(&project, "src/ts/a.ts", "fixed");
+    put_built(&project, "third");
+    assert!(kept.write().is_err_and(|failure| failure.to_string().ends_with("raise the version")));
+    assert_eq!(files(), released);
+}
+
+#[test]
+fn keep_compresses_so_that_an_early_change_leaves_the_later_bytes() {
+    let project = scratch("kept-bytes");
+    let kept = Kept { project: &project, version: "9.0.0".into() };
+    // gzip starts anew at certain sums of the last bytes, so those have to vary as in real files.
+    let line = |number: usize| format!("{number}{}", "z".repeat(number % 40));
+    let lines: Vec<String> = (0..20_000).map(|at| line(at * at % 99_991)).collect();
+    let [one, other] = [0, 1_000].map(|removed| {
+        put_built(&project, &lines[removed..].join("\n"));
+        kept.write().expect("it is kept");
+        fs::read(project.path(&kept.file("tgz"))).expect("it is there")
+    });
+    let middle = &one[one.len() / 2..][..1_000];
+    assert!(other.windows(middle.len()).any(|bytes| bytes == middle));
+}
+
+#[test]
+fn keep_says_before_the_build_which_gzip_it_needs() {
+    let project = scratch("other-gzip");
+    put(&project, "Cargo.lock", "[[package]]\nname = \"tidecache\"\nversion = \"9.0.0\"\n");
+    assert!(check_gzip(&project).is_ok());
+    // It is found first, and cannot be started.
+    put(&project, "node_modules/.bin/gzip", "");
+    let failure = run(&project, &["--keep".into()]).expect_err("there is no gzip");
+    assert!(failure.to_string().contains("GNU gzip 1.7 or later"), "{failure}");
+}
+
 #[test]
 fn unpack_if_current_uses_the_kept_package_only_for_its_inputs_and_while_no_test_runs() {
     let project = scratch("unpacked-package");
@@ -200,9 +288,7 @@ fn unpack_if_current_uses_the_kept_package_only_for_its_inputs_and_while_no_test
     put("pkg/built.js", "built");
     assert_eq!(unpack(), Ok(false), "there is no package yet");
 
-    put("target/package/package/index.js", "kept");
-    let words = ["-czf", "target/package/tidecache.tgz", "-C", "target/package", "package"];
-    Tool::new(&project, "tar").args(words).output().expect("there is tar");
+    put_built(&project, "kept");
     Kept::of(&project).and_then(|kept| kept.write()).expect("it is kept");
     put("src/ts/a.ts", "second");
     assert_eq!(unpack(), Ok(false), "an input has changed");
@@ -228,16 +314,17 @@ fn kept_package_is_outdated_by_a_change_of_its_inputs_and_by_no_other() {
     for file in ["src/lib.rs", "src/ts/a.ts"] {
         put(file, "first");
     }
-    put("target/package/tidecache.tgz", "built");
+    put_built(&project, "built");
     let kept = Kept { project: &project, version: "9.0.0".into() };
     let complaint = || kept.check_inputs().err().map(|failure| failure.to_string());
     assert_eq!(complaint(), None, "there is no package yet");
 
     for input in ["src/lib.rs", "src/ts/a.ts", "src/ts/new.ts", "CHANGELOG.md"] {
         kept.write().expect("it is kept");
-        for other in ["docs/start.md", "src/node/log.rs", "target/package/tidecache.tgz"] {
+        for other in ["docs/start.md", "src/node/log.rs"] {
             put(other, input);
         }
+        put_built(&project, input);
         assert_eq!(complaint(), None);
         put(input, "second");
         assert!(complaint().is_some_and(|text| text.ends_with("makes it again")), "{input}");
@@ -252,7 +339,7 @@ fn dry_run_accepts_changed_documents_and_changed_code_with_unreleased_entries() 
     let project = scratch("unreleased-changes");
     let put = |file, text| put(&project, file, text);
     put("CHANGELOG.md", "## 9.0.0\n\n- Old.\n");
-    put("target/package/tidecache.tgz", "built");
+    put_built(&project, "built");
     let kept = Kept { project: &project, version: "9.0.0".into() };
     kept.write().expect("it is kept");
     let complaint = || kept.check_changes_are_listed().err().map(|failure| failure.to_string());
