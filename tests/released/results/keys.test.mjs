@@ -1,4 +1,4 @@
-/** Default keys are stored, so any arguments have the key that a release gave them, or its error. */
+/** Default keys are stored, so all arguments keep the key or the error that a release gave. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
