@@ -144,6 +144,41 @@ test('getOrSetMany asks again only for the outdated keys, and keeps their order'
   assert.deepEqual(asked, ['d', 'ca']);
 });
 
+/** Starts a late `getOrSetMany`, and ends the load of its key `k`. `answer` ends its other key. */
+async function withSlowKey(cache, invalidated) {
+  const [row, slow, asked] = [new Row(), deferred(), []];
+  void getOrSet(cache, row);
+  await turn();
+  await cache.invalidateTags(invalidated);
+  const found = cache.getOrSetMany(['k', 'slow'], async (keys) => {
+    asked.push(...keys);
+    await slow.promise;
+    return keys.map((key) => [key, 2]);
+  });
+  await row.answer();
+  const answer = async () => {
+    slow.resolve();
+    return [...(await found).values()];
+  };
+  return { asked, answer };
+}
+
+for (const [kind, open] of Object.entries(CACHES)) {
+  test(`getOrSetMany in ${kind}: an invalidation after a key's load causes no load`, async () => {
+    const cache = open();
+    const { asked, answer } = await withSlowKey(cache, 'other');
+    await cache.invalidateTags('t');
+    assert.deepEqual([await answer(), asked], [[1, 2], ['slow']]);
+  });
+}
+
+test('close: getOrSetMany keeps an outdated value while it waits for another key', async () => {
+  const cache = new TTLCache();
+  const { answer } = await withSlowKey(cache, 't');
+  await cache.close();
+  assert.deepEqual(await answer(), [1, 2]);
+});
+
 test('timeout: each of the two waits has all of it, and each is a lookup', async (t) => {
   const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   t.after(() => timers.restore());
