@@ -229,14 +229,14 @@ test('close: a waiting call gets the value of its load instead of an error', asy
   assert.deepEqual(await late, [1, 1]);
 });
 
-test('cacheErrors keeps no error from before the invalidation of an added tag', async () => {
-  const cache = new TTLCache();
-  const options = { cacheErrors: '1h' };
-  const forbidden = async ({ setOptions }) => {
-    setOptions({ tags: ['rights'] });
-    await cache.invalidateTags('rights');
-    throw new Error('forbidden');
-  };
-  await assert.rejects(cache.getOrSet('page', forbidden, options), /forbidden/);
-  assert.equal(await cache.getOrSet('page', () => 'allowed', options), 'allowed');
+test('cacheErrors protects a failing source while an added tag is invalidated', async () => {
+  const [cache, row] = [new TTLCache(), new Row()];
+  const loader = ({ setOptions }) => (setOptions({ tags: ['t'] }), row.loader());
+  for (let calls = 0; calls < 3; calls++) {
+    const failing = assert.rejects(cache.getOrSet('k', loader, { cacheErrors: '1h' }), /down/);
+    await row.change(cache);
+    await row.answer(new Error('down'));
+    await failing;
+  }
+  assert.equal(row.queries, 1);
 });
