@@ -2,14 +2,18 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use tidecache::sync::{Cache, Loaded};
 
 const CROWD: u64 = 4;
 
-/// Waits for this many misses. A call joins a load under the lock under which it counts its miss.
+/// Waits for this many misses, and panics after two minutes. A call joins a load under the lock
+/// under which it counts its miss.
 fn await_misses(cache: &Cache<u64, u64>, misses: u64) {
+    let end = Instant::now() + Duration::from_secs(120);
     while cache.stats().misses < misses {
+        assert!(Instant::now() < end, "waited in vain for {misses} misses");
         thread::yield_now();
     }
 }
