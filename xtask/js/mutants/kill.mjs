@@ -5,14 +5,17 @@
  * 2. Each file is tried with all remaining mutants at once. A test that fails then runs with fewer
  *    and fewer of them.
  *
- * A test has killed a mutant if it fails with only that one, and passes without it.
+ * A test has killed a mutant if it fails with only that one, and passes without it. A hang
+ * has to repeat, since the machine may have been busy.
  */
 import { inParallel } from './parallel.mjs';
 import { tryTests } from './test-file.mjs';
 
 /** In step 1, the files for each mutant, and the seconds for the tests of each file. */
-const LIKELY_FILES = 2;
-const QUICK_SECONDS = 0.6;
+const LIKELY_FILES = 3;
+const QUICK_SECONDS = 0.5;
+/** A file that takes more seconds even then waits for step 2. */
+const SLOW_SECONDS = 2.5;
 /** Mutants within so many lines are usually killed by the same file. */
 const NEAR_LINES = 25;
 
@@ -69,10 +72,13 @@ class TestFile {
     if (result.failed === undefined) return reached;
 
     const test = result.failed;
-    const needsOthers = !(await this.#isIndependent(test));
-    const needed = needsOthers ? this.#testsUpTo(test) : [test];
-    const suspects = group.filter(({ id }) => test.reached.has(id) || group.length === 1);
-    await this.#blame(needed, suspects);
+    const isIndependent = await this.#isIndependent(test);
+    const suspects = group.filter(({ id }) => test.reached.has(id) && result.reached.has(id));
+    if (group.length === 1 && suspects.length === 1 && isIndependent && !result.hangs) {
+      this.#kill(group[0], test);
+    } else {
+      await this.#blame(isIndependent ? [test] : this.#testsUpTo(test), suspects);
+    }
     // If only several mutants together fail a test, they would fail the next ones too.
     const later = reaching.slice(reaching.indexOf(test) + 1);
     for (const part of group.every(isAlive) ? halves(group) : [group]) {
@@ -81,20 +87,39 @@ class TestFile {
     return reached;
   }
 
-  /** Kills those of `mutants` with which one of `tests` fails. */
+  /** Kills those of `mutants` with which `tests` fail, given that they fail with all together. */
   async #blame(tests, mutants) {
+    // A mutant that few tests reach is the likeliest, so a small part of the rarest is tried first.
+    const sorted = mutants.toSorted((one, other) => one.reachedBy - other.reachedBy);
+    const rarest = sorted.splice(0, Math.ceil(sorted.length / 3));
+    if (await this.#failsWith(tests, rarest)) {
+      await this.#failsWith(tests, sorted);
+    } else if (sorted.length > 0) {
+      await this.#blame(tests, sorted);
+    }
+  }
+
+  /** Returns whether `tests` fail with `mutants`, and kills those that are the cause. */
+  async #failsWith(tests, mutants) {
     const group = mutants.filter(isAlive);
-    if (group.length === 0) return;
+    if (group.length === 0) return false;
     const { failed, reached } = await tryTests(this.#root, this.#usual, tests, group);
     const suspects = group.filter(({ id }) => reached.has(id));
-    if (failed === undefined || suspects.length === 0) return;
-    if (group.length > 1) {
-      const others = group.filter(({ id }) => !reached.has(id));
-      for (const part of [...halves(suspects), others]) await this.#blame(tests, part);
-    } else if (isAlive(group[0])) {
-      group[0].killer = `${this.#usual.file}: ${failed.name}`;
-      this.#onKill(group[0]);
+    if (failed === undefined || suspects.length === 0) return false;
+    if (group.length === 1) {
+      this.#kill(group[0], failed);
+    } else {
+      await this.#blame(tests, suspects);
+      const barred = group.filter(({ id }) => !reached.has(id));
+      await this.#failsWith(tests, barred);
     }
+    return true;
+  }
+
+  #kill(mutant, test) {
+    if (!isAlive(mutant)) return;
+    mutant.killer = `${this.#usual.file}: ${test.name}`;
+    this.#onKill(mutant);
   }
 
   async #isIndependent(test) {
@@ -123,15 +148,19 @@ function likeliest(mutant, all, files) {
   const scoreOf = (file) =>
     near.filter(({ id }) => file.reached.has(id)).length ** 4 / file.quickTests(mutant).cost;
   return files
-    .filter((file) => file.reached.has(mutant.id))
+    .filter((file) => file.reached.has(mutant.id) && file.quickTests(mutant).cost < SLOW_SECONDS)
     .map((file) => [scoreOf(file), file])
     .sort(([one], [other]) => other - one)
     .map(([, file]) => file);
 }
 
-/** Gives each of `mutants` that a test of the observed files notices its `killer`. */
+/** Gives each of `mutants` the number of tests that it is `reachedBy`, and its `killer`, if any. */
 export async function kill({ root, mutants, all, observed, onKill }) {
   const files = observed.map((usual) => new TestFile(root, usual, onKill));
+  const tests = observed.flatMap((usual) => usual.tests);
+  for (const mutant of mutants) {
+    mutant.reachedBy = tests.filter(({ reached }) => reached.has(mutant.id)).length;
+  }
   await inParallel(mutants, async (mutant) => {
     for (const file of likeliest(mutant, all, files).slice(0, LIKELY_FILES)) {
       await file.try(file.quickTests(mutant).tests, [mutant]);

@@ -126,9 +126,8 @@ async function tryMutants(copy, mutants, all, files) {
   const onKill = (mutant) => console.log(`killed     ${nameOf(mutant)}\n  by ${mutant.killer}`);
   await kill({ root: copy, mutants, all: switched, observed, onKill });
   const left = mutants.filter(({ killer }) => killer === undefined);
-  const tests = observed.flatMap((usual) => usual.tests);
   for (const mutant of left) {
-    const result = tests.some(({ reached }) => reached.has(mutant.id)) ? 'survived ' : 'unreached';
+    const result = mutant.reachedBy > 0 ? 'survived ' : 'unreached';
     console.log(`${result}  ${nameOf(mutant)}\n  mutant: ${mutant.key}`);
   }
   return left.length;

@@ -21,15 +21,23 @@ let runs = 0;
  */
 export async function observe(root, file) {
   const { start, tests, failures } = await run(root, file, { on: [], limitOf: () => FIRST_LIMIT });
-  const passing = tests.filter(({ name }) => !failures.includes(name));
-  for (const test of passing) test.reached = new Set([...start.reached, ...test.reached]);
-  return { file, start, tests: passing, failures };
+  // Node 20 selects tests by their own names, so those of one name in several suites count as one.
+  const byName = new Map();
+  for (const { name, cpu, idle, reached } of tests) {
+    if (failures.includes(name)) continue;
+    const test = byName.get(name) ?? { name, cpu: 0, idle: 0, reached: new Set(start.reached) };
+    test.cpu += cpu;
+    test.idle += idle;
+    for (const id of reached) test.reached.add(id);
+    byName.set(name, test);
+  }
+  return { file, start, tests: [...byName.values()], failures };
 }
 
 /**
  * Runs `tests` of an observed file with `mutants` on, up to the first failure. A test also fails
- * if it takes four times as long as usual. Returns the test that `failed`, if any, and the ids
- * of the mutants that were `reached`.
+ * if it takes four times as long as usual. Returns the test that `failed`, if any, whether it
+ * `hangs`, and the ids of the mutants that were `reached`.
  */
 export async function tryTests(root, usual, tests, mutants) {
   const named = (wanted) => tests.find(({ name }) => name === wanted);
@@ -43,7 +51,7 @@ export async function tryTests(root, usual, tests, mutants) {
   });
   const reached = new Set([result.start, ...result.tests].flatMap((part) => part.reached));
   if (result.failures.length === 0) return { reached };
-  return { reached, failed: named(result.failures[0]) ?? tests[0] };
+  return { reached, failed: named(result.failures[0]) ?? tests[0], hangs: result.hangs };
 }
 
 async function run(root, file, { on, names, limitOf }) {
@@ -52,9 +60,11 @@ async function run(root, file, { on, names, limitOf }) {
   const child = start(root, file, log, on, names);
   const failures = [];
   const runningTest = () => readLog(log).tests.at(-1)?.name;
-  const hangs = watchFor(child.pid, runningTest, limitOf);
+  const isOverdue = watchFor(child.pid, runningTest, limitOf);
+  let hangs = false;
   const watch = setInterval(() => {
-    if (!hangs()) return;
+    if (!isOverdue()) return;
+    hangs = true;
     failures.push(runningTest());
     end(child);
   }, 250);
@@ -75,14 +85,15 @@ async function run(root, file, { on, names, limitOf }) {
   lines.close();
   child.stdout.destroy();
   if (status !== 0 && failures.length === 0) failures.push(runningTest());
-  const result = { ...readLog(log), failures };
+  const result = { ...readLog(log), failures, hangs };
   rmSync(log);
   return result;
 }
 
 function start(root, file, log, on, names = []) {
   const patterns = names.map((name) => `--test-name-pattern=^${escaped(name)}$`);
-  return spawn(process.execPath, ['--test-reporter=tap', ...patterns, file], {
+  // Optimising the HTTP parser of `fetch` would double the cost of a short run.
+  return spawn(process.execPath, ['--liftoff-only', '--test-reporter=tap', ...patterns, file], {
     cwd: root,
     env: {
       ...process.env,
