@@ -1,4 +1,4 @@
-/** The code blocks of docs/http/routes.md, as modules that tests put their own routes on. */
+/** The code blocks of the guides to cached routes, as modules that tests put their routes on. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import path from 'node:path';
@@ -16,9 +16,14 @@ const HEADINGS = { express: 'Express', hono: 'Hono', fastify: 'Fastify' };
 /** From the first middleware to the comment that says where the app's own goes. */
 const FIRST_MIDDLEWARE = /^app\.(use|addHook)\([^]*?^\/\/ Sessions and all other .*$/m;
 
-const sections = (await textOf('http/routes.md')).split(/^##+ /m);
+const PLACES = [
+  'http/routes.md',
+  'http/other-frameworks.md',
+  'distributed/near-cache.md#Cached routes',
+];
+const sections = (await Promise.all(PLACES.map(textOf))).flatMap((text) => text.split(/^##+ /m));
 
-/** Returns the one code block of the guide, or of its section `heading`, that has these words. */
+/** Returns the one code block of the guides, or of their section `heading`, with these words. */
 export function blockWith(words, heading) {
   const found = sections
     .filter((section) => heading === undefined || section.startsWith(`${heading}\n`))

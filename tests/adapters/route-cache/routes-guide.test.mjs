@@ -12,6 +12,7 @@ import { textOf } from '../../lib/manual/manual.mjs';
 import { until } from '../../lib/wait.mjs';
 import { load } from '../lib/apps.mjs';
 import { HONO, need } from '../lib/route-apps.mjs';
+import { docExamples } from '../lib/doc-examples.mjs';
 import { ask, gate, open } from '../lib/route-client.mjs';
 import { appBlock, blockWith, fragmentWith, imported, LISTEN, setUp } from '../lib/route-guide.mjs';
 
@@ -233,7 +234,8 @@ test("Hono's languageDetector without its cookie needs Vary", async (t) => {
 });
 
 test('isAnonymous: the recipe bypasses the cache for API keys, and for cookies', async (t) => {
-  const { isAnonymous } = await imported(blockWith('const isAnonymous'));
+  const recipe = docExamples().find(({ code }) => code.includes('const isAnonymous'));
+  const { isAnonymous } = await imported(recipe.code);
   const { app, cache } = await setUp('express');
   app.get('/', expressCache(cache, { ttl: '5m', isAnonymous }), ({ headers }, response) => {
     response.send(headers['x-api-key'] ?? userOf(headers) ?? 'nobody');

@@ -210,7 +210,7 @@ test('the example shares its pages, and a write removes them', async () => {
 /** By section of the guide: an app on Redis that has the route `/products/:id`. */
 const APPS_ON_REDIS = {
   'Several processes': replaced(appBlock('express'), /^const cache = .*$/m, redisBlock()),
-  'Serve hits from memory': redisBlock('Serve hits from memory'),
+  'Cached routes': redisBlock('Cached routes'),
 };
 
 for (const [heading, code] of Object.entries(APPS_ON_REDIS)) {

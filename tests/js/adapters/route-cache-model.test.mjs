@@ -5,10 +5,10 @@
  * shared with it, that is incomplete or expired, or that is from before a finished invalidation.
  * This file draws the traffic, and checks that nobody waits in vain and that hits come back.
  *
- * What it allows is in docs/http/routes.md: requests wait "for at most ten seconds. Then each runs
- * its own". After a response that was not stored, "the next requests run their handlers without
- * waiting or storing". Between processes, docs/distributed/overview.md adds: "Several loaders can
- * run after a load that stores nothing".
+ * What it allows is in docs/http/routes.md: requests wait "for at most ten seconds, and then each
+ * runs its own". After a response that was not stored, "the next requests run their handlers
+ * without waiting or storing". Between processes, docs/distributed/overview.md adds: "Several
+ * loaders can run after a load that stores nothing".
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
