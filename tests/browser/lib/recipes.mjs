@@ -1,4 +1,4 @@
-/** An app made of the code in docs/http/browser-cache.md, and the tests of it in a real browser. */
+/** An app made of the code in the guides to the browser cache, and its tests in a real browser. */
 import assert from 'node:assert/strict';
 import { mkdir, symlink } from 'node:fs/promises';
 import path from 'node:path';
@@ -14,17 +14,19 @@ import { startOrigin } from '../../lib/servers/origin.mjs';
 import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
 
-/** The guide's files, each with the heading above its block. */
-const HEADINGS = {
-  'cache.ts': 'Create the cache',
-  'news.ts': 'Fetch public data',
-  'api.ts': 'Signed-in users',
-  'button.ts': 'Logout',
-  'watch-key.ts': 'Keep a component up to date',
-  'React.ts': 'React',
-  'Vue.ts': 'Vue',
+const [CACHE, SESSIONS] = ['http/browser-cache.md', 'http/browser-sessions.md'];
+
+/** The files of the guides, each with the page and heading above its block. */
+const PLACES = {
+  'cache.ts': `${CACHE}#Create the cache`,
+  'news.ts': `${CACHE}#Fetch public data`,
+  'api.ts': `${SESSIONS}#The recipe`,
+  'button.ts': `${SESSIONS}#Logout`,
+  'watch-key.ts': `${CACHE}#Keep a component up to date`,
+  'React.ts': `${CACHE}#React`,
+  'Vue.ts': `${CACHE}#Vue`,
 };
-const FILES = Object.keys(HEADINGS);
+const FILES = Object.keys(PLACES);
 
 const TYPES = `import { fetchJson, getUser, type User } from './api.js';
 import { fetchPublic, type News } from './news.js';
@@ -102,13 +104,14 @@ addEventListener('focus', (event) => event.isTrusted && event.stopImmediatePropa
 /** Makes a project with the guide's files, and the frameworks that the step `adapters` uses. */
 export async function makeApp(name) {
   const files = {};
-  for (const [file, heading] of Object.entries(HEADINGS)) {
-    const examples = await unrunExamples(`http/browser-cache.md#${heading}`);
-    assert.equal(examples.length, 1, heading);
+  for (const [file, place] of Object.entries(PLACES)) {
+    const examples = await unrunExamples(place);
+    assert.equal(examples.length, 1, place);
     files[file] = examples[0].code;
   }
   // The one other block is the hook of tests/adapters/react.test.mjs.
-  assert.equal((await unrunExamples('http/browser-cache.md')).length, FILES.length + 1);
+  const blocks = await Promise.all([CACHE, SESSIONS].map(unrunExamples));
+  assert.equal(blocks.flat().length, FILES.length + 1);
   // The tests count requests, so no TTL may end by itself.
   files['cache.ts'] = files['cache.ts'].replace("defaultTtl: '1m'", "defaultTtl: '1d'");
   const manifest = JSON.stringify({ type: 'module' });
