@@ -30,7 +30,7 @@ const env = {
 const blockOf = (text) => /^```\w+\n([^]*?)^```$/m.exec(text)[1];
 
 before(async () => {
-  const section = await textOf('http/service-worker.md#Trunk');
+  const section = await textOf('http/service-worker-frameworks.md#Trunk');
   await rm(root, { recursive: true, force: true });
   await cp(inRoot('tests/frameworks/leptos'), root, { recursive: true });
   await write(root, {

@@ -141,7 +141,7 @@ function routedDownloadTests() {
   });
 
   soakTest("the guide's messages keep the worker running for a routed download", async (t) => {
-    const [{ code }] = await unrunExamples('http/service-worker.md#Downloads and slow requests');
+    const [{ code }] = await unrunExamples('http/downloads.md#Downloads and slow requests');
     const site = await visitShop(t, tab, SITES.routes);
     await tab.evaluate(code);
     const reading = tab.evaluate(read, '/api/export?file=a.zip');

@@ -1,4 +1,4 @@
-/** Builds a framework's site by its line in docs/http/service-worker.md, and checks its life. */
+/** Builds a site by its line in docs/http/service-worker-frameworks.md, and checks its life. */
 import assert from 'node:assert/strict';
 import { cp, readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -36,7 +36,7 @@ export const npm = (cwd, ...words) => run('npm', words, { cwd, env });
 
 /** Builds both versions of a site of sites.mjs in the project `root`, and asserts its table. */
 export async function checkSite(t, site, root) {
-  const guide = await readFile(inRoot('docs/http/service-worker.md'), 'utf8');
+  const guide = await readFile(inRoot('docs/http/service-worker-frameworks.md'), 'utf8');
   const row = new RegExp(`^\\| ${site.name} \\|(.+)\\| \`(.+)\` \\|$`, 'm');
   const [, settings, script] = row.exec(guide);
   const [, output] = /tidecache service-worker (\S+)/.exec(script);

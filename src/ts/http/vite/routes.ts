@@ -12,6 +12,17 @@ export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
   /**
    * A path such as `'/api/*'`, a whole URL with `*`, or a `RegExp` for the whole URL. With a
    * `RegExp`, requests without a route start the worker too.
+   *
+   * Browsers stop an idle worker, and the next request waits for it to start. In Chromium, a
+   * generated worker lets requests that it would not answer go straight to the network. To benefit
+   * from that:
+   *
+   * - Write each `match` as a string with a fixed host. One `RegExp` sends all requests through the
+   *   worker, and so does the option `importScripts`.
+   * - Begin a pattern with a folder: write `'/images/*.png'` rather than `'/*.png'`.
+   * - Keep your API out of the folders that have precached files, and keep the top level of the
+   *   build to 50 files and folders.
+   * - With the command or `writeServiceWorker`, set the option `hashed`.
    */
   readonly match: string | RegExp;
   /** The name of the strategy. */
