@@ -68,8 +68,8 @@ test('all API keys of a request count, also beside Authorization', async () => {
   assert.equal(api.requests, 2);
 });
 
-test('the names that count are those that the manual lists', async () => {
-  const page = await readFile(new URL('../../../docs/http/fetch.md', import.meta.url), 'utf8');
+test('the names that count are those that the reference lists', async () => {
+  const page = await readFile(new URL('../../../docs/reference/http.md', import.meta.url), 'utf8');
   const endings = /name ends in (.*?), with or without/s.exec(page)[1].match(/(?<=`)[a-z-]+(?=`)/g);
   assert.equal(endings.length, 23);
   for (const name of [

@@ -114,7 +114,23 @@ type OwnPolicy = new (
 
 const DAY_MS = 86_400_000;
 
-/** Whether and for how long a response may be reused. */
+/**
+ * Whether and for how long a response may be reused. It has the same interface as the npm package
+ * `http-cache-semantics`.
+ *
+ * To use it with `got` and `cacheable-request`, install a folder under the name that they import:
+ *
+ * ```sh
+ * mkdir policy
+ * echo '{ "name": "http-cache-semantics", "version": "4.99.0" }' > policy/package.json
+ * echo "module.exports = require('tidecache/http').CachePolicy;" > policy/index.js
+ * npm install ./policy
+ * ```
+ *
+ * `npm ls http-cache-semantics` then shows that they use the folder. With it, `got` no longer
+ * reuses responses to POST. This replacement is not tested; it is written for got 14.6.6 and
+ * cacheable-request 13.0.19.
+ */
 export class CachePolicy {
   #object: PolicyObject;
   #rules: Rules;
