@@ -228,7 +228,7 @@ fn the_memory_of_forgotten_keys_costs_little() {
     }
 }
 
-/// The reason for the default policy. A long search prints a table of docs/benchmarks.md.
+/// The reason for the default policy. A long search prints a table of docs/benchmarks-details.md.
 #[test]
 fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
     use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};

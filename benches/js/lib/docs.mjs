@@ -34,7 +34,8 @@ export async function writeDocs({ reports, machine }, folder = root) {
     await rewrite(file, (name, text) => {
       const [part, field = 'tables'] = name.split(':');
       // After a run of some parts the page keeps that block, and their tables name their run.
-      const isWhole = partsOf(text).every((one) => one in reports);
+      const summed = text.includes(`<!-- bench:${SUMMARY} -->`) ? SUMMED_UP : [];
+      const isWhole = [...partsOf(text), ...summed].every((one) => one in reports);
       if (part === MACHINE) return isWhole ? measuredOn : undefined;
       if (reports[part]?.[field] === undefined) return undefined;
       const isNamed = text.includes(`<!-- bench:${MACHINE} -->${isWhole ? '' : `${measuredOn}<`}`);

@@ -7,6 +7,9 @@ import { numberIn, quotient } from './report.mjs';
 /** The parts whose reports the summary needs. */
 export const SUMMED_UP = ['stampede', 'loading', 'single', 'sql', 'outages', 'routes', 'worker'];
 
+/** The page that has most of their tables. */
+const DETAILS = 'benchmarks-details.md';
+
 /** Returns the summary, given the reports by part. */
 export function summaryOf({ stampede, loading, single, sql, outages, routes, worker }) {
   const hand = 'GET and SET';
@@ -31,18 +34,18 @@ export function summaryOf({ stampede, loading, single, sql, outages, routes, wor
       versus(across(single, 'hit, 200 rows'), 'Tidecache, msgpackr', ['GET by hand', bento]),
     ),
     rowOf(
-      '[A miss on PostgreSQL](#sqlite-and-postgresql), one call at a time: µs of CPU',
+      `[A miss on PostgreSQL](${DETAILS}#sqlite-and-postgresql), one call at a time: µs of CPU`,
       versus(across(sql, 'PostgreSQL: miss'), 'Tidecache', [bento, 'Keyv']),
     ),
     rowOf(
-      '[A shop](#an-application-through-outages) with two tiers: µs of CPU per request',
+      `[A shop](${DETAILS}#an-application-through-outages) with two tiers: µs of CPU per request`,
       versus(down(outages, 'µs of CPU, application'), 'Tidecache, near', [`${bento}, memory`]),
     ),
     rowOf(
-      '[A hit of an Express route](#cached-routes) whose handler takes 5 ms: µs of CPU',
+      `[A hit of an Express route](${DETAILS}#cached-routes) whose handler takes 5 ms: µs of CPU`,
       versus(across(routes, 'Express: hit, handler of 5 ms'), 'routeCache', ['apicache']),
     ),
-    rowOf('[A service worker](#service-workers) with a runtime cache: kB after gzip', {
+    rowOf(`[A service worker](${DETAILS}#service-workers) with a runtime cache: kB after gzip`, {
       ours: withLimits,
       theirs: workbox,
       rival: 'Workbox',
@@ -76,7 +79,7 @@ function loadingRows({ compared }) {
   const worst = steady.reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
   const where = [worst.job, worst.workload, worst.runtime].join('; ');
   return [
-    rowOf('[In-memory loading](#loading) with `getOrSet`: ns per hit', usual('hits')),
+    rowOf(`[In-memory loading](${DETAILS}#loading) with \`getOrSet\`: ns per hit`, usual('hits')),
     rowOf('The same: ns per miss', usual('misses')),
     rowOf(`Worst case of loading (${where}): ns per key`, worst),
   ];

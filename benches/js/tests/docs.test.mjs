@@ -13,6 +13,7 @@ import { documentedParts, writeDocs } from '../lib/docs.mjs';
 const block = (part, text) => `<!-- bench:${part} -->${text}<!-- bench:end -->`;
 const pageOf = (machine, a, b) =>
   `On ${block('machine', machine)}.\n${block('a', a)}\n${block('b', b)}\n`;
+const summaryPageOf = (b) => block('summary', 'old') + block('machine', 'another') + block('b', b);
 const tableOf = (source) => `\n\n| call | ns |\n|---|---|\n| get | $1 |\n\n${source}\n\n`;
 
 const machine = {
@@ -40,7 +41,7 @@ async function written(context, reports) {
   await write(folder, {
     'README.md': `Speed: ${block('a', 'old')}`,
     'docs/page.md': pageOf('another', 'old', 'old'),
-    'docs/summary.md': block('summary', 'old'),
+    'docs/summary.md': summaryPageOf('old'),
     'docs/data/a.csv': 'old',
     'docs/more.md': block('machine', 'another') + block('a:details', 'old'),
   });
@@ -63,14 +64,19 @@ test('a run of one part names its other machine, and leaves the rest', async (co
   const read = await written(context, { b: report });
   const table = tableOf(`\`--only b\`, ${RUN}, other 1.0.`);
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
-  assert.equal(await read('docs/summary.md'), block('summary', 'old'));
+  // That page has no other table, but its summary is still from the other machine.
+  assert.equal(await read('docs/summary.md'), summaryPageOf(table));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
 
-const readPage = () => readFile(inRoot('docs/benchmarks.md'), 'utf8');
+const [summaryPage, detailsPage] = await Promise.all(
+  ['benchmarks', 'benchmarks-details'].map((name) => readFile(inRoot(`docs/${name}.md`), 'utf8')),
+);
 
-test('the benchmarks are from one build, which the page names once', async () => {
-  assert.equal((await readPage()).match(/\bbuild\s[0-9a-f]{12}\b/g).length, 1);
+test('the benchmarks are from one build, which each page names once', () => {
+  const buildsIn = (page) => page.match(/\bbuild\s[0-9a-f]{12}\b/g);
+  assert.equal(buildsIn(summaryPage).length, 1);
+  assert.deepEqual(buildsIn(detailsPage), buildsIn(summaryPage));
 });
 
 /** Returns the tables of a page, each as rows of cells; the heads are the first row. */
@@ -101,13 +107,13 @@ function isQuotient(cells) {
   return (dividend / divisor).toFixed(cells[2].split('.')[1]?.length) === cells[2];
 }
 
-test('a printed ratio is the quotient of the figures beside it', async () => {
+test('a printed ratio is the quotient of the figures beside it', () => {
   const wrongIn = (page) => ratiosIn(page).filter((cells) => !isQuotient(cells));
   const sample = '| job | a | b | a / b | times x |\n|---|\n| x | 1,000 | 400 | 2.50 | 1.00 |\n';
   assert.deepEqual(wrongIn(sample), []);
   assert.deepEqual(wrongIn(sample.replace('400', '500')), [['1,000', '500', '2.50']]);
   assert.deepEqual(wrongIn(sample.replace('1.00', '1.10')), [['2.50', '2.50', '1.10']]);
-  assert.deepEqual(wrongIn(await readPage()), []);
+  assert.deepEqual(wrongIn(summaryPage + detailsPage), []);
 });
 
 test('the summary has the best rival of each job, and only steady cases', async (context) => {
@@ -164,6 +170,9 @@ test('the summary has the best rival of each job, and only steady cases', async 
       '27|9 (Workbox)|3.00',
     ],
   );
+  // The site checks the links of the page, so a new run has to write the same ones.
+  const linksIn = (table) => table.join().match(/\]\(.+?\)/g);
+  assert.deepEqual(linksIn(rows), linksIn(tablesIn(summaryPage)[0]));
 });
 
 test('the bars of a chart are as long as their values', () => {

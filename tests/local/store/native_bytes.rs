@@ -1,4 +1,4 @@
-//! What an entry costs beside its key and value: the range in docs/benchmarks.md.
+//! What an entry costs beside its key and value: the range in docs/benchmarks-details.md.
 
 use std::time::Duration;
 
