@@ -97,7 +97,7 @@ pub(super) const STEPS: &[Step] = &[
             "{linted} cargo build --quiet {pages} --all-targets",
             "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
              --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{node-test} {tests:tests/browser/rust-}",
+            "{offline-test} {tests:tests/browser/rust-}",
         ],
     },
     Step {
@@ -106,7 +106,7 @@ pub(super) const STEPS: &[Step] = &[
         affected_by: &[
             PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js", "packaging"],
         ],
-        commands: &["{node-test} {tests:tests/docs} {tests:benches/js/tests}"],
+        commands: &["{offline-test} {tests:tests/docs} {tests:benches/js/tests}"],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
@@ -142,7 +142,9 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         affected_by: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
         commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/package!git-,install-others}",
+            "{offline-test} --test-concurrency=2 {tests:tests/package!git-,install.,install-}",
+            // npm asks its registry about the optional peers.
+            "{node-test} {tests:tests/package/install.}",
         ],
     },
     Step {
@@ -159,7 +161,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/node"]],
         commands: &[
-            "{node-test} --test-force-exit --test-concurrency=3 {tests:tests/node!haproxy}",
+            "{offline-test} --test-force-exit --test-concurrency=3 {tests:tests/node!haproxy}",
         ],
     },
     Step {
@@ -182,15 +184,15 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, BROWSERS, ENGINES, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/browser", "examples", "docs/http/browser-cache.md"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
+        commands: &["{offline-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: each panel opens, also offline",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
         commands: &[
-            "{node-test} --test-concurrency=2 {tests:tests/www/shell} {tests:tests/www/offline} \
-             {tests:tests/www/stampede}",
+            "{offline-test} --test-concurrency=2 {tests:tests/www/shell} \
+             {tests:tests/www/offline} {tests:tests/www/stampede}",
         ],
     },
     Step {
@@ -205,19 +207,19 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, RUST, &["tests/released", "tests/golden", "packaging/releases"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
+        commands: &["{offline-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
         affected_by: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
-        commands: &["{linted} cargo test --quiet {programs} --test client"],
+        commands: &["{offline} {linted} cargo test --quiet {programs} --test client"],
     },
     Step {
         name: "browser-http", about: "the response cache in Chromium and Firefox",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
+        commands: &["{offline-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
@@ -229,7 +231,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch and proxy",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
-        commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
+        commands: &["{offline-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
         name: "origins", about: "revalidation with Express, Hono and nginx, beside other caches",
@@ -242,9 +244,9 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/webkit"]],
         commands: &[if cfg!(target_os = "linux") {
-            "{node-test} --test-concurrency=2 {tests:tests/webkit}"
+            "{offline-test} --test-concurrency=2 {tests:tests/webkit}"
         } else {
-            "{node-test} tests/webkit/navigations.test.mjs"
+            "{offline-test} tests/webkit/navigations.test.mjs"
         }],
     },
     Step {
@@ -273,7 +275,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["tests/package", "www"]],
         commands: &[
-            "node tests/package/types.mjs",
+            "{offline} node tests/package/types.mjs",
             "node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
         ],
     },
@@ -302,7 +304,10 @@ pub(super) const STEPS: &[Step] = &[
         name: "demo", about: "the transcript of the demo: caches, then three nodes in processes",
         tier: Npm, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["examples"]],
-        commands: &["node examples/demo.mjs", "node examples/three-nodes/main.mjs"],
+        commands: &[
+            "{offline} node examples/demo.mjs",
+            "{offline} node examples/three-nodes/main.mjs",
+        ],
     },
     Step {
         name: "examples", about: "the example in Rust runs to its end",
@@ -314,7 +319,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "readme", about: "the README's examples run",
         tier: Wide, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["*README.md", "docs", "tests/package/readme.mjs"]],
-        commands: &["node tests/package/readme.mjs"],
+        commands: &["{offline} node tests/package/readme.mjs"],
     },
     Step {
         name: "mutants", about: "`soak mutants` tells a killed mutant from a surviving one",
@@ -633,9 +638,10 @@ pub(super) static PROGRAMS: Step = Step {
 
 /// What several steps share; later ones may stand in earlier ones.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
-    // For tests that download nothing. Where the variable is set, as behind a company's proxy,
+    ("{offline-test}", "{offline} {node-test}"),
+    // For programs that download nothing. Where the variable is set, as behind a company's proxy,
     // Node 20 parses all certificates at each start, which takes longer than the start itself.
-    ("{offline-test}", "NODE_EXTRA_CA_CERTS= {node-test}"),
+    ("{offline}", "NODE_EXTRA_CA_CERTS="),
     ("{node-test}", "node --test --test-reporter=spec"),
     // The dependencies stay those of `cargo test`.
     (
