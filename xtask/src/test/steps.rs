@@ -67,8 +67,9 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &[
+            // It compiles all test programs. The others, and the doc examples, have no test here.
             "{linted} wasm-pack test --headless --chrome --chromedriver {CHROMEDRIVER} \
-             {runner-by-name}",
+             {runner-by-name} --test wasm_page",
         ],
     },
     Step {
@@ -117,15 +118,6 @@ pub(super) const STEPS: &[Step] = &[
         commands: &[
             "cargo xtask release --dry-run",
             "cargo package --quiet --offline --allow-dirty --package tidecache",
-        ],
-    },
-    Step {
-        name: "wasm-firefox-page", about: "tests/wasm.rs in a Firefox page, by wasm-pack",
-        tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
-        affected_by: &[RUST, &["*.rs", "tests/golden"]],
-        commands: &[
-            "{linted} wasm-pack test --headless --firefox --geckodriver {GECKODRIVER} \
-             {runner-by-name}",
         ],
     },
     Step {
@@ -466,6 +458,15 @@ pub(super) const STEPS: &[Step] = &[
         tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, BROWSERS],
         affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &["WASM_BINDGEN_USE_SERVICE_WORKER=1 {chromium} {test-wasm} --test wasm"],
+    },
+    Step {
+        name: "wasm-firefox-page", about: "all of `wasm-pack test`, in a Firefox page",
+        tier: Matrix, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
+        affected_by: &[RUST, &["*.rs", "tests/golden"]],
+        commands: &[
+            "{linted} wasm-pack test --headless --firefox --geckodriver {GECKODRIVER} \
+             {runner-by-name}",
+        ],
     },
     Step {
         name: "wasm-node", about: "tests/wasm.rs in Node",
