@@ -4,25 +4,51 @@
  * `node tests/http-conformance/report.mjs` makes docs/conformance.md of them.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
+import { inRoot } from '../lib/projects/project.mjs';
 import { longer } from '../lib/random.mjs';
 import { CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 import { score, testsOf } from './lib/suite.mjs';
+import { FAILING } from './reasons.mjs';
 
 const inNode = CONTESTANTS.filter(({ name }) => name !== 'worker');
+const scored = (failures) => failures.filter(({ kind }) => kind !== 'check');
+const described = ({ kind, id, why }) => `${kind} ${id}: ${why}`;
 
-for (const { name, title, floors, run } of longer(inNode, [...CONTROLS, ...CONTESTANTS])) {
+for (const { name, title, run } of longer(inNode, CONTESTANTS)) {
+  test(`${name}: ${title} fails only the listed tests`, async () => {
+    const failures = scored((await run()).failures);
+    const lost = failures.filter(({ id }) => !FAILING[name].includes(id));
+    assert.deepEqual(lost.map(described), []);
+    const won = FAILING[name].filter((id) => !failures.some((failure) => failure.id === id));
+    assert.deepEqual(won, [], `remove from reasons.mjs, and run report.mjs: ${won.join(', ')}`);
+  });
+}
+
+for (const { name, title, floors, run } of longer([], CONTROLS)) {
   test(`${name}: ${title} stays above its floors`, async () => {
     const { executed, required, optimal, failures } = await run();
     const got = { executed, required: required.passed, optimal: optimal.passed };
-    const lost = failures.filter(({ kind }) => kind !== 'check');
-    const text = lost.map(({ kind, id, why }) => `  ${kind} ${id}: ${why}`).join('\n');
+    const text = scored(failures).map(described).join('\n');
     for (const [what, floor] of Object.entries(floors)) {
       assert.ok(got[what] >= floor, `${what}: ${got[what]}, floor ${floor}; lost:\n${text}`);
     }
   });
 }
+
+test('the manual has the scores that follow from the listed tests', () => {
+  const page = readFileSync(inRoot('docs/conformance.md'), 'utf8');
+  for (const { name, title, edition } of CONTESTANTS) {
+    const scores = ['required', 'optimal'].map((kind) => {
+      const all = testsOf(edition).filter((one) => one.kind === kind);
+      return `${all.filter(({ id }) => !FAILING[name].includes(id)).length}/${all.length}`;
+    });
+    const row = `| ${[title, edition, ...scores].join(' | ')} |`;
+    assert.ok(page.includes(row), `docs/conformance.md lacks ${row}`);
+  }
+});
 
 test('the suite has as many tests as the figures say', () => {
   const count = (edition, kind) => testsOf(edition).filter((one) => one.kind === kind).length;

@@ -1,7 +1,40 @@
-/** Why Tidecache does not pass some tests of the suite. */
+/** Which tests of the suite Tidecache does not pass, and why. */
 
-/** The number of required tests that contradict RFC 9111, 5.1. The floors leave them out. */
-export const AGAINST_RFC = 9;
+const EVERYWHERE = [
+  'age-parse-dup-0',
+  'age-parse-dup-0-twoline',
+  'age-parse-dup-old',
+  'age-parse-float',
+  'age-parse-negative',
+  'age-parse-nonnumeric',
+  'age-parse-numeric-parameter',
+  'age-parse-parameter',
+  'age-parse-prefix-twoline',
+  'stale-close-must-revalidate',
+  'stale-close-no-cache',
+  'stale-close-proxy-revalidate',
+  'stale-close-s-maxage=2',
+  '304-etag-update-response-ETag',
+  'partial-store-partial-complete',
+  'partial-store-partial-reuse-partial-absent',
+  'partial-store-partial-reuse-partial-suffix',
+  'vary-normalise-lang-select',
+];
+
+/** The required and optimal tests that each of our contestants fails. It passes all others. */
+export const FAILING = {
+  private: EVERYWHERE,
+  proxy: [...EVERYWHERE, 'conditional-lm-fresh-no-lm'],
+  worker: [
+    ...EVERYWHERE,
+    'headers-store-Clear-Site-Data',
+    'headers-store-Set-Cookie',
+    'headers-store-Set-Cookie2',
+    '304-etag-update-response-Clear-Site-Data',
+    '304-etag-update-response-Set-Cookie',
+    '304-etag-update-response-Set-Cookie2',
+  ],
+};
 
 /** The causes. A test belongs to the first one whose `tests` has its id; `*` is any text. */
 export const CAUSES = [

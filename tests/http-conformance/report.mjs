@@ -45,7 +45,9 @@ function losses(caches) {
   });
 }
 
-for (const { run } of [...CONTROLS, CAREFUL]) await run();
+// The test has run only ours in Node.
+const worker = CONTESTANTS.find(({ name }) => name === 'worker');
+for (const { run } of [...CONTROLS, worker, CAREFUL]) await run();
 const caches = await Promise.all(
   [...CONTROLS, ...CONTESTANTS, CAREFUL].map(async (cache) => ({
     ...cache,
