@@ -77,9 +77,13 @@ impl Invocation {
     }
 
     /// Returns it ready to run; every step sees the paths of the browsers and of
-    /// our own programs.
-    pub(super) fn tool(&self, project: &Project) -> Tool {
-        let tool = Tool::new(project, &self.words[0]).args(&self.words[1..]);
+    /// our own programs. `node` replaces the first Node in `PATH`.
+    pub(super) fn tool(&self, project: &Project, node: Option<&Path>) -> Tool {
+        let tool = match node {
+            Some(node) => Tool::on_node(project, &self.words[0], node),
+            None => Tool::new(project, &self.words[0]),
+        };
+        let tool = tool.args(&self.words[1..]);
         // It changes what npm installs, and how bundlers and frameworks behave.
         let tool = tool.without_env("NODE_ENV");
         let tool = if compiles_for_wasm(&self.shown) { without_host_flags(tool) } else { tool };

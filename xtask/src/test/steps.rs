@@ -583,6 +583,25 @@ pub(super) const STEPS: &[Step] = &[
     },
 ];
 
+/// The steps that run on the Node that `TIDECACHE_FAST_NODE` names, if it is set. CI names the
+/// newest, which needs a third to a half less CPU time than Node 20.
+pub(super) const ON_FAST_NODE: &[&str] = &[
+    // Node runs a tool.
+    "fmt",
+    "lint-ts",
+    "docs",
+    "types",
+    // Node drives browsers.
+    "board",
+    "browser",
+    "browser-http",
+    "webkit",
+    "www",
+    // Other steps test the same classes on the machine's Node.
+    "js-twins",
+    "js-cluster",
+];
+
 /// Long searches, and tests of load, limits, memory and kills, below tests/js. Like the files
 /// `*-packed.test.mjs` they run only on a release, unless they are named.
 pub(super) const LONG_FILES: &[&str] = &[
