@@ -65,7 +65,8 @@ register('a module script, with persist and channel, bundled by Vite', async () 
 });
 
 for (const { runtime } of BUNDLERS) {
-  register(`a module script, bundled by ${runtime}`, async () => {
+  const by = `a module script, bundled by ${runtime}`;
+  row({ ...chromium, by, isRepeat: ['webpack', 'rollup'].includes(runtime) }, async () => {
     const where = await bundlePage(project, runtime, 'esm');
     assert.deepEqual(await visit(server.url + where), { result: EXPECTED });
   });

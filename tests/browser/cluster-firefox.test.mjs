@@ -41,8 +41,9 @@ async function inPage(work, ...args) {
 const version = (await browser.version()).split('/').at(-1);
 const row = matrix('cluster-firefox');
 const register = (by, check) => row({ runtime: 'Firefox', version, by }, check);
+const inWorkers = 'a page with a node in each of three workers';
 
-register('a page with a node in each of three workers', async () => {
+row({ runtime: 'Firefox', version, by: inWorkers, isRepeat: true }, async () => {
   const seen = await inPage(loseWorker, { from: PACKAGE, timeout: LONG_TIMEOUT_MS });
   assert.deepEqual(seen.failures, []);
   assert.equal(seen.wrong, 0);

@@ -7,7 +7,7 @@ import { build } from 'esbuild';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
 import { packageFile } from '../lib/package.mjs';
-import { releasedFile, RELEASES, since } from '../lib/releases/releases.mjs';
+import { ends, releasedFile, RELEASES, since } from '../lib/releases/releases.mjs';
 import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
 
@@ -305,7 +305,7 @@ test('an update removes the copies of its old pages that routes have stored', as
   assert.equal(await site.open('/?source=pwa'), 'page2');
 });
 
-for (const release of RELEASES) {
+for (const release of ends(RELEASES)) {
   test(`the files of ${release} are taken over offline, and it can return`, async (t) => {
     const site = await visit(t);
     const old = { worker: await bundle(releasedFile(release, 'http.js')), entry: plain };
@@ -326,7 +326,7 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of since('0.1.1')) {
+for (const release of ends(since('0.1.1'))) {
   test(`an app that is upgraded leaves the files of an app of ${release}`, async (t) => {
     const site = await visit(t);
     const worker = await bundle(releasedFile(release, 'http.js'));

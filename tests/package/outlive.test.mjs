@@ -53,7 +53,8 @@ row({ runtime: 'workerd', version: WORKERD.version, by: '`import`, unbundled' },
   assert.deepEqual(await askWorkerd(project, files), [OUTLIVED]);
 });
 for (const { runtime, version, bundle } of BUNDLERS) {
-  row({ runtime, version, by: '`import`, bundled to a module for Node' }, async () => {
+  const by = '`import`, bundled to a module for Node';
+  row({ runtime, version, by, isRepeat: runtime !== 'esbuild' }, async () => {
     const options = { project, entry: 'app.mjs', to: `by-${runtime}`, target: 'node' };
     const file = await bundle({ ...options, format: 'esm' });
     // Where no package can be found.

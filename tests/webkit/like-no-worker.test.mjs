@@ -184,8 +184,10 @@ for (const browser of ['Chromium', 'Firefox', 'WebKit']) {
   describe(browser, () => {
     before(async () => (tab = await openTab(browser)));
     after(() => tab.close());
-    formTests();
-    downloadTests();
+    if (longer(browser !== 'Firefox', true)) {
+      formTests();
+      downloadTests();
+    }
     // tests/browser has these for Chromium.
     if (browser !== 'Chromium') fallbackTests();
     if (browser === 'Firefox') routedDownloadTests();

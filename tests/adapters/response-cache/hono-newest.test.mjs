@@ -23,11 +23,11 @@ for (const name of [
 
 /** The tests of the guide for cached routes, by file. */
 const OF_THE_GUIDE = {
-  'routes-careless': longer('^hono in memory: with the guide', '^hono in memory'),
-  ...longer({}, { 'routes-cookies': '^hono: (no view|.*stand-in|.*throws)' }),
+  'routes-careless': '^hono in memory',
+  'routes-cookies': '^hono: (no view|.*stand-in|.*throws)',
 };
 
-for (const [name, pattern] of Object.entries(OF_THE_GUIDE)) {
+for (const [name, pattern] of longer([], Object.entries(OF_THE_GUIDE))) {
   test(`Hono's part of ${name}.test.mjs passes in Node ${version}`, async () => {
     const file = `tests/adapters/route-cache/${name}.test.mjs`;
     const words = ['--test-reporter=tap', `--test-name-pattern=${pattern}`, file];

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 
 import { startChromium } from '../../lib/browsers/browsers.mjs';
 import { inRoot } from '../../lib/projects/project.mjs';
+import { longer } from '../../lib/random.mjs';
 import { until } from '../../lib/wait.mjs';
 
 test('the page on NATS shares its cache with the program, through a gateway', (t) =>
@@ -15,7 +16,7 @@ test('the page on NATS shares its cache with the program, through a gateway', (t
 test('the page on Valkey shares its cache with the program, through a gateway', (t) =>
   share(start(t, 'valkey-cluster'), t));
 
-for (const name of ['nats', 'valkey-cluster']) {
+for (const name of longer(['nats'], ['nats', 'valkey-cluster'])) {
   test(`examples/${name} ends with an error if its gateway does not start`, async (t) => {
     const example = start(t, name, { TIDECACHE_NODE: 'false' });
     assert.equal(await example.ended(), 1);

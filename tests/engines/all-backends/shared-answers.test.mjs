@@ -219,7 +219,7 @@ async function compare(clients, random, length, program = USUAL) {
 
 describe('a random program gets the answers of a TTLCache', { concurrency: 3 }, () => {
   const others = BACKENDS.filter(({ name }) => !KINDS.some((kind) => kind.name === name));
-  for (const backend of [...KINDS, ...others]) {
+  for (const backend of longer(KINDS, [...KINDS, ...others])) {
     test(backend.name, async (t) => {
       const clients = await Clients.of(t, backend);
       await forSeeds(1, (random) =>

@@ -24,8 +24,12 @@ for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) 
   test(file, (t) => runSuite(t, node, new URL(file, import.meta.url), 'node:sqlite'));
 }
 
+const ALL_SUITES = [...SUITES, '../all-backends/swarm.test.mjs'];
+/** In CI, PostgreSQL stands for SQL in the random programs. */
+const WITHOUT_SEARCHES = ALL_SUITES.filter((file) => !/shared-|swarm/.test(file));
+
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
-  for (const file of [...SUITES, '../all-backends/swarm.test.mjs']) {
+  for (const file of longer(WITHOUT_SEARCHES, ALL_SUITES)) {
     test(`${file} with ${client}`, (t) =>
       runSuite(t, node, new URL(file, import.meta.url), client));
   }
