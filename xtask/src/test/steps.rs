@@ -589,14 +589,9 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     // Node runs a tool.
     "fmt",
     "lint-ts",
-    "docs",
-    "types",
     // Node drives browsers.
-    "board",
     "browser",
     "browser-http",
-    "webkit",
-    "www",
     // Other steps test the same classes on the machine's Node.
     "js-twins",
     "js-cluster",
