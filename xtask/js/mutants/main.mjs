@@ -1,6 +1,6 @@
 /**
  * Breaks src/ts in one small way at a time, and lists the breaks that no test notices.
- * README.md has the options. The exit code is 1 if a mutant is left, and 2 for a wrong call.
+ * README.md has the options. The exit code is 1 if a mutant is left, and 2 without a result.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -57,13 +57,11 @@ async function main(options) {
 
   mkdirSync(path.join(root, 'target/mutants'), { recursive: true });
   const copy = mkdtempSync(path.join(root, 'target/mutants/copy-'));
-  try {
-    const left = await tryMutants(copy, mutants, all, files);
-    console.log(`${mutants.length - left} of ${mutants.length} killed`);
-    return left > 0 ? 1 : 0;
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
-  }
+  process.on('exit', () => rmSync(copy, { recursive: true, force: true, maxRetries: 3 }));
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(2));
+  const left = await tryMutants(copy, mutants, all, files);
+  console.log(`${mutants.length - left} of ${mutants.length} killed`);
+  return left > 0 ? 1 : 0;
 }
 
 /** Orders by a hash of the key, so that a seed draws nearly the same mutants after an edit. */

@@ -12,6 +12,9 @@ const PRELOAD = path.join(import.meta.dirname, 'preload.cjs');
 const FIRST_LIMIT = { cpu: 120, idle: 240 };
 
 let runs = 0;
+/** They have groups of their own, so Ctrl+C does not reach them, and a mutant may loop for ever. */
+const children = new Set();
+process.on('exit', () => children.forEach(end));
 
 /**
  * Runs `file` without mutants, and returns what it usually does:
@@ -58,6 +61,7 @@ async function run(root, file, { on, names, limitOf }) {
   const log = path.join(root, `target/log-${++runs}`);
   writeFileSync(log, '');
   const child = start(root, file, log, on, names);
+  children.add(child);
   const failures = [];
   const runningTest = () => readLog(log).tests.at(-1)?.name;
   const isOverdue = watchFor(child.pid, runningTest, limitOf);
@@ -80,6 +84,7 @@ async function run(root, file, { on, names, limitOf }) {
   const [status] = await once(child, 'exit');
   clearInterval(watch);
   end(child);
+  children.delete(child);
   // A server of the test may have left the group, and hold the pipe.
   await Promise.race([closed, pause(500)]);
   lines.close();

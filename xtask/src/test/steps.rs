@@ -16,6 +16,9 @@ const RUNNER: Wait = Wait::Setup(Prerequisite::Runner);
 const SITE: Wait = Wait::Setup(Prerequisite::Site);
 const TOOLS: Wait = Wait::Setup(Prerequisite::Tools);
 
+/// The pages whose code runs in browsers.
+const BROWSER_GUIDES: &[&str] = &["docs/http/browser-cache.md", "docs/http/browser-sessions.md"];
+
 /// Every step, in the order in which they start where there is room: those that take turns with
 /// cargo first, then the longest, so that none is alone at the end.
 ///
@@ -175,7 +178,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "browser", about: "the packed package in Chromium and Firefox",
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, BROWSERS, ENGINES, FRAMEWORKS],
-        affected_by: &[PACKAGE, &["tests/browser", "examples", "docs/http/browser-cache.md"]],
+        affected_by: &[PACKAGE, &["tests/browser", "examples"], BROWSER_GUIDES],
         commands: &["{offline-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
@@ -365,7 +368,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "recipes-more", about: "the guide's recipes for pages: Vue, and both in Firefox",
         tier: Matrix, counting: NodeTest,
         needs: &[Package, BROWSERS, FRAMEWORKS],
-        affected_by: &[&["tests/browser", "docs/http/browser-cache.md"]],
+        affected_by: &[&["tests/browser"], BROWSER_GUIDES],
         commands: &["{node-test} {tests:tests/browser/more-}"],
     },
     Step {
