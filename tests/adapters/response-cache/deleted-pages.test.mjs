@@ -1,7 +1,7 @@
 /** Which answers of an app or an origin take a stale response offline. */
 import assert from 'node:assert/strict';
 
-import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
 
@@ -90,6 +90,20 @@ for (const [name, appOf] of Object.entries({ ...FRAMEWORKS, 'cache.fetch': fetch
   virtualTest(`${name}: a 404 that is too long to store removes a stale response`, async () => {
     const answer = { status: 404, body: 'x'.repeat(20_000), fields: WINDOWS };
     assert.equal(await staysAfter(appOf, answer, { options: { maxBytes: 10_000 } }), false);
+  });
+}
+
+for (const [name, appOf] of Object.entries(FRAMEWORKS)) {
+  virtualTest(`${name}: requests do not wait for a page that a refresh found gone`, async () => {
+    let next = PAGE;
+    const cache = createCache({ shared: true, storage: 'memory' });
+    const send = await appOf(cache, () => elapse(10).then(() => next));
+    await send();
+    await elapse(3000);
+    next = { body: 'gone', status: 404, fields: {} };
+    await send();
+    await elapse(100);
+    assert.equal(await timeOf(() => Promise.all([send(), send()])), 10);
   });
 }
 

@@ -8,7 +8,7 @@ import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
 import { need } from '../lib/route-apps.mjs';
 
-const { createCache } = await load('tidecache/http');
+const { CacheFirst, createCache } = await load('tidecache/http');
 
 mock.method(console, 'warn', () => undefined);
 
@@ -23,6 +23,17 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
       await cache.settled();
     }
     assert.equal(handler.mock.callCount(), 2);
+  });
+
+  test(`${name}: with CacheFirst, a file without a lifetime is shared`, async () => {
+    const fields = { 'last-modified': new Date(0).toUTCString() };
+    const cache = createCache({ shared: true });
+    const fetch = (app) => cache.fetch(app, new CacheFirst());
+    await (
+      await start({ fetch }, () => ({ body: 'file', fields }))
+    )();
+    await cache.settled();
+    assert.equal(cache.stats().entries, 1);
   });
 }
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 
+import { untilCollected } from '../../lib/garbage.mjs';
 import { load } from '../../lib/package.mjs';
 
 const { CacheFirst, createCache, NetworkOnly } = await load('tidecache/http');
@@ -105,4 +106,22 @@ test('a stream that the store has left is read at the pace of its caller', async
   await cache.settled();
   await turn();
   assert.ok(chunks < 30, `${chunks} chunks were read for nobody`);
+});
+
+test('the cache lets go of a stream that it has stored', async () => {
+  const [cache, references] = [createCache(), []];
+  const network = async () => {
+    const response = new Response('page');
+    references.push(new WeakRef(response.body));
+    return response;
+  };
+  await cache
+    .fetch(
+      network,
+      new CacheFirst(),
+    )(URL_A)
+    .then((response) => response.text());
+  await cache.settled();
+  await untilCollected('the stream', references);
+  assert.equal(cache.stats().entries, 1);
 });

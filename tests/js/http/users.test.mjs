@@ -8,6 +8,7 @@ import { Browser } from '../../lib/caches/fake-browser.mjs';
 import { load } from '../../lib/package.mjs';
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
 import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
+import { says, start } from '../lib/scripted-origin.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
@@ -79,6 +80,14 @@ test('a shared cache serves all users what is public', async (t) => {
     await cache.settled();
   }
   assert.equal(origin.asked.length, 1);
+});
+
+test('a public response answers all API keys, also if it replaces one for a single key', async () => {
+  const site = start();
+  const of = (key) => ({ cache: 'reload', headers: { 'x-api-key': key } });
+  await site.visit(says('of Ann'), undefined, of('Ann'));
+  await site.visit(says('of all', { 'cache-control': 'public, max-age=60' }), undefined, of('Ann'));
+  assert.equal(await site.stored(of('Bob')), 'of all');
 });
 
 test("requests with credentials go past the browser's own cache", async () => {
