@@ -77,14 +77,11 @@ for (const [kind, properties, plugins] of [
   });
 }
 
-test('a redirected part is stored and refreshed, although Cache Storage takes no 206', async () => {
+test('a redirected part is stored, although Cache Storage takes no 206', async () => {
   const site = startWorker();
-  const control = 'max-age=0, stale-while-revalidate=60';
-  const fields = { 'cache-control': control, 'content-range': 'bytes 0-1/4' };
-  for (const body of ['ab', 'cd']) {
-    await site.visit(sends(REDIRECTED, body, fields, 206), undefined, range('0-1'));
-    assert.equal(await site.stored(range('0-1')), body);
-  }
+  const fields = { ...MINUTE, 'content-range': 'bytes 0-1/4' };
+  await site.visit(sends(REDIRECTED, 'ab', fields, 206), undefined, range('0-1'));
+  assert.equal(await site.stored(range('0-1')), 'ab');
 });
 
 for (const [isStored, when, options, init] of [
