@@ -133,7 +133,7 @@ for (const [kind, answer] of [
   });
 }
 
-test("a worker's warning names the URL that a route has not stored, without its query", async (t) => {
+test("a worker's warning of a refusal names the URL without its query", async (t) => {
   const { mock } = t.mock.method(console, 'warn', () => {});
   const { cache } = start({ fetch: async () => says('page', NO_STORE)() });
   await cache.handler({ routes: [route('/*', new CacheFirst())] })(new Request(`${URL_A}?secret`));

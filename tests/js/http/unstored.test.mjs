@@ -133,7 +133,7 @@ for (const [what, stays, old, answer, strategy, init] of [
   ['a 200 that breaks', true, STALE, says(() => bodyOf('a', new Error('reset')))],
   ['a 404 that breaks', true, STALE, says(() => bodyOf('a', new Error('reset')), MINUTE, 404)],
 ]) {
-  test(`after ${what} and settled, the storage ${stays ? 'has' : 'lacks'} the old page`, async () => {
+  test(`after ${what} and settled, the old page is ${stays ? 'kept' : 'deleted'}`, async () => {
     const browser = slowBrowser({ delete: 100 });
     const site = start({ storage: 'auto', shared: true, maxBytes: 1_000 });
     await site.visit(says('old', old));

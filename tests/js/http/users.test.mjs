@@ -82,7 +82,7 @@ test('a shared cache serves all users what is public', async (t) => {
   assert.equal(origin.asked.length, 1);
 });
 
-test('a public response answers all API keys, also if it replaces one for a single key', async () => {
+test('a public response answers all API keys, also if it replaces that of one key', async () => {
   const site = start();
   const of = (key) => ({ cache: 'reload', headers: { 'x-api-key': key } });
   await site.visit(says('of Ann'), undefined, of('Ann'));
