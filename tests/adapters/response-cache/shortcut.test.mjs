@@ -1,19 +1,24 @@
 /** The adapters answer alike by the cache's shortcut and by its `fetch`. */
 import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { mock, test } from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
 
-const { createCache } = await load('tidecache/http');
+const { createCache, HttpSemantics, NetworkFirst } = await load('tidecache/http');
 const forHono = await load('tidecache/hono');
 const forFastify = await load('tidecache/fastify');
 const { Hono } = await load('hono');
 const { fastify } = await load('fastify');
 
-mock.method(console, 'warn', () => undefined);
+const warn = mock.method(console, 'warn', () => undefined);
 const sharedCache = (options) => createCache({ shared: true, storage: 'memory', ...options });
 const STORED = { 'cache-control': 's-maxage=60' };
 
@@ -85,6 +90,14 @@ async function traceOf(steps, start, options, wrap) {
   }
   return trace;
 }
+
+// This comes first, because a process gets the warning only once.
+test('a private response to a request with a cookie causes no warning', async () => {
+  const fields = { 'cache-control': 'private, max-age=60' };
+  const ask = await FRAMEWORKS.Hono(sharedCache(), () => ({ body: 'mine', fields }));
+  for (const url of ['/1', '/2', '/3']) await ask({ cookie: 'a=1' }, { url });
+  assert.equal(warn.mock.callCount(), 0);
+});
 
 for (const [name, start] of Object.entries(FRAMEWORKS)) {
   test(`${name}: responses, events and counters are the same without the shortcut`, async () => {
@@ -172,4 +185,125 @@ test('Fastify: a hook that overwrites a payload does not change the stored one',
     await cache.settled();
   }
   assert.equal(cache.stats().hits, 2);
+});
+
+/** Returns a step for `traceOf`. */
+function visit(url, { headers = {}, status = 200, fields = STORED, ms = 0 } = {}) {
+  const response = { status, fields, body: status === 204 ? null : url };
+  return { url, method: 'GET', headers, response, ms };
+}
+
+test('rare cases are the same without the shortcut, too', async () => {
+  const asking = (control) => ({ headers: { 'cache-control': control } });
+  const minute = { fields: { 'cache-control': 'max-age=60' } };
+  const as = (cookie) => ({ ...minute, headers: { cookie } });
+  for (const [options, ...steps] of [
+    [{}, visit('/a', asking('only-if-cached')), visit('/', asking('no-cache'))],
+    [{}, visit('/a', minute), visit('/a', { ...asking('max-stale'), ms: 60_000 })],
+    [
+      { permissive: true },
+      visit('/a', minute),
+      visit('/a', { ...asking('max-stale'), ms: 60_000 }),
+    ],
+    [{}, visit('/a', { status: 204 }), visit('/a')],
+    [{}, visit('/a', { fields: { 'cache-control': 'no-store' } })],
+    [{ shared: false }, visit('/a', as('a=1')), visit('/a', as('a=2')), visit('/a')],
+    [{ cacheStatus: false }, visit('/')],
+    [{ maxEntries: 2, evictionPolicy: 'lru' }, visit('/a'), visit('/'), visit('/b'), visit('/')],
+  ]) {
+    const trace = (wrap) => traceOf([visit('/'), ...steps], FRAMEWORKS.Hono, options, wrap);
+    assert.deepEqual(await trace((cache) => cache), await trace(wrapped));
+  }
+});
+
+/** Resolves with an app whose cache is in use. Its pages count the calls of the handler. */
+async function startCounting(cache, strategy) {
+  let calls = 0;
+  const handler = () => ({ body: `${calls++}`, fields: STORED });
+  const ask = await FRAMEWORKS.Hono({ fetch: (app) => cache.fetch(app, strategy) }, handler);
+  const get = async (url) => {
+    const { body } = await ask({}, { url });
+    await cache.settled();
+    return body;
+  };
+  await get('/');
+  return { ask, get };
+}
+
+test('a strategy and its options apply to each request', async () => {
+  const plugins = [{ cachedResponseWillBeUsed: () => null }];
+  for (const [strategy, expected] of [
+    [new HttpSemantics(), '1 1 2'],
+    [new NetworkFirst(), '1 2 3'],
+    [new HttpSemantics({ plugins }), '1 2 3'],
+    [new HttpSemantics({ matchOptions: { ignoreSearch: true } }), '1 1 1'],
+  ]) {
+    const { get } = await startCounting(sharedCache(), strategy);
+    assert.equal([await get('/a?1'), await get('/a?1'), await get('/a?2')].join(' '), expected);
+  }
+});
+
+test('a closed cache serves nothing', async () => {
+  const cache = sharedCache();
+  const { get } = await startCounting(cache);
+  const closing = cache.close();
+  assert.equal(await get('/'), '1');
+  await closing;
+});
+
+test('Hono: a page in a folder is served, and is gone when a write is answered', async (t) => {
+  const root = mkdtempSync(path.join(tmpdir(), 'tidecache-shortcut-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  const [directory, copy] = ['cache', 'copy'].map((name) => path.join(root, name));
+  const cache = sharedCache({ storage: { directory } });
+  const { ask, get } = await startCounting(cache);
+  assert.deepEqual([await get('/a'), await get('/a')], ['1', '1']);
+  await ask({}, { url: '/a', method: 'POST' });
+  cpSync(directory, copy, { recursive: true });
+  const next = sharedCache({ storage: { directory: copy } });
+  assert.equal(
+    await (await next.fetch(async () => new Response('new'))('http://localhost/a')).text(),
+    'new',
+  );
+  await Promise.all([cache.close(), next.close()]);
+});
+
+virtualTest('requests wait only once for a page that is not stored', async () => {
+  const ask = await FRAMEWORKS.Hono(sharedCache(), () => elapse(100).then(() => ({ body: 'a' })));
+  const burst = (url) => timeOf(() => Promise.all([ask({}, { url }), ask({}, { url })]));
+  await ask();
+  assert.ok((await burst('/new')) < 300);
+  await ask({}, { url: '/known' });
+  assert.ok((await burst('/known')) < 200);
+});
+
+virtualTest(
+  'a slow page that may not be stored removes one that was stored meanwhile',
+  async () => {
+    const cache = sharedCache();
+    const ask = await FRAMEWORKS.Hono(cache, async (asked) => {
+      await elapse(Number(asked['x-ms'] ?? 1));
+      return { body: 'page', fields: asked['x-stored'] ? STORED : { 'cache-control': 'no-store' } };
+    });
+    await ask();
+    const slow = ask({ 'x-ms': '100' });
+    await ask({ 'x-stored': 'yes' });
+    await elapse(10);
+    assert.equal(cache.stats().entries, 1);
+    await slow;
+    await cache.settled();
+    assert.equal(cache.stats().entries, 0);
+  },
+);
+
+test('Hono: waitUntil keeps a handler alive that other requests may wait for', async () => {
+  const [app, running, answer, work] = [new Hono(), deferred(), deferred(), []];
+  app.use(forHono.responseCache(app, sharedCache()));
+  app.get('/slow', () => (running.resolve(), answer.promise));
+  await app.request('/');
+  const asking = app.request('/slow', {}, {}, { waitUntil: (one) => work.push(one) });
+  await running.promise;
+  assert.ok(work.length > 0);
+  answer.resolve(new Response('page'));
+  await Promise.all([asking, ...work]);
 });

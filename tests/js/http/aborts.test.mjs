@@ -193,3 +193,8 @@ for (const [name, download] of Object.entries(DOWNLOADS)) {
     });
   }
 }
+
+test('a call whose signal has aborted already gets no stored response', async () => {
+  const { get } = await start(http, new http.CacheFirst());
+  await assert.rejects(get(URL_A, { signal: AbortSignal.abort() }), { name: 'AbortError' });
+});

@@ -173,3 +173,24 @@ test('the cache warns once of another API key, and names the remedies but no key
   assert.match(warn.mock.calls[0].arguments[0], /Only if all users may get the same .* shared/);
   assert.doesNotMatch(warn.mock.calls[0].arguments[0], /ada|bob/);
 });
+
+test("a guest's 304 and a public one leave the response to all API keys", async () => {
+  for (const [key, control] of [
+    ['guest', 'max-age=60'],
+    ['ada', 'public, max-age=60'],
+  ]) {
+    const { api, answers } = setUp({ fields: { etag: '"1"' } });
+    await answers('guest');
+    api.fields = { 'cache-control': control, etag: '"1"' };
+    assert.deepEqual([await answers(key, 'bob'), api.requests], ['guest guest', 2]);
+  }
+});
+
+test('with ignoreVary, all API keys share one download and its response', async () => {
+  const strategy = new http.CacheFirst({ matchOptions: { ignoreVary: true } });
+  const { get } = setUp({ strategy, fields: { vary: 'x-api-key' } });
+  assert.deepEqual(
+    [...(await Promise.all([get('ada'), get('bob')])), await get('eve')],
+    ['ada', 'ada', 'ada'],
+  );
+});

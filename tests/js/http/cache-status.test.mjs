@@ -72,3 +72,25 @@ test('Cache-Status says vary-miss only if Vary has caused the miss', async () =>
   assert.equal(await ask('varies', { accept: 'text/plain' }), 'uri-miss');
   assert.equal(await ask('varies', { accept: 'text/html' }), 'vary-miss');
 });
+
+test('a response is stale from the moment at which its lifetime ends', async () => {
+  const events = [];
+  let now = 1e12;
+  const cache = createCache({ clock: { now: () => now }, on: ({ type }) => events.push(type) });
+  const ask = async (control, init) => {
+    const network = async () => new Response('x', { headers: { 'cache-control': control } });
+    const response = await cache.fetch(network)(`http://origin.test/${control}`, init);
+    await response.text();
+    await cache.settled();
+    return /fwd=([a-z-]+)/.exec(response.headers.get('cache-status'))?.[1];
+  };
+  const refreshed = 'max-age=9, stale-while-revalidate=9';
+  await ask(refreshed);
+  await ask('max-age=9');
+  assert.equal(await ask('max-age=9', { cache: 'no-cache' }), 'request');
+  now += 9_000;
+  assert.equal(await ask('max-age=9'), 'stale');
+  events.length = 0;
+  await ask(refreshed);
+  assert.deepEqual(events, ['stale', 'stored']);
+});

@@ -1,5 +1,8 @@
 /** A 412 or 416 answers one request, whatever lifetime it has. */
 import assert from 'node:assert/strict';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import test from 'node:test';
 
 import { load } from '../../lib/package.mjs';
@@ -48,3 +51,24 @@ for (const [status, headers] of Object.entries(REFUSED)) {
     );
   });
 }
+
+test('a 412 or 416 that an earlier version has stored answers no request', async (t) => {
+  for (const [status, expected] of [
+    [410, 'stored'],
+    [412, 'new'],
+    [416, 'new'],
+  ]) {
+    const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-refused-'));
+    t.after(() => rm(directory, { recursive: true }));
+    const get = async (body) => {
+      const cache = full.createCache({ storage: { directory } });
+      const response = await cache.fetch(async () => new Response(body, { headers: FIELDS }))(FILE);
+      return response.text().finally(() => cache.close());
+    };
+    await get('stored');
+    const journal = path.join(directory, 'tidecache%2Fdefault/journal.ndjson');
+    const lines = await readFile(journal, 'utf8');
+    await writeFile(journal, lines.replace('"status":200', `"status":${status}`));
+    assert.equal(await get('new'), expected);
+  }
+});

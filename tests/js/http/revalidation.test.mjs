@@ -221,3 +221,77 @@ test('the stale windows of a strategy begin where defaultTtl ends a guessed life
   Object.assign(site, { version: 'three', now: site.now + 25_000 });
   assert.equal(await site.get(), 'three');
 });
+
+/** Resolves with a site that has stored `page` with `fields`, and then gives these `answers`. */
+async function withPage(fields, answers, strategy) {
+  const left = [[200, { 'cache-control': 'max-age=60', ...fields }, 'page'], ...answers];
+  const site = setUp(() => left.shift() ?? [200, {}, 'new'], strategy);
+  await site.get();
+  return site;
+}
+
+test('a request without validators gets no Cache-Control from the cache', async () => {
+  const site = await withPage({}, []);
+  site.now += 61_000;
+  assert.deepEqual([await site.get(), site.requests[1].get('cache-control')], ['new', null]);
+});
+
+test('Pragma: no-cache asks the origin', async () => {
+  const site = await withPage({}, []);
+  assert.equal(await site.get({ headers: { pragma: 'no-cache' } }), 'new');
+});
+
+test('a 304 that names another version renews nothing', async () => {
+  const dated = (ms) => ({ 'last-modified': new Date(ms).toUTCString() });
+  const reload = { cache: 'reload', headers: { 'if-none-match': '"2"' } };
+  for (const [stored, sent, init, expected] of [
+    [dated(2000), dated(1000), {}, 'new'],
+    [{ etag: '"1"' }, { etag: '"2"' }, reload, 304],
+  ]) {
+    const site = await withPage(stored, [[304, sent]]);
+    site.now += 61_000;
+    assert.deepEqual([await site.get(init), await site.get()], [expected, 'new']);
+  }
+});
+
+test('a 304 replaces the stored Vary', async () => {
+  const site = await withPage({ etag: '"1"', vary: 'Accept' }, [[304, { vary: 'Origin' }]]);
+  assert.deepEqual(
+    [await site.get({ cache: 'no-cache' }), site.headers.get('vary')],
+    ['page', 'Origin'],
+  );
+});
+
+test('only a 200 to HEAD updates the stored response, or removes another version', async () => {
+  for (const [stored, status, pauseMs, expected] of [
+    [{}, 200, 61_000, ['page', '"2"']],
+    [{}, 403, 61_000, ['new', null]],
+    [{ etag: '"1"' }, 200, 0, ['new', null]],
+    [{ etag: '"1"' }, 403, 0, ['page', '"1"']],
+  ]) {
+    const site = await withPage(stored, [[status, { etag: '"2"' }]]);
+    site.now += pauseMs;
+    await site.get({ method: 'HEAD', cache: 'no-cache' });
+    assert.deepEqual([await site.get(), site.headers.get('etag')], expected);
+  }
+});
+
+test('a refresh downloads a response again that has collected too many tags', async () => {
+  const tags = Array.from({ length: 101 }, (_, at) => `t${at}`).join();
+  const fields = { 'cache-control': REFRESHED, etag: '"1"', 'cache-tag': tags };
+  const site = await withPage(fields, [[304, { 'cache-tag': 'one-more' }]]);
+  site.now += 61_000;
+  assert.deepEqual([await site.get(), site.statuses], ['page', [200, 304, 200]]);
+});
+
+test('only the cache modes get a response of any age without the network', async () => {
+  const onlyIfCached = { cache: 'only-if-cached', mode: 'same-origin' };
+  const site = await withPage({}, [], new HttpSemantics({ maxAgeSeconds: 60 }));
+  site.now += 61_000;
+  assert.equal(await site.get({ headers: { 'cache-control': 'only-if-cached' } }), 504);
+  assert.deepEqual(
+    [await site.get(onlyIfCached), await site.get({ cache: 'force-cache' })],
+    ['page', 'page'],
+  );
+  assert.equal(await setUp(() => [200, {}, 'new']).get(onlyIfCached), 504);
+});

@@ -369,3 +369,34 @@ test('a shared cache keeps nothing private, by the rules or by a strategy', asyn
     assert.equal(cache.stats().entries, 0);
   }
 });
+
+test('each response of a URL is selected by its own Vary', async () => {
+  const varies = ['x-plan', 'x-theme', 'x-plan'];
+  const get = createCache().fetch(async ({ headers: asked }) => {
+    const headers = { 'cache-control': 'max-age=60', vary: varies.shift() };
+    return new Response(asked.get('x-plan') ?? 'none', { headers });
+  });
+  for (const headers of [{}, { 'x-plan': 'free', 'x-theme': 'dark' }, { 'x-plan': 'paid' }]) {
+    const response = await get('http://origin.test/', { headers });
+    assert.equal(await response.text(), headers['x-plan'] ?? 'none');
+  }
+});
+
+test('the response to a POST counts as no refusal', async () => {
+  const cache = createCache();
+  await cache.fetch(async () => new Response('done'))('http://origin.test/', { method: 'POST' });
+  await cache.settled();
+  assert.equal(cache.stats().refused, 0);
+});
+
+test('on a server, a user keeps the cache mode, and a hit has their cookie', async () => {
+  const modes = [];
+  const headers = { 'cache-control': 'max-age=60', 'set-cookie': 'theme=dark' };
+  const get = createCache({ partition: () => 'ada' }).fetch(async ({ cache }) => {
+    modes.push(cache);
+    return new Response('page', { headers });
+  });
+  await (await get('http://origin.test/')).text();
+  const hit = await get('http://origin.test/');
+  assert.deepEqual([modes, hit.headers.get('set-cookie')], [['default'], 'theme=dark']);
+});

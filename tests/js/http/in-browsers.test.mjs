@@ -1,0 +1,132 @@
+/** Rules that apply only in browsers, with fakes of what differs there. */
+import assert from 'node:assert/strict';
+
+import '../../lib/untracked.mjs';
+import { Browser } from '../../lib/caches/fake-browser.mjs';
+import { load } from '../../lib/package.mjs';
+import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
+
+// Scripts cannot read the cookies of a request.
+globalThis.Request = class extends Request {
+  constructor(...given) {
+    super(...given);
+    this.headers.delete('cookie');
+  }
+};
+
+const { CacheFirst, createCache, HttpSemantics, NetworkFirst, StaleWhileRevalidate } =
+  await load('tidecache/http');
+
+const PAGE = 'http://origin.test/page';
+const navigation = () => Object.defineProperty(new Request(PAGE), 'mode', { value: 'navigate' });
+
+/** A worker's handler before a network that `answer`s with the number of each request. */
+function setUp(strategy, { answer = (count) => new Response(count), ...options } = {}) {
+  new Browser().install();
+  const requests = [];
+  const fetch = async (request) => answer(`${requests.push(request)}`);
+  const cache = createCache({ fetch, ...options });
+  const handler = cache.handler({ fallback: strategy });
+  const get = async (init, event) => {
+    const request = init instanceof Request ? init : new Request(PAGE, init);
+    const text = await (await handler(request, event)).text();
+    await cache.settled();
+    return text;
+  };
+  return { get, handler, requests };
+}
+
+test("a user's request skips the browser's own cache, unless it has a cache mode", async () => {
+  for (const [options, init, expected] of [
+    [{}, {}, 'default'],
+    [{}, { headers: { authorization: 'ada' } }, 'no-store'],
+    [{ partition: () => 'ada' }, {}, 'no-store'],
+    [{ partition: () => 'ada' }, { cache: 'reload' }, 'reload'],
+  ]) {
+    const { get, requests } = setUp(new CacheFirst(), options);
+    await get(init);
+    assert.equal(requests[0].cache, expected);
+  }
+});
+
+test('a new API key still gets the stored response', async () => {
+  const { get } = setUp(new CacheFirst());
+  for (const key of ['old', 'new']) assert.equal(await get({ headers: { 'x-api-key': key } }), '1');
+});
+
+test("'force-cache' asks the network for a response that varies by cookies", async () => {
+  const headers = { 'cache-control': 'max-age=60', vary: 'Cookie' };
+  const { get } = setUp(new HttpSemantics(), {
+    answer: (count) => new Response(count, { headers }),
+  });
+  assert.deepEqual([await get(), await get({ cache: 'force-cache' })], ['1', '2']);
+});
+
+test('an opaque response answers only what the network could have answered with it', async () => {
+  const answer = (count) =>
+    Object.defineProperties(new Response(count), {
+      type: { value: 'opaque' },
+      status: { value: 0 },
+      clone: { value: () => new Response(count) },
+    });
+  const from = (start) => ({ headers: { range: `bytes=${start}-` } });
+  for (const [first, second, requested] of [
+    [{}, {}, 1],
+    [{}, { mode: 'cors' }, 2],
+    [{}, { redirect: 'error' }, 2],
+    [from(0), from(0), 1],
+    [from(0), from(1), 2],
+    [from(0), {}, 2],
+  ]) {
+    const { get, requests } = setUp(new CacheFirst({ opaque: { maxEntries: 2, bytes: 100 } }), {
+      answer,
+    });
+    for (const init of [first, second]) await get({ mode: 'no-cors', ...init });
+    assert.equal(requests.length, requested, JSON.stringify([first, second]));
+  }
+});
+
+test('a preloaded response answers a navigation, and no other request', async () => {
+  const { get } = setUp(new NetworkFirst());
+  const event = (response) => ({ preloadResponse: Promise.resolve(response) });
+  assert.equal(await get(navigation(), event(new Response('preloaded'))), 'preloaded');
+  assert.equal(await get(navigation(), event(undefined)), '1');
+  assert.equal(await get({}, event(new Response('preloaded'))), '2');
+});
+
+test('after a preloaded 304 that confirms nothing, the network is asked', async () => {
+  const answer = (count) => new Response(count, { headers: { etag: `"${count}"` } });
+  const { get } = setUp(new HttpSemantics(), { answer });
+  await get();
+  const preloaded = new Response(null, { status: 304, headers: { etag: '"other"' } });
+  assert.equal(await get(navigation(), { preloadResponse: Promise.resolve(preloaded) }), '2');
+});
+
+test('waitUntil lasts until an unused preload has ended, even if that fails', async () => {
+  const { get, handler } = setUp(new CacheFirst());
+  await get();
+  const work = [];
+  let hasEnded = false;
+  const preloadResponse = elapse(100).then(() => {
+    hasEnded = true;
+    throw new TypeError('offline');
+  });
+  await handler(navigation(), { preloadResponse, waitUntil: (one) => work.push(one) });
+  assert.equal(hasEnded, false);
+  await Promise.all(work);
+  assert.equal(hasEnded, true);
+});
+
+test("a refresh sends the page's own request, since a copy has no destination", async (t) => {
+  globalThis.ServiceWorkerGlobalScope = class {};
+  t.after(() => delete globalThis.ServiceWorkerGlobalScope);
+  const { get, requests } = setUp(new StaleWhileRevalidate());
+  const image = () =>
+    Object.defineProperty(new Request(PAGE, { referrer: PAGE }), 'destination', { value: 'image' });
+  await get(image());
+  await get(image());
+  assert.deepEqual(
+    requests.map(({ destination }) => destination),
+    ['image', 'image'],
+  );
+});
