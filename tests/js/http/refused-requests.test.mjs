@@ -62,7 +62,8 @@ test('a 412 or 416 that an earlier version has stored answers no request', async
     t.after(() => rm(directory, { recursive: true }));
     const get = async (body) => {
       const cache = full.createCache({ storage: { directory } });
-      const response = await cache.fetch(async () => new Response(body, { headers: FIELDS }))(FILE);
+      const origin = async () => new Response(body);
+      const response = await cache.fetch(origin, new full.CacheFirst())(FILE);
       return response.text().finally(() => cache.close());
     };
     await get('stored');
