@@ -84,7 +84,7 @@ for (const hasDatabase of [true, false]) {
     const count = await purging.purge('a');
     if (hasDatabase) assert.equal(count, 1);
     assert.equal(bodiesOn(device), 0);
-    for (const tab of [purging, storing]) {
+    for (const tab of [storing, purging]) {
       await tab.receive();
       assert.equal(await tab.field('a'), undefined);
     }
