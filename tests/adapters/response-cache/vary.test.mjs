@@ -22,18 +22,18 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
     assert.deepEqual(bodies, ['1', '2', '3', '2', '1', '1']);
   });
 
-  test(`${name}: an early 304 with only the Vary of middleware keeps the handler's`, async () => {
+  test(`${name}: an early 304 with a shorter Vary keeps the stored one`, async () => {
     for (const vary of ['Origin, Accept-Language', 'Origin']) {
       let [now, runs] = [Date.now(), 0];
       const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
-      const fields = { ...MINUTE, etag: '"1"' };
+      const fields = { ...MINUTE, etag: '"1"', vary: 'Origin' };
       const handler = (asked) => {
         runs++;
         return asked['if-none-match']
           ? { body: null, status: 304, fields }
           : { body: 'page', fields: { ...fields, vary } };
       };
-      const send = await start(cache, handler, { vary: 'Origin' });
+      const send = await start(cache, handler);
       for (const ms of [0, 100_000, 0]) {
         now += ms;
         const answer = await send({ 'accept-language': 'de' });
