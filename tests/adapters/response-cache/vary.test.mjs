@@ -22,11 +22,12 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
     assert.deepEqual(bodies, ['1', '2', '3', '2', '1', '1']);
   });
 
-  test(`${name}: an early 304 with a shorter Vary keeps the stored one`, async () => {
+  test(`${name}: a background 304 with a shorter Vary keeps the stored one`, async () => {
     for (const vary of ['Origin, Accept-Language', 'Origin']) {
       let [now, runs] = [Date.now(), 0];
       const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
-      const fields = { ...MINUTE, etag: '"1"', vary: 'Origin' };
+      const control = 'max-age=60, stale-while-revalidate=600';
+      const fields = { 'cache-control': control, etag: '"1"', vary: 'Origin' };
       const handler = (asked) => {
         runs++;
         return asked['if-none-match']
