@@ -2,22 +2,26 @@
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
+import { until } from '../../../lib/wait.mjs';
 import { slow, test } from '../../lib/two-clients.mjs';
+
+const { TTLCache } = await load();
 
 const TRIP_MS = 10;
 const MOMENTS = Array.from({ length: 20 }, (_, at) => (at + 0.5) * TRIP_MS);
 const TAGGED = { tags: ['t'], staleIfError: '1h' };
 
 /** Resolves with a client whose answers take {@link TRIP_MS}. */
-async function distant({ cluster, open }) {
+async function distant({ cluster, open }, options) {
   const nodes = [...cluster.nodes.keys()].map((id) => {
     const [{ far, node }, { address }] = [cluster.silent(id), cluster.address(id)];
     far.on('message', (data) => address.postMessage(data));
     address.on('message', (data) => elapse(TRIP_MS).then(() => far.postMessage(data)));
     return node;
   });
-  const cache = open({ nodes });
+  const cache = open({ nodes, ...options });
   await cache.connect();
   return cache;
 }
@@ -106,4 +110,19 @@ test('touch extends a set of the same turn that follows a miss', async ({ a }) =
   assert.deepEqual(results, [undefined, true, true]);
   await elapse(2000);
   assert.equal(await a.get('k'), 1);
+});
+
+test('near hides no invalidation from a quorum read, or from its own client', async (world) => {
+  const cache = await distant(world, { near: new TTLCache() });
+  for (const [writer, consistency] of [
+    [world.b, 'quorum'],
+    [cache, 'one'],
+  ]) {
+    await cache.set('k', 'old', TAGGED);
+    cache.resetStats();
+    const ask = (how) => cache.getOrSet('k', () => 'new', { ...TAGGED, consistency: how });
+    await until('a copy answers', () => ask('one').then(() => cache.getStats().nearHits > 0));
+    await writer.invalidateTags('t');
+    assert.equal(await ask(consistency), 'new');
+  }
 });

@@ -193,6 +193,9 @@ for (const [name, open] of Object.entries(NEW_COPIES)) {
       await late('value', { timeout: 200, signal: AbortSignal.timeout(50) });
       await late(undefined, { timeout: 100 });
       await late(new Error('cancelled'), { timeout: 100 });
+      const skipping = ({ skip }) => elapse(150).then(() => skip() ?? 'value');
+      await assert.rejects(cache.getOrSet('s3cr3t', skipping, { tags, timeout: 100 }));
+      await elapse(200);
       for (let count = 0; count < 9; count++) await late('value', { timeout: 100 });
       assert.equal(mock.callCount(), 0);
       await late('value', { timeout: 100 });

@@ -6,6 +6,7 @@ import '../../../lib/untracked.mjs';
 import { heapBytes } from '../../../lib/garbage.mjs';
 import { atScale } from '../../../lib/random.mjs';
 import { loadSource } from '../../../lib/source.mjs';
+import { deferred } from '../../../lib/tools.mjs';
 
 const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/outage/debts.ts');
 
@@ -66,6 +67,18 @@ test('add of a name that is being sent keeps its place and sends it again', asyn
   await paying;
   await debts.payAll();
   assert.deepEqual(sent, ['ka', 'ka', 'kb']);
+});
+
+test('a delete that is sent anew counts, although its earlier attempt fails first', async () => {
+  const attempts = [deferred(), deferred()];
+  const { debts, sent } = open((count) => attempts[count - 1].promise);
+  debts.add({ names: ['ka'] });
+  const [first, second] = [debts.payAll(), debts.payAll(true)];
+  attempts[0].reject(new Error('down'));
+  await first;
+  attempts[1].resolve();
+  await second;
+  assert.deepEqual([sent, debts.size], [['ka', 'ka'], 0]);
 });
 
 atScale(test)('add keeps 200,000 keys of 64 characters in less than 50 MB', async () => {

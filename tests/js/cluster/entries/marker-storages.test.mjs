@@ -1,0 +1,61 @@
+/** Tags on storages that would drop or refuse a marker: a full bucket of NATS, and new nodes. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+
+import { WebSocket, WebSocketServer } from 'ws';
+
+import { withCluster } from '../../../lib/cluster/in-process.mjs';
+import { replies } from '../../../lib/cluster/resp.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
+import { elapse, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
+
+const { DistributedCache } = await load('tidecache/cluster');
+const { redisEngine } = await loadFresh('redis.js');
+
+const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
+
+/** Starts a gateway that answers each read with its first value, and says that it is old. */
+async function startGateway(t) {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
+  t.after(() => server.close());
+  await once(server, 'listening');
+  const writes = [];
+  const answer = ([name, key, value, ttl, condition]) => {
+    if (name === 'TC.STORE') return writes.push({ key, value, ttl, condition }) && ':1\r\n';
+    if (name !== 'TC.FETCH') return '%0\r\n';
+    const [{ value: first }] = writes;
+    return `*1\r\n*3\r\n$${first.length}\r\n${first}\r\n:3600000\r\n:1\r\n`;
+  };
+  server.on('connection', (socket) =>
+    socket.on('message', (bytes) => {
+      socket.send(Buffer.from(replies(bytes, latin1).map(answer).join(''), 'latin1'));
+    }),
+  );
+  return { url: `ws://127.0.0.1:${server.address().port}`, writes };
+}
+
+test('set writes an old marker again, unless that has changed meanwhile', async (t) => {
+  const { url, writes } = await startGateway(t);
+  const cache = new DistributedCache({ engine: redisEngine({ url, WebSocket }) });
+  try {
+    await cache.set('token', new Uint8Array(8).fill(1));
+    await cache.set('k', 1, { tags: ['t'], ttl: '1m' });
+    await elapse(10);
+  } finally {
+    await cache.close();
+  }
+  const renewals = writes.filter(({ key }) => key.endsWith('tidecache:tt'));
+  assert.deepEqual(
+    renewals.map(({ ttl, condition }) => [ttl, condition]),
+    [['3600000', 'IF']],
+  );
+});
+
+test(
+  'a set with a tag is stored on nodes that have just started',
+  withCluster({}, async (cluster) => {
+    const cache = cluster.client();
+    await cache.set('k', 1, { tags: ['t'] });
+    assert.equal(await cache.get('k'), 1);
+  }),
+);
