@@ -103,7 +103,7 @@ test('a set waits for the marker that another client is creating', async (given)
   const { a, b, onWrite } = given;
   onWrite(
     MARKER,
-    only(2, () => elapse(600)),
+    only(2, () => elapse(900)),
   );
   await Promise.all([a.set('a', 1, TAGGED), elapse(10).then(() => b.set('b', 2, TAGGED))]);
   assert.deepEqual([await b.get('a'), await a.get('b')], [1, 2]);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
+import { collectGarbage } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { block, elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { FATES } from '../../lib/faults.mjs';
@@ -305,3 +306,22 @@ test('only a route that has waited for an empty load is told so', async ({ open 
   const told = Array(3).fill('route true');
   assert.deepEqual(seen.sort(), ['other false', 'route false', 'route false', ...told]);
 });
+
+for (const how of [{}, { timeout: 10, continueAfterTimeout: true }]) {
+  test(
+    `refreshes that never end do not stay in memory, with ${JSON.stringify(how)}`,
+    async ({ a }) => {
+      await setStale(a, { staleWhileRevalidate: '1m' });
+      const loaders = [];
+      const refresh = () => {
+        const hangs = () => new Promise(() => {});
+        loaders.push(new WeakRef(hangs));
+        return a.getOrSet('k', hangs, how).then(() => elapse(4000));
+      };
+      while (loaders.length < 6) await refresh();
+      collectGarbage();
+      assert.ok(loaders.filter((loader) => loader.deref()).length <= 2);
+    },
+    () => ({ maxLoadTime: '3s' }),
+  );
+}
