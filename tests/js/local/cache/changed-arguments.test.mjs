@@ -87,3 +87,11 @@ atScale(test)('a cached recursion of 20,000 needs no stack, with numbers or obje
   assert.deepEqual([await byNumber(20_000), await byObject({ n: 20_000 })], [20_000, 20_000]);
   assert.deepEqual(await askAll(withCache(cache, rowsOf)), await askAll(rowsOf));
 });
+
+test('a cached recursion may be deeper than the stack', async () => {
+  // Each level takes 100 frames, so that few levels are enough.
+  const nest = (frames, call) => (frames === 0 ? call() : nest(frames - 1, call));
+  const step = async ({ n }) => n && 1 + (await nest(100, () => count({ n: n - 1 })));
+  const count = withCache(new TTLCache(), step);
+  assert.equal(await count({ n: 500 }), 500);
+});

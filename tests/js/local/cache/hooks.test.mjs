@@ -370,5 +370,6 @@ test('no key stays watched after all hooks have ended', async () => {
     }
   };
   await Promise.allSettled([cache.set('a', 1), cache.set('a', 'fail'), cache.set('b', 'fail')]);
+  await Promise.all([cache.update('c', () => 1), cache.getOrSet('d', () => 1)]);
   assert.equal(sync.table.watches.count, 0);
 });

@@ -93,3 +93,16 @@ test('setOptions with a tag that is not invalidated emits no invalidate', async 
   });
   assert.deepEqual(keys, []);
 });
+
+test('a load with setOptions that is stored or fails emits no invalidate', async () => {
+  const cache = new TTLCache();
+  const keys = listen(cache);
+  await cache.getOrSet('stored', ({ setOptions }) => (setOptions({ tags: ['u'] }), 1));
+  const failing = cache.getOrSet('failed', async ({ setOptions }) => {
+    setOptions({ tags: ['t'] });
+    await cache.invalidateTags('t');
+    throw new Error('down');
+  });
+  await assert.rejects(failing, /down/);
+  assert.deepEqual(keys, []);
+});

@@ -395,3 +395,30 @@ test('hooks see what is loaded and what is found', async () => {
   assert.equal(await cache.getOrSet('a', () => 5), 11);
   assert.equal(await cache.update('a', (old) => old), 22);
 });
+
+test('a failing cacheErrors function is reported, and false is no failure', async () => {
+  const { cache } = setUp();
+  const told = [];
+  cache.on('error', ({ error }) => told.push(error.cause.message));
+  for (const cacheErrors of [undefined, false, () => false, () => assert.fail('mine')]) {
+    await assert.rejects(fill(cache, Promise.reject(new Error('down')), { cacheErrors }), /down/);
+  }
+  assert.deepEqual(told, ['mine']);
+});
+
+test('refresh is emitted only if the loaded value has replaced the entry', async () => {
+  const { cache } = setUp({ maxWeight: 10, weigh: (value) => value.length });
+  const told = [];
+  cache.on('refresh', ({ key }) => told.push(key));
+  await fill(cache, 'first');
+  await fill(cache, 'second', { fresh: true });
+  assert.deepEqual(told, ['a']);
+  await fill(cache, 'heavier than the limit', { fresh: true });
+  assert.deepEqual(told, ['a']);
+});
+
+test('setOptions refuses an unknown option', async () => {
+  const { cache } = setUp();
+  const loaded = cache.getOrSet('a', ({ setOptions }) => (setOptions({ tag: 't' }), 1));
+  await assert.rejects(loaded, TypeError);
+});
