@@ -2,8 +2,8 @@
  * Finds for each mutant a test that fails with it, in as few runs as it can.
  *
  * 1. Each mutant is tried alone, on quick tests of its likeliest files. That kills most.
- * 2. Each file is tried with all remaining mutants at once. A test that fails then runs with fewer
- *    and fewer of them.
+ * 2. Each file is tried with the remaining mutants in a few large groups. A test that fails then
+ *    runs with fewer and fewer of them.
  *
  * A test has killed a mutant if it fails with only that one, and passes without it. A hang
  * has to repeat, since the machine may have been busy.
@@ -55,7 +55,7 @@ class TestFile {
 
   /** Tries all tests with all of `mutants`. */
   async tryAll(mutants) {
-    const group = mutants.filter((mutant) => isAlive(mutant) && this.reached.has(mutant.id));
+    const group = mutants.filter(isAlive);
     const reached = await this.try(this.#usual.tests, group);
     // One mutant may have barred the way to others.
     const barred = group.filter(({ id }) => !reached.has(id));
@@ -135,6 +135,19 @@ class TestFile {
   }
 }
 
+/** Returns groups in which no mutant lies within another, which would overrule it. */
+function apart(mutants) {
+  const groups = [];
+  for (const mutant of mutants) {
+    const overlaps = ({ file, start, end }) =>
+      file === mutant.file && start < mutant.end && mutant.start < end;
+    const group = groups.find((others) => !others.some(overlaps));
+    if (group === undefined) groups.push([mutant]);
+    else group.push(mutant);
+  }
+  return groups;
+}
+
 /** Separates neighbours, since they are the likeliest to act together. */
 function halves(mutants) {
   return [0, 1].map((half) => mutants.filter((_, at) => at % 2 === half));
@@ -167,5 +180,8 @@ export async function kill({ root, mutants, all, observed, onKill }) {
     }
   });
   const cheapestFirst = files.toSorted((one, other) => one.cost - other.cost);
-  await inParallel(cheapestFirst, (file) => file.tryAll(mutants));
+  await inParallel(cheapestFirst, async (file) => {
+    const reached = mutants.filter((mutant) => isAlive(mutant) && file.reached.has(mutant.id));
+    for (const group of apart(reached)) await file.tryAll(group);
+  });
 }

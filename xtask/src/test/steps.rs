@@ -592,6 +592,7 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     // Node runs a tool.
     "fmt",
     "lint-ts",
+    "docs",
     // Node drives browsers.
     "browser",
     "browser-http",
