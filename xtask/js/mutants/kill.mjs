@@ -77,7 +77,10 @@ class TestFile {
     if (group.length === 1 && suspects.length === 1 && isIndependent && !result.hangs) {
       this.#kill(group[0], test);
     } else {
-      await this.#blame(isIndependent ? [test] : this.#testsUpTo(test), suspects);
+      const needed = isIndependent ? [test] : this.#testsUpTo(test);
+      await this.#blame(needed, suspects);
+      const barred = group.filter(({ id }) => test.reached.has(id) && !result.reached.has(id));
+      await this.#failsWith(needed, barred);
     }
     // If only several mutants together fail a test, they would fail the next ones too.
     const later = reaching.slice(reaching.indexOf(test) + 1);
