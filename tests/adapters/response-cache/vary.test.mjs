@@ -28,8 +28,10 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
       const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
       const control = 'max-age=60, stale-while-revalidate=600';
       const fields = { 'cache-control': control, etag: '"1"', vary: 'Origin' };
+      const controls = new Set();
       const handler = (asked) => {
         runs++;
+        controls.add(asked['cache-control']);
         return asked['if-none-match']
           ? { body: null, status: 304, fields }
           : { body: 'page', fields: { ...fields, vary } };
@@ -41,7 +43,7 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
         assert.deepEqual([answer.body, answer.fields.vary], ['page', vary]);
         await cache.settled();
       }
-      assert.equal(runs, 2);
+      assert.deepEqual([runs, [...controls]], [2, [undefined]]);
     }
   });
 }

@@ -194,3 +194,17 @@ test('with ignoreVary, all API keys share one download and its response', async 
     ['ada', 'ada', 'ada'],
   );
 });
+
+test('a precached file that is fetched again with a key answers everybody', async () => {
+  const { api, cache } = setUp();
+  await cache.precache([{ url: ORDERS, revision: '1' }]);
+  api.isDown = true;
+  await assert.rejects(cache.precache([{ url: ORDERS, revision: '2' }]));
+  api.isDown = false;
+  const handler = cache.handler();
+  await (await handler(new Request(ORDERS, { headers: { 'x-api-key': 'ada' } }))).text();
+  await cache.settled();
+  const requests = api.requests;
+  await (await handler(new Request(ORDERS))).text();
+  assert.equal(api.requests, requests);
+});

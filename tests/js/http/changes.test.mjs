@@ -94,7 +94,8 @@ test(
   'files',
   'a POST applies before slow storage has it, and spares what comes later',
   async (device) => {
-    const tab = await new Tab(device, { fetch: async () => page('listed') }).store('a', 'old');
+    const files = ['listed', 'listed again'];
+    const tab = await new Tab(device, { fetch: async () => page(files.shift()) }).store('a', 'old');
     await tab.cache.precache([{ url: `${ORIGIN}a`, revision: '1' }]);
     breakOnce(device, { 'files.readdir': 'slow' });
     await post(tab, 'a');
@@ -169,7 +170,7 @@ test('worker', 'a long download that meets the quota is not stored in part', asy
   assert.equal(await tab.field('long'), undefined);
 });
 
-test('worker', 'an opaque response that is purged or cannot fit harms no other', async (device) => {
+test('worker', 'an opaque response evicts others only if that makes room', async (device) => {
   const tab = await new Tab(device).store('a');
   const opaque = () =>
     Object.defineProperties(new Response('x'), {
@@ -192,6 +193,14 @@ test('worker', 'an opaque response that is purged or cannot fit harms no other',
   await get(async () => opaque());
   assert.deepEqual([tab.told('refused').length, tab.told('evicted')], [2, []]);
   assert.equal(await tab.held('a'), 'a');
+
+  // Now there is enough to evict, so the next attempt can succeed.
+  device.browser.quota = Infinity;
+  for (const name of 'cde') await tab.store(name, MEGABYTE);
+  device.browser.quota = device.browser.bytes();
+  await get(async () => opaque());
+  assert.ok(tab.told('evicted').length > 0);
+  assert.ok(tab.entries > 0);
 });
 
 virtualTest('a URL keeps its last 1,000 variants', async () => {

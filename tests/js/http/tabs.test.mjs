@@ -22,7 +22,9 @@ function connect(device) {
   };
   return async (options) => {
     const tab = new Tab(device, options);
-    await tab.held('nothing');
+    // This starts to open the storage, which may be slow.
+    void tab.held('nothing');
+    await elapse(1);
     const end = ends.at(-1);
     tab.receive = () => {
       for (const data of end.inbox.splice(0)) end.onmessage({ data });
@@ -123,18 +125,37 @@ test('a tab that has waited for the lock of another serves what that has stored'
   assert.deepEqual(await Promise.all([first, other.get('a')]), ['first', 'first']);
 });
 
-test('a tab whose storage opens late misses no change, and a purge applies at once', async (open, device) => {
+test('a tab whose storage opens late misses no change', async (open, device) => {
   const one = await open();
   await one.store('a');
   breakOnce(device, { 'caches.open': 'slow' });
   const late = await open();
-  assert.equal(await late.held('a'), 'a');
-  await one.purge('a');
   await one.store('b');
   await late.receive();
+  await elapse(5_000);
+  assert.deepEqual([late.entries, await late.held('b')], [2, 'b']);
+});
+
+test('a purge applies at once in a tab whose database has not opened yet', async (open, device) => {
+  const one = await open();
+  await one.store('a');
+  breakOnce(device, { 'database.open': 'late' });
+  const late = await open();
+  assert.equal(await late.held('a'), 'a');
+  await one.purge('a');
+  await late.receive();
   assert.equal(await late.field('a'), undefined);
-  await elapse(2_000);
-  assert.deepEqual([await late.field('a'), await late.held('b')], [undefined, 'b']);
+});
+
+test('a 304 does not renew what another tab has purged', async (open) => {
+  const [purging, other] = [await open(), await open()];
+  await other.store('a');
+  const answer = () => purging.purge('a').then(() => page(null, {}, 304));
+  await other.send('a', answer, {
+    headers: { 'cache-control': 'no-cache', 'if-none-match': '"e"' },
+  });
+  await other.cache.settled();
+  assert.equal(await other.field('a'), undefined);
 });
 
 test('what a tab has only in memory is no response for the others', async (open, device) => {
