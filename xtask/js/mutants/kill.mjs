@@ -5,8 +5,7 @@
  * 2. Each file is tried with the remaining mutants in a few large groups. A test that fails then
  *    runs with fewer and fewer of them.
  *
- * A test has killed a mutant if it fails with only that one, and passes without it. A hang
- * has to repeat, since the machine may have been busy.
+ * A test has killed a mutant if it fails again with only that one, and passes without it.
  */
 import { inParallel } from './parallel.mjs';
 import { tryTests } from './test-file.mjs';
@@ -29,7 +28,7 @@ class TestFile {
   #root;
   #usual;
   #onKill;
-  #passesAlone = new Map();
+  #needed = new Map();
 
   constructor(root, usual, onKill) {
     this.#root = root;
@@ -72,14 +71,12 @@ class TestFile {
     if (result.failed === undefined) return reached;
 
     const test = result.failed;
-    const isIndependent = await this.#isIndependent(test);
-    const suspects = group.filter(({ id }) => test.reached.has(id) && result.reached.has(id));
-    if (group.length === 1 && suspects.length === 1 && isIndependent && !result.hangs) {
-      this.#kill(group[0], test);
-    } else {
-      const needed = isIndependent ? [test] : this.#testsUpTo(test);
+    const needed = await this.#neededFor(test);
+    if (needed !== undefined) {
+      const candidates = group.filter(({ id }) => test.reached.has(id));
+      const suspects = candidates.filter(({ id }) => result.reached.has(id));
       await this.#blame(needed, suspects);
-      const barred = group.filter(({ id }) => test.reached.has(id) && !result.reached.has(id));
+      const barred = candidates.filter(({ id }) => !result.reached.has(id));
       await this.#failsWith(needed, barred);
     }
     // If only several mutants together fail a test, they would fail the next ones too.
@@ -125,16 +122,19 @@ class TestFile {
     this.#onKill(mutant);
   }
 
-  async #isIndependent(test) {
-    if (!this.#passesAlone.has(test)) {
-      this.#passesAlone.set(test, tryTests(this.#root, this.#usual, [test], []));
-    }
-    const { failed } = await this.#passesAlone.get(test);
-    return failed === undefined;
+  /** Resolves with `test` and the tests that it needs to pass without mutants, if it ever does. */
+  #neededFor(test) {
+    if (!this.#needed.has(test)) this.#needed.set(test, this.#findNeeded(test));
+    return this.#needed.get(test);
   }
 
-  #testsUpTo(test) {
-    return this.#usual.tests.slice(0, this.#usual.tests.indexOf(test) + 1);
+  async #findNeeded(test) {
+    const upToIt = this.#usual.tests.slice(0, this.#usual.tests.indexOf(test) + 1);
+    for (const tests of [[test], upToIt]) {
+      const { failed } = await tryTests(this.#root, this.#usual, tests, []);
+      if (failed === undefined) return tests;
+    }
+    return undefined;
   }
 }
 

@@ -39,8 +39,8 @@ export async function observe(root, file) {
 
 /**
  * Runs `tests` of an observed file with `mutants` on, up to the first failure. A test also fails
- * if it takes four times as long as usual. Returns the test that `failed`, if any, whether it
- * `hangs`, and the ids of the mutants that were `reached`.
+ * if it takes four times as long as usual. Returns the test that `failed`, if any, and the ids
+ * of the mutants that were `reached`.
  */
 export async function tryTests(root, usual, tests, mutants) {
   const named = (wanted) => tests.find(({ name }) => name === wanted);
@@ -54,7 +54,7 @@ export async function tryTests(root, usual, tests, mutants) {
   });
   const reached = new Set([result.start, ...result.tests].flatMap((part) => part.reached));
   if (result.failures.length === 0) return { reached };
-  return { reached, failed: named(result.failures[0]) ?? tests[0], hangs: result.hangs };
+  return { reached, failed: named(result.failures[0]) ?? tests[0] };
 }
 
 async function run(root, file, { on, names, limitOf }) {
@@ -65,10 +65,8 @@ async function run(root, file, { on, names, limitOf }) {
   const failures = [];
   const runningTest = () => readLog(log).tests.at(-1)?.name;
   const isOverdue = watchFor(child.pid, runningTest, limitOf);
-  let hangs = false;
   const watch = setInterval(() => {
     if (!isOverdue()) return;
-    hangs = true;
     failures.push(runningTest());
     end(child);
   }, 250);
@@ -90,7 +88,7 @@ async function run(root, file, { on, names, limitOf }) {
   lines.close();
   child.stdout.destroy();
   if (status !== 0 && failures.length === 0) failures.push(runningTest());
-  const result = { ...readLog(log), failures, hangs };
+  const result = { ...readLog(log), failures };
   rmSync(log);
   return result;
 }
