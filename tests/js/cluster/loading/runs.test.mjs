@@ -5,6 +5,7 @@ import '../../../lib/untracked.mjs';
 import { collectGarbage } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { block, elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
+import { until } from '../../../lib/wait.mjs';
 import { FATES } from '../../lib/faults.mjs';
 import { addingTag, ofRoute, only, test } from '../../lib/on-driver.mjs';
 import { testOn } from '../../lib/storages.mjs';
@@ -319,8 +320,10 @@ for (const how of [{}, { timeout: 10, continueAfterTimeout: true }]) {
         return a.getOrSet('k', hangs, how).then(() => elapse(4000));
       };
       while (loaders.length < 6) await refresh();
-      collectGarbage();
-      assert.ok(loaders.filter((loader) => loader.deref()).length <= 2);
+      await until('all but two loaders are freed', () => {
+        collectGarbage();
+        return loaders.filter((loader) => loader.deref()).length <= 2;
+      });
     },
     () => ({ maxLoadTime: '3s' }),
   );
