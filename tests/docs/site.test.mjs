@@ -191,7 +191,7 @@ const SEARCHES = {
   stale: /^\/caching\//,
   TTLCache: /^\/(?:caching\/|start)/,
   evictionPolicy: /^\/caching\/eviction/,
-  logout: /^\/http\/(?:service-worker|browser-cache)/,
+  logout: /^\/http\/(?:service-worker|browser-sessions)/,
   ACL: /^\/distributed\/redis/,
   testing: /^\/caching\/testing/,
   'service worker': /^\/http\/service-worker/,
