@@ -37,6 +37,7 @@ test('files', 'a replaced, an overtaken and a refused response leave no body', a
   await elapse(1);
   await (await tab.send('a', () => page('last'), { cache: 'reload' })).text();
   await (await slow).text();
+  await tab.cache.settled();
   await tab.store('b', 'x'.repeat(999));
   assert.deepEqual([await tab.held('a'), bodiesOn(device)], ['last', 1]);
   assert.match(tab.told('refused').join(), /later request.*too large/);
