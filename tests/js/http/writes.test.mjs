@@ -47,6 +47,14 @@ test('a fragment makes no other URL, for writes as for purges', async () => {
   assert.equal(await cache.warm([`${ORIGIN}/b#top`]), 1);
 });
 
+test('a write to a URL with an empty query invalidates it with and without the `?`', async () => {
+  const { ask } = start();
+  const askAll = async () => [await ask('/a?'), await ask('/a'), await ask('/a?b')];
+  assert.deepEqual(await askAll(), ['1', '2', '3']);
+  assert.equal(await ask('/a?', { method: 'PUT', body: 'x' }), '4');
+  assert.deepEqual(await askAll(), ['5', '6', '3']);
+});
+
 test('a POST with an opaque redirect invalidates the cached page', async () => {
   let count = 0;
   const shown = { type: { value: 'opaqueredirect' }, status: { value: 0 } };
