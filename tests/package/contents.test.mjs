@@ -85,15 +85,6 @@ function targets(map) {
   return typeof map === 'string' ? [map] : Object.values(map).flatMap(targets);
 }
 
-/** Returns the type of each node for which `is` holds, in `file`. */
-async function nodes(file, is) {
-  const found = [];
-  walk(await parseFile(inPackage(file)), (node, functions) => {
-    if (is(node, functions)) found.push(node.type);
-  });
-  return found;
-}
-
 const isGlobalCall = (names) => (node) =>
   /^(Call|New)Expression$/.test(node.type) && names.includes(node.callee.name);
 
@@ -108,6 +99,30 @@ const PEERS = {
 const SAME = { 'slim.cjs': './index.cjs', 'http-slim.cjs': './http.cjs' };
 const isOwnPeer = (file, { callee, arguments: given }) =>
   callee?.name === 'require' && [PEERS[file], SAME[file]].includes(given[0].value);
+
+const isBannedCall = isGlobalCall(['require', 'eval', 'Function', 'importScripts']);
+
+/** Resolves with what the tests look for in a file. Parsing all of them takes seconds. */
+async function syntaxOf(file) {
+  const found = { waits: [], banned: [], imported: [], exported: [] };
+  walk(await parseFile(inPackage(file)), (node, functions) => {
+    const awaits = /^(AwaitExpression|ForAwaitStatement)$/.test(node.type) || node.await === true;
+    // The plugin runs in Node, and its entry has to load without Vite.
+    const isVite = PEERS[file] === 'vite' && node.source?.value === 'vite';
+    if ((node.type === 'ImportExpression' && !isVite) || (awaits && functions === 0)) {
+      found.waits.push(node.type);
+    }
+    if (node.type === 'MetaProperty' || (isBannedCall(node) && !isOwnPeer(file, node))) {
+      found.banned.push(node.type);
+    }
+    if (node.source) found.imported.push(node.source.value);
+    if (node.type === 'ExportSpecifier') found.exported.push(node.exported.name);
+  });
+  return found;
+}
+
+const syntax = new Map();
+for (const file of [...MODULES, ...SCRIPTS]) syntax.set(file, await syntaxOf(file));
 
 test('the tarball has only the exported files, the command, licenses and docs', () => {
   const licenses = ['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'];
@@ -206,35 +221,17 @@ test('npm installs the tarball without a network and brings it alone', async () 
   );
 });
 
-test('no code awaits at the top level or imports while it runs', async () => {
-  for (const file of [...MODULES, ...SCRIPTS]) {
-    const found = await nodes(file, (node, functions) => {
-      const awaits = /^(AwaitExpression|ForAwaitStatement)$/.test(node.type) || node.await === true;
-      // The plugin runs in Node, and its entry has to load without Vite.
-      const isVite = PEERS[file] === 'vite' && node.source?.value === 'vite';
-      return (node.type === 'ImportExpression' && !isVite) || (awaits && functions === 0);
-    });
-    assert.deepEqual(found, [], file);
-  }
+test('no code awaits at the top level or imports while it runs', () => {
+  for (const [file, { waits }] of syntax) assert.deepEqual(waits, [], file);
 });
 
-test('no bundle uses import.meta or eval, or requires more than its peer', async () => {
-  const bans = isGlobalCall(['require', 'eval', 'Function', 'importScripts']);
-  for (const file of [...MODULES, ...SCRIPTS]) {
-    const found = await nodes(
-      file,
-      (node) => node.type === 'MetaProperty' || (bans(node) && !isOwnPeer(file, node)),
-    );
-    assert.deepEqual(found, [], file);
-  }
+test('no bundle uses import.meta or eval, or requires more than its peer', () => {
+  for (const [file, { banned }] of syntax) assert.deepEqual(banned, [], file);
 });
 
-test('each module imports nothing, but what lies beside it, and its optional peer', async () => {
+test('each module imports nothing, but what lies beside it, and its optional peer', () => {
   for (const file of MODULES) {
-    const imported = [];
-    walk(await parseFile(inPackage(file)), (node) => {
-      if (node.source) imported.push(node.source.value);
-    });
+    const { imported } = syntax.get(file);
     const beside = {
       'workerd.js': ['./core.wasm'],
       'bytes-workerd.js': ['./bytes.wasm'],
@@ -248,13 +245,9 @@ test('each module imports nothing, but what lies beside it, and its optional pee
   }
 });
 
-test('all builds of an entry point export the same names', async () => {
+test('all builds of an entry point export the same names', () => {
   for (const file of MODULES) {
-    const names = [];
-    walk(await parseFile(inPackage(file)), (node) => {
-      if (node.type === 'ExportSpecifier') names.push(node.exported.name);
-    });
-    assert.deepEqual(names.sort(), FACES[faceOf(file)], file);
+    assert.deepEqual(syntax.get(file).exported.sort(), FACES[faceOf(file)], file);
   }
 });
 
