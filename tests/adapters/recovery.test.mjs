@@ -1,7 +1,7 @@
 /**
  * With the settings of its guide, every way to load recovers from a stall of the database, and a
  * busy cache fills again after an invalidation.
- * A few rows run in CI, and all of them in `cargo xtask soak seeds`.
+ * By itself this file runs a few rows; `cargo xtask soak seeds` runs all of them.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
- * Neither `responseCache` nor `routeCache` slows a busy URL down. CI has one kind of URL for each,
- * and `cargo xtask soak seeds` has all of them.
+ * Neither `responseCache` nor `routeCache` slows a busy URL down. By itself this file has one kind
+ * of URL for each, and `cargo xtask soak seeds` has all of them.
  */
 import { Readable } from 'node:stream';
 import { mock } from 'node:test';

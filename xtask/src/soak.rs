@@ -201,11 +201,18 @@ fn mutants(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     Tool::new(project, "node").arg("xtask/js/mutants/main.mjs").args(arguments).inherited()
 }
 
-/// Runs the steps that search, at the length and with the combinations that CI has no time for.
+/// The test steps that do more with `LONG_SEARCHES`.
+#[rustfmt::skip]
+pub(crate) const SEARCHING_STEPS: &[&str] = &[
+    "searches", "searches-more", "js", "js-twins", "js-http", "js-cluster", "engines", "gateways",
+    "node", "cluster", "browser", "browser-http", "package", "adapters", "released", "types", "www",
+    "http-conformance", "docs", "webkit",
+];
+
+/// Runs those steps at the length, and with the files and combinations, that CI has no time for.
 pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
-    let steps = "searches,searches-more,js,js-twins,js-http,js-cluster,engines,gateways,browser,\
-                 browser-http,package,adapters,released,types,www,http-conformance,docs,webkit";
-    let test = Tool::new(project, "cargo").args(["xtask", "test", "--all", "--only", steps]);
+    let steps = SEARCHING_STEPS.join(",");
+    let test = Tool::new(project, "cargo").args(["xtask", "test", "--all", "--only", &steps]);
     test.env("LONG_SEARCHES", "1").inherited()
 }
 

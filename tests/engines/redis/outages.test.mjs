@@ -46,7 +46,7 @@ const POSTGRES_OUTAGES = {
   },
 };
 
-// Only in `soak seeds`. CI has the outages of PostgreSQL in unavailable.test.mjs.
+// Only in `soak seeds`. unavailable.test.mjs has the outages of PostgreSQL, too.
 for (const seed of longer([], seeds(1))) {
   test(`postgresEngine, SEED=${seed}: outages fail no request and lose no write`, async (t) => {
     const server = await Postgres.start();

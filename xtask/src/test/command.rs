@@ -7,7 +7,8 @@
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
 //!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
 //!   come beginnings of names, with commas between them, that are left to other steps. Files
-//!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release;
+//!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release, and
+//!   [`SOAK_FILES`] of one without `LONG_SEARCHES`;
 //! - `{plain-tests:PATH}`: those of these files that `npm test` runs whole, as they are neither
 //!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
 //! - `{built:NAME}`: that program or example, as cargo has left it;
@@ -18,7 +19,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use super::steps::{LONG_FILES, SHORTHANDS};
+use super::steps::{LONG_FILES, SHORTHANDS, SOAK_FILES};
 use crate::failure::Failure;
 use crate::project::Project;
 use crate::setup::{WasmCompiler, browser_environment, without_host_flags};
@@ -116,10 +117,11 @@ fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String
         }
     }
     let Some(which) = tests_of(word) else { return Ok(vec![program(project, word)?]) };
-    let files = test_files(project, which)?;
-    Ok(files
+    let is_soak = env::var_os("LONG_SEARCHES").is_some();
+    Ok(test_files(project, which)?
         .into_iter()
         .filter(|file| has_release || !(is_packed(file) || is_long(file)))
+        .filter(|file| is_soak || !is_for_soak(file))
         .collect())
 }
 
@@ -135,6 +137,10 @@ pub(super) fn is_packed(file: &str) -> bool {
 
 fn is_long(file: &str) -> bool {
     LONG_FILES.iter().any(|name| file == format!("tests/js/{name}.test.mjs"))
+}
+
+fn is_for_soak(file: &str) -> bool {
+    SOAK_FILES.iter().any(|name| file == format!("tests/{name}.test.mjs"))
 }
 
 /// Returns whether `npm test` runs all of a file. With these functions of tests/lib/random.mjs,
@@ -234,6 +240,7 @@ mod tests {
     use super::{Invocation, for_file, is_test_file, test_files};
     use crate::project::Project;
     use crate::setup::WasmCompiler;
+    use crate::soak::SEARCHING_STEPS;
     use crate::stamp::files_below;
 
     fn shown(compiler: WasmCompiler, line: &str) -> String {
@@ -293,6 +300,17 @@ mod tests {
             files.expect("it has files").iter().filter(|file| super::is_long(file)).count()
         };
         assert_eq!([long(false), long(true)], [0, super::LONG_FILES.len()]);
+    }
+
+    #[test]
+    fn soak_seeds_runs_each_file_that_is_left_to_it() {
+        let project = Project::locate();
+        let steps = STEPS.iter().filter(|step| SEARCHING_STEPS.contains(&step.name));
+        let lines: Vec<&str> = steps.flat_map(|step| step.commands).copied().collect();
+        for name in super::SOAK_FILES {
+            let file = format!("tests/{name}.test.mjs");
+            assert!(lines.iter().any(|line| for_file(&project, line, &file).is_some()), "{name}");
+        }
     }
 
     #[test]

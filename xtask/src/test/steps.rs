@@ -593,12 +593,53 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     "fmt",
     "lint-ts",
     "docs",
-    // Node drives browsers.
+    "types",
+    // Node drives browsers or the server.
     "browser",
     "browser-http",
+    "webkit",
+    "www",
+    "node",
     // Other steps test the same classes on the machine's Node.
     "js-twins",
     "js-cluster",
+    "cluster",
+    "engines",
+    "gateways",
+    "adapters",
+];
+
+/// Files below tests/ that run only in `soak seeds`, or if they are named. CI has other tests of
+/// the same code.
+pub(super) const SOAK_FILES: &[&str] = &[
+    // Drills: servers die, stall or change under load.
+    "adapters/recovery",
+    "adapters/traffic",
+    "browser/http-kills",
+    "browser/walk",
+    "cluster-e2e/restarts",
+    "cluster-e2e/slow",
+    "engines/gateway/gateway-chromium",
+    "engines/gateway/gateway-nats-cluster",
+    "engines/gateway/gateway-nats-network",
+    "engines/nats/nats-cluster",
+    "engines/redis/outages",
+    "engines/redis/redis-reshard",
+    "node/soak",
+    "released/results/rolling-restart",
+    // The examples and the playground. The demo and `readme` run some in CI.
+    "browser/cluster-examples",
+    "engines/all-backends/examples",
+    "package/examples-cluster",
+    "package/hit-ratio",
+    "www/stampede",
+    // A further version, runtime or neighbour.
+    "adapters/response-cache/hono-newest",
+    "adapters/response-cache/hono-servers",
+    "adapters/response-cache/like-the-app",
+    "adapters/test-runners",
+    "browser/cluster-firefox",
+    "engines/redis/redis-other-clients",
 ];
 
 /// Long searches, and tests of load, limits, memory and kills, below tests/js. Like the files
