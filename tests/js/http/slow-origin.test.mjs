@@ -117,6 +117,15 @@ for (const [name, control, head, options] of [
     await elapse(2_001);
     assert.equal(body.isCancelled, true);
   });
+
+  test(`the body of ${name} may have broken, or have a clone that nobody reads`, async () => {
+    const broken = new ReadableStream({ start: (source) => source.error(new Error('reset')) });
+    for (const body of [broken, openBody().tee()[0]]) {
+      const { cache, get } = await start(control, [answer(body, head)], options);
+      assert.equal(await get(), 'old');
+      await cache.settled();
+    }
+  });
 }
 
 test('without stale-if-error, a 503 is a response like any other', async () => {
