@@ -1,16 +1,21 @@
 /** The adapters answer alike by the cache's shortcut and by its `fetch`. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { PassThrough } from 'node:stream';
 import { mock, test } from 'node:test';
 
 import '../../lib/untracked.mjs';
+import { runFinalizers } from '../../lib/garbage.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
 import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { deferred } from '../../lib/tools.mjs';
+import { until } from '../../lib/wait.mjs';
 import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
+import { open } from '../lib/route-client.mjs';
 
 const { createCache, HttpSemantics, NetworkFirst } = await load('tidecache/http');
 const forHono = await load('tidecache/hono');
@@ -243,6 +248,29 @@ test('a strategy and its options apply to each request', async () => {
   }
 });
 
+test('a cache that wraps the app sees each of its responses', async () => {
+  const cache = sharedCache();
+  const keepingOut = (app) => async (request) => {
+    const response = await app(request);
+    response.headers.set('cache-control', 'private');
+    return response;
+  };
+  const { get } = await startCounting({
+    fetch: (app) => cache.fetch(keepingOut(app)),
+    settled: () => cache.settled(),
+  });
+  assert.deepEqual([await get('/a'), await get('/a')], ['1', '2']);
+});
+
+test('Hono: a 204 that was stored without the app is a hit without a body', async () => {
+  const cache = sharedCache();
+  const { ask } = await startCounting(cache);
+  const origin = async () => new Response(null, { status: 204, headers: STORED });
+  await cache.fetch(origin)('http://localhost/a');
+  await cache.settled();
+  assert.equal((await ask({}, { url: '/a' })).status, 204);
+});
+
 test('a closed cache serves nothing', async () => {
   const cache = sharedCache();
   const { get } = await startCounting(cache);
@@ -306,4 +334,39 @@ test('Hono: waitUntil keeps a handler alive that other requests may wait for', a
   assert.ok(work.length > 0);
   answer.resolve(new Response('page'));
   await Promise.all([asking, ...work]);
+});
+
+virtualTest('Hono: no request waits for a response that the cache has failed to take', async () => {
+  const app = new Hono();
+  let hasRun = false;
+  app.use(forHono.responseCache(app, sharedCache()));
+  app.get('/a', (context) => ((hasRun = true), context.text('page', 200, STORED)));
+  await app.request('/');
+  const waitUntil = () => {
+    if (hasRun) throw new Error('the request is over');
+  };
+  assert.equal(await (await app.request('/a', {}, {}, { waitUntil })).text(), 'page');
+  assert.ok((await timeOf(() => app.request('/a'))) < 100);
+});
+
+test('Fastify: a stream that the cache has failed to take is not kept in memory', async (t) => {
+  const [app, stream] = [fastify({ forceCloseConnections: true }), new PassThrough()];
+  await app.register(forFastify.responseCache, { cache: sharedCache() });
+  // No `Request` can be made with this field.
+  const onRequest = async ({ headers }) => void (headers['x-name'] = '潮');
+  app.get('/', () => 'first');
+  app.get('/a', { onRequest }, (_, reply) => reply.headers(STORED).send(stream));
+  await app.listen({ host: '127.0.0.1', port: 0 });
+  t.after(() => app.close());
+  await app.inject('/');
+  const bytesInUse = () => runFinalizers().then(() => process.memoryUsage().arrayBuffers);
+  const [before, megabyte] = [await bytesInUse(), Buffer.alloc(1 << 20)];
+  for (let at = 0; at < 24; at++) stream.write(megabyte);
+  const [response] = await once(open(app.server.address(), '/a'), 'response');
+  let received = 0;
+  response.on('data', ({ length }) => (received += length));
+  await until('the client has all that was written', () => received === 24 << 20);
+  assert.ok((await bytesInUse()) - before < 16 << 20);
+  stream.end();
+  await once(response, 'end');
 });

@@ -1,5 +1,6 @@
 /** How `routeCache` and `keepCookies` treat Hono's context, its middleware and its streams. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 
 import { runFinalizers } from '../../lib/garbage.mjs';
@@ -8,7 +9,7 @@ import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { turn } from '../../lib/tools.mjs';
 import { load } from '../lib/apps.mjs';
 import { control, counting, early, HonoSite, KEY, late, PUBLIC } from '../lib/hono-site.mjs';
-import { ask } from '../lib/route-client.mjs';
+import { ask, gate, open } from '../lib/route-client.mjs';
 
 const { Hono } = await load('hono');
 const { etag } = await load('hono/etag');
@@ -305,4 +306,23 @@ test('routeCache: a hit gets the same default type from the server as a miss', a
   t.after(() => server.close().closeAllConnections());
   const [miss, hit] = [await ask(server.address(), '/'), await ask(server.address(), '/')];
   assert.deepEqual([hit.isHit, hit.fields['content-type']], [true, miss.fields['content-type']]);
+});
+
+test("routeCache: Node's response shows a disconnect if the request was replaced", async (t) => {
+  const [begun, ended] = [gate(), gate()];
+  const handler = async (context, run) => {
+    if (run > 1) return context.text('whole');
+    begun.open();
+    await once(context.env.outgoing, 'close');
+    ended.open();
+    return context.text('cut short');
+  };
+  const withoutSignal = early(({ req }) => (req.raw = new Request(req.url)));
+  const server = await serveHono(new HonoSite(handler, { outer: [withoutSignal] }).app, 'default');
+  t.after(() => server.close().closeAllConnections());
+  const leaving = open(server.address(), '/').on('error', () => {});
+  await begun;
+  leaving.destroy();
+  await ended;
+  assert.equal((await ask(server.address(), '/')).body, 'whole');
 });

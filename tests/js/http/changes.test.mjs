@@ -204,6 +204,17 @@ test('worker', 'an opaque response evicts others only if that makes room', async
   assert.ok(tab.entries > 0);
 });
 
+virtualTest('after a removal, an idle cache stops setting timers', async (t) => {
+  const tab = await new Tab(MEMORY).store('a');
+  await tab.purge('a');
+  await elapse(60_000);
+  const idle = elapse(60_000);
+  const { mock } = t.mock.method(globalThis, 'setTimeout');
+  await idle;
+  mock.restore();
+  assert.equal(mock.callCount(), 0);
+});
+
 virtualTest('a URL keeps its last 1,000 variants', async () => {
   const tab = new Tab(MEMORY);
   const get = tab.cache.fetch(async () => page(null, { vary: 'user' }));

@@ -62,6 +62,17 @@ test("'force-cache' asks the network for a response that varies by cookies", asy
   assert.deepEqual([await get(), await get({ cache: 'force-cache' })], ['1', '2']);
 });
 
+test('a response that varies by cookies is served only if the network fails', async () => {
+  for (const Strategy of [CacheFirst, StaleWhileRevalidate]) {
+    const answer = (count) =>
+      count === '3'
+        ? Promise.reject(new TypeError('offline'))
+        : new Response(count, { headers: { vary: 'Cookie' } });
+    const { get } = setUp(new Strategy(), { answer });
+    assert.deepEqual([await get(), await get(), await get()], ['1', '2', '2']);
+  }
+});
+
 test('an opaque response answers only what the network could have answered with it', async () => {
   const answer = (count) =>
     Object.defineProperties(new Response(count), {
@@ -129,4 +140,20 @@ test("a refresh sends the page's own request, since a copy has no destination", 
     requests.map(({ destination }) => destination),
     ['image', 'image'],
   );
+});
+
+test('a redirected file of unknown length may take minutes to precache', async (t) => {
+  globalThis.ServiceWorkerGlobalScope = class {};
+  t.after(() => delete globalThis.ServiceWorkerGlobalScope);
+  async function* chunks() {
+    for (const letter of 'tides') yield elapse(20_000).then(() => Buffer.from(letter));
+  }
+  const fetch = async () =>
+    Object.defineProperties(new Response(ReadableStream.from(chunks())), {
+      redirected: { value: true },
+      url: { value: `${PAGE}/` },
+    });
+  const cache = createCache({ fetch, storage: 'memory' });
+  await cache.precache([{ url: PAGE, revision: '1' }]);
+  assert.equal(cache.stats().entries, 1);
 });

@@ -2,13 +2,11 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 
 import '../../lib/untracked.mjs';
+import { runFinalizers } from '../../lib/garbage.mjs';
 import { load } from '../../lib/package.mjs';
-import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
-import { until } from '../../lib/wait.mjs';
+import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { FATES, onDevice } from '../lib/faults.mjs';
 import { bodiesOn, breakOnce, folderOf, page, STORE, Tab } from '../lib/tab.mjs';
 
@@ -89,19 +87,33 @@ test(
 );
 
 test('files', 'the memory that replaces a folder keeps to the limits', async (device) => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc');
+  const bytesInUse = () => runFinalizers().then(() => process.memoryUsage().arrayBuffers);
   device.break(/mkdir/, 'fails');
   const tab = new Tab(device, { maxEntries: 1, evictionPolicy: 'lru' });
   const body = new Uint8Array(1 << 20);
-  collect();
-  const before = process.memoryUsage().arrayBuffers;
+  const before = await bytesInUse();
   for (let at = 0; at < 24; at++) await tab.store(`${at}`, body);
-  await until('the evicted bodies are freed', () => {
-    collect();
-    return process.memoryUsage().arrayBuffers - before < 16 << 20;
-  });
+  assert.ok((await bytesInUse()) - before < 16 << 20);
   assert.equal(tab.entries, 1);
+});
+
+test('worker', 'offline, only the first hit waits for a database that hangs', async (device) => {
+  await leave(device, 'a');
+  device.break(/database/, 'hangs');
+  const tab = new Tab(device);
+  const hit = async () => assert.equal(await tab.held('a'), 'a');
+  await hit();
+  assert.equal(await timeOf(hit), 0);
+});
+
+test('worker', 'where storage is forbidden, memory is used and can be purged', async (device) => {
+  const forbid = () => {
+    throw new DOMException('the user has blocked storage', 'SecurityError');
+  };
+  device.decide = forbid;
+  const tab = await new Tab(device).store('a');
+  assert.deepEqual([await tab.held('a'), await tab.purge('a')], ['a', 1]);
+  assert.equal(await tab.held('a'), undefined);
 });
 
 test('files', 'a closed cache does not open its folder for a late request', async (device) => {

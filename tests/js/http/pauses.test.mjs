@@ -114,3 +114,14 @@ for (const [rule, start, cacheName, ages, left] of [
     assert.equal(device.browser.count(`tidecache/app/${cacheName ?? 'default'}`), left);
   });
 }
+
+test('a worker that only stores deletes expired responses without a restart', async (device) => {
+  const { cache } = await restart(device, { name: 'app', fetch: async () => new Response('x') });
+  const routes = [route('/*', new NetworkFirst({ cacheName: 'api', maxAgeSeconds: 10 }))];
+  const ask = listenerOf(cache, { routes });
+  for (const name of ['old', 'new']) {
+    await (await ask(new Request(ORIGIN + name))).text();
+    await elapse(30_000);
+  }
+  assert.equal(device.browser.count('tidecache/app/api'), 1);
+});

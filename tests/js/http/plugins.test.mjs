@@ -91,6 +91,28 @@ test('a call fails only after fetchDidFail has saved its body', async () => {
   assert.deepEqual(saved, ['draft']);
 });
 
+test('an upload is not kept in memory unless a plugin may read it', async () => {
+  for (const [method, options] of [
+    ['POST', {}],
+    ['PUT', keyed(({ request }) => request.url)],
+  ]) {
+    // A clone would go on collecting the body, and so keep the cancellation from its source.
+    let isCancelled = false;
+    const body = new ReadableStream({ cancel: () => void (isCancelled = true) });
+    const network = async (request) => {
+      void request.body.cancel();
+      return new Response(null, { status: 413 });
+    };
+    await createCache().fetch(network, new NetworkOnly(options))(API, {
+      method,
+      body,
+      duplex: 'half',
+    });
+    await turn();
+    assert.ok(isCancelled, method);
+  }
+});
+
 test('the first handlerDidError that returns a response answers', async () => {
   const answers = [undefined, null, new Response('third'), new Response('fourth')];
   const plugins = answers.map((answer) => ({ handlerDidError: () => answer }));

@@ -30,6 +30,7 @@ function connect(device) {
       for (const data of end.inbox.splice(0)) end.onmessage({ data });
       return elapse(1);
     };
+    tab.unread = () => end.inbox.length;
     return tab;
   };
 }
@@ -52,6 +53,19 @@ test('a tab follows what another one stores, renews, replaces and removes', asyn
     assert.equal(await other.field('a', 'version'), version);
     assert.equal(other.entries, version ? 1 : 0);
   }
+});
+
+test('tabs do not answer each other without end', async (open) => {
+  const tabs = [await open(), await open()];
+  await tabs[0].store('a');
+  await tabs[1].purge('a');
+  for (let round = 0; round < 3; round++) {
+    for (const tab of tabs) await tab.receive();
+  }
+  assert.deepEqual(
+    tabs.map((tab) => tab.unread()),
+    [0, 0],
+  );
 });
 
 test('if two tabs store a URL at the same time, both keep the newer response', async (open, device) => {
