@@ -59,3 +59,61 @@ test(
     assert.equal(await cache.get('k'), 1);
   }),
 );
+
+/** Returns a client whose requests to a node are `around(send, text, id)`, and reach new nodes. */
+function clientWith(cluster, around) {
+  const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
+  const nodes = [...cluster.nodes.keys()].map((id) => {
+    const send = async (body) => {
+      const request = new Request('http://node/v1/frames', { method: 'POST', headers, body });
+      return new Uint8Array(await (await cluster.nodes.get(id).fetch(request)).arrayBuffer());
+    };
+    return { id, address: { request: (body) => around(() => send(body), latin1(body), id) } };
+  });
+  return cluster.client({ nodes, timeout: '5s' });
+}
+
+const WRITES_MARKER = /TC\.(PUT|FILL)[^]*tidecache:tt/;
+
+test(
+  'a set whose tag is invalidated at each attempt resolves, and leaves no old value',
+  withCluster({ ids: ['a'] }, async (cluster) => {
+    await cluster.warm();
+    const other = cluster.client();
+    const cache = clientWith(cluster, async (send, text) => {
+      if (WRITES_MARKER.test(text)) await elapse(5).then(() => other.invalidateTags('t'));
+      return send();
+    });
+    await other.set('k', 'old');
+    await cache.set('k', 'new', { tags: ['t'] });
+    assert.equal(await other.get('k'), undefined);
+  }),
+);
+
+test(
+  'a new marker reaches a node that restarts before its entry is written',
+  withCluster({}, async (cluster) => {
+    await cluster.warm();
+    let restart;
+    const down = new Set();
+    const cache = clientWith(cluster, async (send, text, id) => {
+      if (down.has(id)) throw new Error('down');
+      const reply = await send();
+      if (WRITES_MARKER.test(text)) {
+        restart ??= elapse(10).then(async () => {
+          await cluster.nodes.get('a')[Symbol.asyncDispose]();
+          cluster.start('a');
+          // Until then the node would refuse the entry too.
+          await cluster.warm();
+          await elapse(1000);
+        });
+        await restart;
+      }
+      return reply;
+    });
+    await cache.set('k', 1, { tags: ['t'] });
+    await elapse(10_000);
+    down.add('b');
+    assert.equal(await cache.get('k'), 1);
+  }),
+);

@@ -164,6 +164,18 @@ test("a slow write serves no call after its added tag's invalidation", async (gi
   assert.deepEqual([await a.getOrSet('k', () => 'new'), await earlier], ['new', 'old']);
 });
 
+test('ifAbsent replaces an invalidated or stale entry, and no live one', async ({ a, b }) => {
+  for (const end of [() => b.invalidateTags('t'), () => b.expire('k')]) {
+    await a.set('k', 'old', { ...TAGGED, staleIfError: '1h' });
+    assert.equal(await a.set('k', 'new', { ifAbsent: true }), false);
+    await end();
+    assert.deepEqual(
+      [await a.set('k', 'new', { ifAbsent: true }), await b.get('k')],
+      [true, 'new'],
+    );
+  }
+});
+
 test('a load is stored although its client invalidates another tag', async ({ a, b }) => {
   await a.getOrSet('k', () => a.invalidateTags('other').then(() => 'new'), TAGGED);
   assert.equal(await b.get('k'), 'new');
