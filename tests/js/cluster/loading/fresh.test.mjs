@@ -158,6 +158,48 @@ shared('fresh stops waiting when the entry is replaced twice', async ({ a, b }) 
   await busy;
 });
 
+/** Makes the forced calls that `start` makes wait for `b`, until the entry is replaced twice. */
+async function replaceTwice({ b, open }, start) {
+  const writer = open();
+  await writer.set('k', 'old');
+  reload(b, FATES.hangs).catch(() => undefined);
+  await elapse(10);
+  const waiting = start();
+  await elapse(10);
+  await writer.set('k', 'first');
+  await elapse(1000);
+  await writer.set('k', 'second');
+  return { waiting };
+}
+
+onEngine('fresh shares a loader between calls that stop waiting together', async (given) => {
+  const loader = slow(100, 'new');
+  const start = () => Promise.all([1, 2].map(() => reload(given.a, loader)));
+  const { waiting } = await replaceTwice(given, start);
+  assert.deepEqual([await waiting, loader.runs], [['new', 'new'], 1]);
+});
+
+onEngine('fresh removes an entry that is newer only than an earlier call', async (given) => {
+  let isDown = false;
+  const cache = given.open({ whenUnavailable: 'load' }, () => isDown && FATES.fails());
+  const loader = () => {
+    isDown = true;
+    return elapse(2000).then(() => 'new');
+  };
+  const { waiting } = await replaceTwice(given, () => reload(cache, loader));
+  await Promise.all([reload(cache, () => 'new'), waiting]);
+  isDown = false;
+  await elapse(5000);
+  assert.equal(await given.b.get('k'), undefined);
+});
+
+onEngine('fresh shares a loader in an outage', async ({ open }) => {
+  const cache = open({ whenUnavailable: 'load' }, FATES.fails);
+  const loader = slow(100, 'new');
+  await Promise.all([1, 2, 3].map(() => reload(cache, loader)));
+  assert.equal(loader.runs, 1);
+});
+
 shared('fresh uses no near copy, and ends those of all clients', async ({ open }) => {
   const caches = [1, 2].map(() => open({ near: new TTLCache(), consistency: 'one' }));
   const read = () => Promise.all(caches.map((cache) => cache.get('k')));

@@ -179,6 +179,20 @@ const NEW_COPIES = {
     new (await loadFresh('cluster.js')).DistributedCache({ engine: new MapStorage().engine() }),
 };
 
+virtualTest('a shared load is late if it is replaced, and not if it is deleted', async (t) => {
+  const cache = await NEW_COPIES.DistributedCache();
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const call = (ms, loader) =>
+    elapse(ms).then(() => cache.getOrSet('k', loader, { tags: ['t'], timeout: 100 }));
+  const deleted = () => [call(1, slow(50, 1)), call(10, assert.fail), elapse(20).then(remove)];
+  const replaced = () => [call(1, slow(150, 1)), call(90, assert.fail), call(120, () => 2)];
+  const remove = () => cache.delete('k');
+  for (const [warnings, calls] of [deleted, replaced].entries()) {
+    for (let count = 0; count < 10; count++) await Promise.allSettled(calls()).then(remove);
+    assert.equal(mock.callCount(), warnings);
+  }
+});
+
 for (const [name, open] of Object.entries(NEW_COPIES)) {
   for (const tags of [[], ['t']]) {
     virtualTest(`${name} warns at the tenth late value, with ${tags.length} tags`, async (t) => {

@@ -1,8 +1,9 @@
 /** One run of a loader: who shares it, when it is given up, and what it leaves behind. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 
 import '../../../lib/untracked.mjs';
-import { collectGarbage } from '../../../lib/garbage.mjs';
+import { collectGarbage, untilCollected } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { block, elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { until } from '../../../lib/wait.mjs';
@@ -327,4 +328,99 @@ for (const how of [{}, { timeout: 10, continueAfterTimeout: true }]) {
     },
     () => ({ maxLoadTime: '3s' }),
   );
+}
+
+test('a continued load that never ends is freed when its key is deleted', async ({ a }) => {
+  const start = async () => {
+    const hangs = () => new Promise(() => {});
+    const how = { timeout: 10, continueAfterTimeout: true };
+    await assert.rejects(a.getOrSet('k', hangs, how), TIMEOUT);
+    return new WeakRef(hangs);
+  };
+  const loader = await start();
+  await a.delete('k');
+  await untilCollected('the loader', [loader]);
+  await a.close();
+});
+
+test('close rejects the callers of a load that only its signal can end', async ({ a }) => {
+  const loader = ({ signal }) => once(signal, 'abort');
+  const call = () => a.getOrSet('k', loader).catch(({ code }) => code);
+  const calls = [call(), elapse(10).then(call)];
+  await elapse(20);
+  await a.delete('k');
+  await elapse(5000);
+  collectGarbage();
+  await a.close();
+  assert.deepEqual(await Promise.all(calls), ['ERR_CACHE_CLOSED', 'ERR_CACHE_CLOSED']);
+});
+
+test('a timeout inside a continued loader is thrown, and not also reported', async (given) => {
+  const { a, b, errors } = given;
+  const loader = () => b.getOrSet('inner', FATES.hangs, { timeout: 10 });
+  await assert.rejects(a.getOrSet('k', loader, { timeout: 100, continueAfterTimeout: true }), {
+    key: 'inner',
+  });
+  await elapse(200);
+  assert.deepEqual(errors, []);
+});
+
+/** Opens the breaker of a cache whose backend does not answer. */
+const noticeOutage = (cache) => cache.getMany(['1', '2', '3'], { whenUnavailable: 'load' });
+
+test("a load with 'fail' is stored while calls with 'load' skip the backend", async (given) => {
+  const { a, b, driver } = given;
+  await a.getOrSet('k', async () => {
+    driver.before = (method) => method === 'get' && elapse(600).then(FATES.fails);
+    await noticeOutage(a);
+    driver.before = () => {};
+    return 'new';
+  });
+  assert.equal(await b.get('k'), 'new');
+});
+
+test('a loader that fails in a known outage does not wait for the backend', async (given) => {
+  const { a, driver } = given;
+  await setStale(a);
+  let failedAt;
+  const loader = async () => {
+    driver.before = FATES.hangs;
+    await noticeOutage(a);
+    failedAt = performance.now();
+    throw DOWN;
+  };
+  assert.equal(await a.getOrSet('k', loader, { whenUnavailable: 'load' }), 'old');
+  assert.equal(performance.now(), failedAt);
+});
+
+test(
+  'no call after a queued delete joins a load that began before that delete ended',
+  async ({ a, driver }) => {
+    driver.before = FATES.hangs;
+    const earlier = a.getOrSet('k', slow(5000, 'old'));
+    await elapse(500);
+    await a.delete('k');
+    assert.deepEqual([await a.getOrSet('k', () => 'new'), await earlier], ['new', 'old']);
+  },
+  () => ({ whenUnavailable: 'load' }),
+);
+
+for (const [name, how] of Object.entries({ without: {}, with: { fresh: true } })) {
+  test(`an abort while a load starts fails no other call ${name} fresh`, async (given) => {
+    const { a, driver } = given;
+    const set = driver.set.bind(driver);
+    // The load starts some microtasks after the write of its lease.
+    for (let ticks = 0; ticks < 30; ticks++) {
+      const [key, caller] = [`k${ticks}`, new AbortController()];
+      const abortSoon = async () => {
+        for (let tick = 0; tick < ticks; tick++) await undefined;
+        caller.abort();
+      };
+      driver.set = (...words) => set(...words).finally(() => void abortSoon());
+      const leaving = a.getOrSet(key, slow(10, 1), { signal: caller.signal }).catch(() => 1);
+      const { signal } = new AbortController();
+      assert.equal(await a.getOrSet(key, slow(10, 1), { ...how, signal }), 1);
+      await leaving;
+    }
+  });
 }

@@ -369,3 +369,11 @@ test('get takes options in place of a default value only if they are clearly opt
   network.pause();
   await assert.rejects(cache.get('k', options[0]), { code: 'ERR_CACHE_QUORUM' });
 });
+
+test('near answers from a valid copy while calls skip the backend', async ({ open, other }) => {
+  await other.set('k', 'v');
+  const network = await open({ near: new TTLCache(), consistency: 'one' });
+  await network.cache.get('k');
+  await cutOff(network);
+  assert.equal(await network.cache.get('k'), 'v');
+});
