@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
+import { heapBytes } from '../../../lib/garbage.mjs';
 import { load } from '../../../lib/package.mjs';
 import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
@@ -287,4 +288,21 @@ test('expire: a newcomer drops a fresh copy from before it, and keeps a stale on
     await b.close();
   }
   assert.deepEqual(found, [undefined, 'stale']);
+});
+
+test('a channel does not keep every key that its cache has had', async () => {
+  const channel = joinBy({ post() {}, onMessage: () => () => {} });
+  const cache = new TTLCache({ maxSize: 10, channel });
+  await cache.start();
+  const heapAfter = async (round) => {
+    for (let at = 0; at < 10_000; at++) {
+      cache.sync.set(Buffer.alloc(500, `${round} ${at} `).toString(), 1);
+    }
+    await turn();
+    return heapBytes();
+  };
+  const before = await heapAfter(1);
+  const grown = (await heapAfter(2)) - before;
+  assert.ok(grown < 2_500_000, `${grown} bytes`);
+  await cache.close();
 });

@@ -443,3 +443,20 @@ test('the timer calls the write of persistIn at once, as fake timers expect', as
   t.mock.timers.tick(1_000);
   assert.equal(write.mock.callCount(), 1);
 });
+
+test('flush waits for the write that is under way', async (t) => {
+  const { name, cache } = await filled();
+  const [disk, real] = [deferred(), promises.open];
+  const writing = deferred();
+  t.mock.method(promises, 'open', (...args) => {
+    writing.resolve();
+    return disk.promise.then(() => real(...args));
+  });
+  const first = cache.delete('fill 0');
+  await writing.promise;
+  const flushed = cache.flush();
+  assert.equal(await Promise.race([flushed, turn().then(() => 'they wait')]), 'they wait');
+  disk.resolve();
+  await Promise.all([first, flushed]);
+  assert.equal(await afterKill(name).has('fill 0'), false);
+});

@@ -1,0 +1,78 @@
+/** When IndexedDB is written, and what a merge of its parts keeps. tests/browser has real ones. */
+import assert from 'node:assert/strict';
+
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse, virtualTest as test } from '../../../lib/time/virtual-time.mjs';
+
+const { TTLCache } = await load();
+const { indexedDb } = await load('tidecache/persist');
+
+/** Installs an IndexedDB with one store, whose keys are pairs of numbers. Returns its rows. */
+function installDatabase(t) {
+  const rows = new Map();
+  const request = (result) => {
+    const made = { result };
+    queueMicrotask(() => made.onsuccess?.());
+    return made;
+  };
+  const keys = () => [...rows.keys()].sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+  const store = {
+    get: (key) => request(rows.get(key)),
+    getAll: () => request(keys().map((key) => rows.get(key))),
+    getAllKeys: () => request(keys()),
+    put: (part, key) => request(rows.set(key, structuredClone(part))),
+    delete: (key) => request(rows.delete(key)),
+  };
+  const transaction = () => {
+    const made = { objectStore: () => store };
+    setImmediate(() => made.oncomplete?.());
+    return made;
+  };
+  globalThis.indexedDB = { open: () => request({ version: 1, close() {}, transaction }) };
+  t.after(() => delete globalThis.indexedDB);
+  return rows;
+}
+
+const open = (options) => new TTLCache({ defaultTtl: '1h', persist: indexedDb('tab', options) });
+
+/** Resolves with what a new tab finds. */
+async function stored() {
+  const cache = open();
+  return Object.fromEntries(await cache.items().finally(() => cache.close()));
+}
+
+test('without a delay, indexedDb writes a change after a quiet second at once', async (t) => {
+  for (const [options, first] of [
+    [undefined, { a: 1 }],
+    [{ delay: '1s' }, {}],
+  ]) {
+    installDatabase(t);
+    const cache = open(options);
+    for (const [key, value] of Object.entries({ a: 1, b: 2 })) {
+      await cache.set(key, value);
+      await elapse(10);
+      assert.deepEqual(await stored(), first);
+    }
+    await elapse(1000);
+    assert.deepEqual(await stored(), { a: 1, b: 2 });
+    await cache.close();
+  }
+});
+
+test('indexedDb keeps the values and deletes of small writes that it merges', async (t) => {
+  const rows = installDatabase(t);
+  const cache = open();
+  const expected = { large: 'x'.repeat(20_000) };
+  await cache.setMany({ ...expected, deleted: 1 });
+  await cache.flush();
+  await cache.delete('deleted');
+  for (let at = 0; at < 20; at++) {
+    expected[`k${at}`] = at;
+    await cache.set(`k${at}`, at);
+    await cache.flush();
+  }
+  assert.ok(rows.size < 20, 'parts were merged');
+  assert.deepEqual(await stored(), expected);
+  await cache.close();
+});
