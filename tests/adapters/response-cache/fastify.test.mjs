@@ -162,3 +162,20 @@ test('hashKey and withCache accept request.query and request.params as plain obj
     results: ['tea 1', 'tea 1', 'tea 1'],
   });
 });
+
+test('responses are stored by an app that runs no onSend hooks of routes', async () => {
+  const app = fastify();
+  apps.push(app);
+  const addHook = (name, hook) =>
+    app.addHook(name, name !== 'onRoute' ? hook : (route) => withoutOnSend(hook, route));
+  const withoutOnSend = (hook, route) => {
+    const { onSend } = route;
+    hook(route);
+    route.onSend = onSend;
+  };
+  const cache = createCache({ shared: true, storage: 'memory' });
+  await responseCache({ addHook, inject: (request) => app.inject(request) }, { cache });
+  app.get('/text', (_, reply) => reply.header('cache-control', 'max-age=60').send('text'));
+  await app.inject('/text');
+  assert.match((await app.inject('/text')).headers['cache-status'], /hit/);
+});

@@ -286,6 +286,18 @@ for (const [name, network] of Object.entries({ fetch, 'undici from npm': undici.
   });
 }
 
+test('integrity makes a server download a stale file with an unchanged request', async () => {
+  const sent = [];
+  const get = createCache().fetch(async (...given) => {
+    const { cache, headers } = new Request(...given);
+    sent.push([cache, headers.get('if-none-match')]);
+    return new Response('', { headers: { 'cache-control': 'no-cache', etag: '"1"' } });
+  });
+  const integrity = `sha256-${createHash('sha256').digest('base64')}`;
+  while (sent.length < 2) await (await get('https://a.example/', { integrity })).text();
+  assert.deepEqual(sent[1], ['default', null]);
+});
+
 test('a function that takes a URL gets options such as referrer and cache', async (t) => {
   const origin = await startOrigin(t, ({ headers }, response) =>
     reply(response, {}, `${headers.referer} ${headers.pragma}`),

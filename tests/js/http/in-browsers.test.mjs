@@ -157,3 +157,17 @@ test('a redirected file of unknown length may take minutes to precache', async (
   await cache.precache([{ url: PAGE, revision: '1' }]);
   assert.equal(cache.stats().entries, 1);
 });
+
+test('a navigation is revalidated without a copy, which would count as same-site', async (t) => {
+  // The browser's own cache does not have the page.
+  t.mock.method(globalThis, 'fetch', async () => new Response(null, { status: 504 }));
+  const headers = { 'cache-control': 'no-cache', etag: '"1"' };
+  const { get, requests } = setUp(new HttpSemantics(), {
+    answer: (count) => new Response(count, { headers }),
+  });
+  assert.deepEqual([await get(navigation()), await get(navigation())], ['1', '2']);
+  assert.deepEqual(
+    requests.map(({ mode }) => mode),
+    ['navigate', 'navigate'],
+  );
+});
