@@ -101,11 +101,14 @@ export class FieldMap {
   }
 }
 
-/** Returns the header block of a message of Node. */
+/** What a hook can put into the field of a request, but `Headers` refuses. */
+const NOT_IN_FIELDS = /[\0\r\u0100-\uffff]/g;
+
+/** Returns the header block of a request of Node. Values that differ still do. */
 export function blockOfNode(given: NodeFields): string {
   let block = '';
   forEachOfNode(given, (value, name) => (block += lineOf(name, value)));
-  return block;
+  return block.replace(NOT_IN_FIELDS, (unit) => `&#${unit.charCodeAt(0)};`);
 }
 
 /** Leaves out the fields of one connection, and the pseudo-fields of HTTP/2. */

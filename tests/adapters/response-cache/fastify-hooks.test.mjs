@@ -89,6 +89,33 @@ test('a successful write invalidates the stored response', async () => {
   }
 });
 
+test('a hook may put any text into a field of the request', async () => {
+  const names = ['山田', '田中', 'a\r\nb\0', '😀'];
+  let calls = 0;
+  const { ask, advance } = await setUp((app) => {
+    app.addHook('onRequest', async ({ headers }) => {
+      headers['x-name'] = names[headers['x-user']];
+    });
+    app.get('/', ({ headers }, reply) => {
+      reply.headers({ 'cache-control': 'max-age=60', vary: 'x-name' });
+      return `${headers['x-name']} ${++calls}`;
+    });
+    app.put('/', () => 'written');
+  });
+  const as = (user, method) => ask('/', { method, headers: { 'x-user': user } });
+  const assertCallsFrom = async (first) => {
+    for (const [user, name] of names.entries()) {
+      assert.equal((await as(user)).body, `${name} ${first + user}`);
+    }
+  };
+  await assertCallsFrom(1);
+  await assertCallsFrom(1);
+  advance(61_000);
+  await assertCallsFrom(5);
+  assert.equal((await as(0, 'PUT')).body, 'written');
+  await assertCallsFrom(9);
+});
+
 test('an upgrade is left to the app', async () => {
   const { port } = await setUp((app) => {
     // As @fastify/websocket does.
