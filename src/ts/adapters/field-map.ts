@@ -101,14 +101,22 @@ export class FieldMap {
   }
 }
 
-/** What a hook can put into the field of a request, but `Headers` refuses. */
-const NOT_IN_FIELDS = /[\0\r\u0100-\uffff]/g;
+/** A header block that `Headers` accepts. */
+const VALID_BLOCK = /^(?:[\w!#$%&'*+.^`|~-]+:[^\0\n\r\u0100-\uffff]*\n)*$/;
 
-/** Returns the header block of a request of Node. Values that differ still do. */
-export function blockOfNode(given: NodeFields): string {
+/**
+ * Returns the header block of a request of Node, or `undefined` if no `Request` can have these
+ * fields. Hooks can set any name and value, such as a user's name in Japanese.
+ */
+export function blockOfNode(given: NodeFields): string | undefined {
   let block = '';
-  forEachOfNode(given, (value, name) => (block += lineOf(name, value)));
-  return block.replace(NOT_IN_FIELDS, (unit) => `&#${unit.charCodeAt(0)};`);
+  try {
+    forEachOfNode(given, (value, name) => (block += lineOf(name, value)));
+  } catch {
+    // An object without a prototype has no text.
+    return undefined;
+  }
+  return VALID_BLOCK.test(block) ? block : undefined;
 }
 
 /** Leaves out the fields of one connection, and the pseudo-fields of HTTP/2. */

@@ -89,31 +89,33 @@ test('a successful write invalidates the stored response', async () => {
   }
 });
 
-test('a hook may put any text into a field of the request', async () => {
-  const names = ['山田', '田中', 'a\r\nb\0', '😀'];
-  let calls = 0;
-  const { ask, advance } = await setUp((app) => {
-    app.addHook('onRequest', async ({ headers }) => {
-      headers['x-name'] = names[headers['x-user']];
+test('a request whose hook sets a field that HTTP cannot carry is left to the app', async () => {
+  for (const fields of [
+    { 'x-name': '山田' },
+    { 'x-name': 'a\r\0' },
+    { 'user id': '7' },
+    { user: Object.create(null) },
+  ]) {
+    const handler = counting();
+    const { ask, advance } = await setUp((app) => {
+      app.addHook('onRequest', async ({ headers }) => {
+        if (headers['x-user']) Object.assign(headers, fields);
+      });
+      app.get('/', handler).put('/', () => 'written');
     });
-    app.get('/', ({ headers }, reply) => {
-      reply.headers({ 'cache-control': 'max-age=60', vary: 'x-name' });
-      return `${headers['x-name']} ${++calls}`;
-    });
-    app.put('/', () => 'written');
-  });
-  const as = (user, method) => ask('/', { method, headers: { 'x-user': user } });
-  const assertCallsFrom = async (first) => {
-    for (const [user, name] of names.entries()) {
-      assert.equal((await as(user)).body, `${name} ${first + user}`);
-    }
-  };
-  await assertCallsFrom(1);
-  await assertCallsFrom(1);
-  advance(61_000);
-  await assertCallsFrom(5);
-  assert.equal((await as(0, 'PUT')).body, 'written');
-  await assertCallsFrom(9);
+    const [user, guest] = [{ 'x-user': '1' }, {}];
+    const bodies = [];
+    const get = async (headers) => bodies.push((await ask('/', { headers })).body);
+    for (const headers of [user, guest, user, guest]) await get(headers);
+    assert.equal((await ask('/', { method: 'PUT', headers: user })).body, 'written');
+    await get(guest);
+    advance(61_000);
+    await get({ ...user, range: 'bytes=0-' });
+    assert.deepEqual(
+      bodies,
+      [1, 2, 3, 2, 4, 5].map((call) => `call ${call}`),
+    );
+  }
 });
 
 test('an upgrade is left to the app', async () => {
