@@ -606,7 +606,6 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     "cluster",
     "engines",
     "gateways",
-    "adapters",
 ];
 
 /// Files below tests/ that run only in `soak seeds`, or if they are named. CI has other tests of
@@ -634,7 +633,6 @@ pub(super) const SOAK_FILES: &[&str] = &[
     "package/hit-ratio",
     "www/stampede",
     // A further version, runtime or neighbour.
-    "adapters/response-cache/hono-newest",
     "adapters/response-cache/hono-servers",
     "adapters/response-cache/like-the-app",
     "adapters/test-runners",
