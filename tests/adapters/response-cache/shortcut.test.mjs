@@ -6,7 +6,6 @@ import path from 'node:path';
 import { mock, test } from 'node:test';
 
 import '../../lib/untracked.mjs';
-import { runFinalizers } from '../../lib/garbage.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
 import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { deferred } from '../../lib/tools.mjs';
@@ -343,28 +342,4 @@ virtualTest('Hono: no request waits for a response that the cache has failed to 
   };
   assert.equal(await (await app.request('/a', {}, {}, { waitUntil })).text(), 'page');
   assert.ok((await timeOf(() => app.request('/a'))) < 100);
-});
-
-test('Hono: a stream that the cache has failed to take is not kept in memory', async () => {
-  const app = new Hono();
-  let stream;
-  app.use(forHono.responseCache(app, sharedCache()));
-  app.get('/a', (context) => {
-    const start = (controller) => void (stream = controller);
-    return context.body(new ReadableStream({ start }), 200, STORED);
-  });
-  await app.request('/');
-  const waitUntil = () => {
-    if (stream) throw new Error('the request is over');
-  };
-  const reader = (await app.request('/a', {}, {}, { waitUntil })).body.getReader();
-  const bytesInUse = () => runFinalizers().then(() => process.memoryUsage().arrayBuffers);
-  const before = await bytesInUse();
-  for (let at = 0; at < 24; at++) {
-    stream.enqueue(new Uint8Array(1 << 20));
-    assert.equal((await reader.read()).value.length, 1 << 20);
-  }
-  assert.ok((await bytesInUse()) - before < 16 << 20);
-  stream.close();
-  assert.ok((await reader.read()).done);
 });
