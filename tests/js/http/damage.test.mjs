@@ -69,6 +69,16 @@ test('a record with a damaged range or id fails no purge', async (t) => {
   }
 });
 
+test('a redirected response whose URLs are damaged fails no call', async (t) => {
+  const { line, openWith } = await stored(t);
+  for (const change of [{ url: '€', finalUrl: ADDRESS }, { finalUrl: 'http://[' }]) {
+    const cache = openWith(`${JSON.stringify({ put: { ...JSON.parse(line).put, ...change } })}\n`);
+    const response = await cache.fetch(network)(ADDRESS, { headers: { accept: 'a/b' } });
+    assert.equal(await response.text(), 'body');
+    await cache.close();
+  }
+});
+
 test('with a damaged record, fetch returns the body, and no call fails', async (t) => {
   const { line, openWith } = await stored(t);
   const { put } = JSON.parse(line);

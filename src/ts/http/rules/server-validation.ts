@@ -8,9 +8,12 @@ import { seesCookies } from './fields.js';
  * own is usually signed, and never comes again. In a browser, its own cache revalidates the target.
  */
 export function mayValidateTarget(url: string, finalUrl: string): boolean {
-  const { search } = new URL(finalUrl, url);
-  return seesCookies() && (search === '' || search === new URL(url).search);
+  const query = queryOf(finalUrl);
+  return seesCookies() && (query === undefined || query === queryOf(url));
 }
+
+/** Not by `URL`, which throws for a damaged record. */
+const queryOf = (url: string): string | undefined => /^[^?#]*\?([^#]+)/.exec(url)?.[1];
 
 /**
  * Returns the header lines to send with validators, for a request with these `headers`.
