@@ -5,7 +5,8 @@ import test from 'node:test';
 import { load } from '../../lib/package.mjs';
 import { turn } from '../../lib/tools.mjs';
 
-const { CacheFirst, createCache, HttpSemantics, NetworkOnly } = await load('tidecache/http');
+const { CacheFirst, createCache, HttpSemantics, NetworkFirst, NetworkOnly } =
+  await load('tidecache/http');
 
 const API = 'https://api.test/graphql';
 const keyed = (...hooks) => ({
@@ -89,6 +90,19 @@ test('a call fails only after fetchDidFail has saved its body', async () => {
   const send = createCache().fetch(network, new NetworkOnly({ plugins: [{ fetchDidFail }] }));
   await assert.rejects(send(API, { method: 'PUT', body: 'draft' }), /offline/);
   assert.deepEqual(saved, ['draft']);
+});
+
+test('a body that a plugin finds too long removes the stored response, and is no error', async () => {
+  const events = [];
+  const cache = createCache({ maxBytes: 2_000, on: ({ type }) => events.push(type) });
+  const cacheWillUpdate = async ({ response }) => (await response.clone().text()) && response;
+  const strategy = new NetworkFirst({ plugins: [{ cacheWillUpdate }] });
+  for (const body of ['old', 'x'.repeat(70_000)]) {
+    const response = await cache.fetch(async () => new Response(body), strategy)(API);
+    assert.equal(await response.text(), body);
+    await cache.settled();
+  }
+  assert.deepEqual([cache.stats().entries, events.includes('error')], [0, false]);
 });
 
 test('an upload is not kept in memory unless a plugin may read it', async () => {
