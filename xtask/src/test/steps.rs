@@ -594,12 +594,11 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     "lint-ts",
     "docs",
     "types",
-    // Node drives browsers or the server.
+    // Node drives browsers.
     "browser",
     "browser-http",
     "webkit",
     "www",
-    "node",
     // Other steps test the same classes on the machine's Node.
     "js-twins",
     "js-cluster",
