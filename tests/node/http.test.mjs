@@ -8,6 +8,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { Redis } from '@upstash/redis';
+import { WebSocket } from 'ws';
 
 import { Client, FRAMES_TYPE, PROTOCOL } from '../lib/cluster/node-clients.mjs';
 import { untilReadFails } from '../lib/cluster/patient-caches.mjs';
@@ -201,7 +202,8 @@ test('the error of a locked-out cluster client names too many wrong tokens', () 
     // A lockout lasts ten seconds at most, so it is renewed before each read.
     const lockOut = () => native.connect().say(`${guesses}QUIT\r\n`).closed;
     for (const url of [native.ws, native.ws.replace('ws:', 'http:')]) {
-      const options = { nodes: [url], token: 'all-s3cret' };
+      // The built-in WebSocket of Node 22 and later hides the status.
+      const options = { nodes: [url], token: 'all-s3cret', WebSocket };
       await untilReadFails(options, /too many wrong tokens came from its address/, lockOut);
     }
   }));

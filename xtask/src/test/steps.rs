@@ -605,6 +605,7 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
     "cluster",
     "engines",
     "gateways",
+    "node",
 ];
 
 /// Files below tests/ that run only in `soak seeds`, or if they are named. CI has other tests of

@@ -160,14 +160,24 @@ export const WRONG_LOGIN =
 /** The beginning of the reason if there is no connection because of TLS. */
 const TLS = 'TLS ';
 
+/** The first byte of a TLS record with an alert. */
+const TLS_ALERT = '\x15';
+
+interface NetworkError {
+  readonly code?: unknown;
+  readonly cause?: { readonly code?: unknown; readonly data?: unknown } | null;
+}
+
 /**
  * Returns the reason for an error of `ws` or `fetch` in Node, if it is about TLS. Only the code of
  * the error is used, since its message may quote the request.
  */
 export function tlsFailure(error: unknown): { readonly reason: string } | undefined {
-  const { code, cause } = (error ?? {}) as { code?: unknown; cause?: { code?: unknown } | null };
-  const name = String(code ?? cause?.code);
-  // A TLS port answers plain HTTP with an alert, which the parser of HTTP (`HPE_`) rejects.
+  const { code, cause } = (error ?? {}) as NetworkError;
+  // A TLS port answers plain HTTP with an alert, which the parser of HTTP (`HPE_`) rejects. In
+  // newer Nodes, that error of `fetch` has the bytes but no code.
+  const isAlert = String(cause?.data).startsWith(TLS_ALERT);
+  const name = isAlert ? 'HPE_INVALID_CONSTANT' : String(code ?? cause?.code);
   const remedy = /CERT|^UNABLE_TO_VERIFY/.test(name)
     ? "check its certificate's names and dates, and NODE_EXTRA_CA_CERTS"
     : /^(EPROTO$|ERR_SSL_|HPE_INVALID_CONSTANT)/.test(name) &&
