@@ -101,23 +101,25 @@ export class FieldMap {
   }
 }
 
-/** A header block that `Headers` accepts. */
-const VALID_BLOCK = /^(?:[\w!#$%&'*+.^`|~-]+:[^\0\n\r\u0100-\uffff]*\n)*$/;
-
-/**
- * Returns the header block of a request of Node, or `undefined` if no `Request` can have these
- * fields. Hooks can set any name and value, such as a user's name in Japanese.
- */
+/** Returns the header block of a request of Node, or `undefined` if a value has no text. */
 export function blockOfNode(given: NodeFields): string | undefined {
   let block = '';
   try {
     forEachOfNode(given, (value, name) => (block += lineOf(name, value)));
   } catch {
-    // An object without a prototype has no text.
+    // A hook has set an object without a prototype.
     return undefined;
   }
-  return VALID_BLOCK.test(block) ? block : undefined;
+  return block;
 }
+
+/** Whether a `Request` can have this field. Hooks can set any, such as a user's Japanese name. */
+export function isValidField([name, value]: readonly [string, string]): boolean {
+  return /^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/[\0\r\u0100-\uffff]/.test(value);
+}
+
+/** Whether a `Request` can have all fields of a header block. */
+export const isValidBlock = (block: string): boolean => headPairs(block).every(isValidField);
 
 /** Leaves out the fields of one connection, and the pseudo-fields of HTTP/2. */
 function forEachOfNode(given: NodeFields, visit: (value: string, name: string) => void): void {

@@ -89,33 +89,48 @@ test('a successful write invalidates the stored response', async () => {
   }
 });
 
-test('a request whose hook sets a field that HTTP cannot carry is left to the app', async () => {
-  for (const fields of [
-    { 'x-name': '山田' },
-    { 'x-name': 'a\r\0' },
-    { 'user id': '7' },
-    { user: Object.create(null) },
-  ]) {
-    const handler = counting();
-    const { ask, advance } = await setUp((app) => {
-      app.addHook('onRequest', async ({ headers }) => {
-        if (headers['x-user']) Object.assign(headers, fields);
-      });
-      app.get('/', handler).put('/', () => 'written');
+/** An app whose hook gives these `fields` to the requests of `USER`. */
+const withFields = (fields, handler) =>
+  setUp((app) => {
+    app.addHook('onRequest', async ({ headers }) => {
+      if (headers['x-user']) Object.assign(headers, fields);
     });
-    const [user, guest] = [{ 'x-user': '1' }, {}];
+    app.get('/', handler).put('/', () => 'written');
+  });
+const [USER, GUEST] = [{ 'x-user': '1' }, {}];
+
+test('a request whose hook sets a field that HTTP cannot carry stores nothing', async () => {
+  const withHit = [1, 2, 2, 2, 3, 4, 5, 6];
+  for (const [fields, calls] of [
+    [{ 'x-name': '山田' }, withHit],
+    [{ 'x-name': 'a\rb' }, withHit],
+    [{ 'x-name': 'a\0' }, withHit],
+    [{ 'user id': '7' }, withHit],
+    [{ user: Object.create(null) }, [1, 2, 3, 2, 4, 5, 6, 7]],
+  ]) {
+    const { ask, advance } = await withFields(fields, counting());
     const bodies = [];
     const get = async (headers) => bodies.push((await ask('/', { headers })).body);
-    for (const headers of [user, guest, user, guest]) await get(headers);
-    assert.equal((await ask('/', { method: 'PUT', headers: user })).body, 'written');
-    await get(guest);
+    for (const headers of [USER, GUEST, USER, GUEST]) await get(headers);
+    assert.equal((await ask('/', { method: 'PUT', headers: USER })).body, 'written');
+    for (const headers of [USER, GUEST]) await get(headers);
     advance(61_000);
-    await get({ ...user, range: 'bytes=0-' });
+    for (const headers of [USER, { ...USER, range: 'bytes=0-' }]) await get(headers);
     assert.deepEqual(
       bodies,
-      [1, 2, 3, 2, 4, 5].map((call) => `call ${call}`),
+      calls.map((call) => `call ${call}`),
     );
   }
+});
+
+test('a request with a field that HTTP cannot carry gets its 304 and its own variant', async () => {
+  const { ask } = await withFields({ 'x-name': '山田' }, ({ headers }, reply) => {
+    reply.headers({ 'cache-control': 'max-age=60', etag: '"a"', vary: 'x-name' });
+    return headers['if-none-match'] ? reply.code(304).send() : (headers['x-name'] ?? 'guest');
+  });
+  assert.equal((await ask('/')).body, 'guest');
+  assert.equal((await ask('/', { headers: USER })).body, '山田');
+  assert.equal((await ask('/?new', { headers: { ...USER, 'if-none-match': '"a"' } })).status, 304);
 });
 
 test('an upgrade is left to the app', async () => {

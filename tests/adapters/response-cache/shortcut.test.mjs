@@ -1,16 +1,21 @@
 /** The adapters answer alike by the cache's shortcut and by its `fetch`. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { PassThrough } from 'node:stream';
 import { mock, test } from 'node:test';
 
 import '../../lib/untracked.mjs';
+import { runFinalizers } from '../../lib/garbage.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
 import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';
 import { deferred } from '../../lib/tools.mjs';
+import { until } from '../../lib/wait.mjs';
 import { load } from '../lib/apps.mjs';
 import { FRAMEWORKS } from '../lib/frameworks.mjs';
+import { open } from '../lib/route-client.mjs';
 
 const { createCache, HttpSemantics, NetworkFirst } = await load('tidecache/http');
 const forHono = await load('tidecache/hono');
@@ -342,4 +347,26 @@ virtualTest('Hono: no request waits for a response that the cache has failed to 
   };
   assert.equal(await (await app.request('/a', {}, {}, { waitUntil })).text(), 'page');
   assert.ok((await timeOf(() => app.request('/a'))) < 100);
+});
+
+test('Fastify: a stream that the cache has failed to take is not kept in memory', async (t) => {
+  const [app, stream] = [fastify({ forceCloseConnections: true }), new PassThrough()];
+  await app.register(forFastify.responseCache, { cache: sharedCache() });
+  // No `Request` can be made with this field.
+  const onRequest = async ({ headers }) => void (headers['x-name'] = '潮');
+  app.get('/', () => 'first');
+  app.get('/a', { onRequest }, (_, reply) => reply.headers(STORED).send(stream));
+  await app.listen({ host: '127.0.0.1', port: 0 });
+  t.after(() => app.close());
+  await app.inject('/');
+  const bytesInUse = () => runFinalizers().then(() => process.memoryUsage().arrayBuffers);
+  const [before, megabyte] = [await bytesInUse(), Buffer.alloc(1 << 20)];
+  for (let at = 0; at < 24; at++) stream.write(megabyte);
+  const [response] = await once(open(app.server.address(), '/a'), 'response');
+  let received = 0;
+  response.on('data', ({ length }) => (received += length));
+  await until('the client has all that was written', () => received === 24 << 20);
+  assert.ok((await bytesInUse()) - before < 16 << 20);
+  stream.end();
+  await once(response, 'end');
 });
