@@ -92,7 +92,7 @@ test('a call fails only after fetchDidFail has saved its body', async () => {
   assert.deepEqual(saved, ['draft']);
 });
 
-test('a body that a plugin finds too long removes the stored response, and is no error', async () => {
+test('cacheWillUpdate: if it cannot read a body above maxBytes, the older response stays', async () => {
   const events = [];
   const cache = createCache({ maxBytes: 2_000, on: ({ type }) => events.push(type) });
   const cacheWillUpdate = async ({ response }) => (await response.clone().text()) && response;
@@ -102,7 +102,7 @@ test('a body that a plugin finds too long removes the stored response, and is no
     assert.equal(await response.text(), body);
     await cache.settled();
   }
-  assert.deepEqual([cache.stats().entries, events.includes('error')], [0, false]);
+  assert.deepEqual([cache.stats().entries, events.includes('error')], [1, true]);
 });
 
 test('an upload is not kept in memory unless a plugin may read it', async () => {

@@ -7,7 +7,7 @@
 
 import { outsideRequest } from '../../base/platform.js';
 import type { Bucket } from '../storage/bucket.js';
-import { TooLong } from '../storage/buffered-body.js';
+import { TOO_LONG, TooLong } from '../storage/buffered-body.js';
 import { CALL_MS } from '../storage/timeouts.js';
 
 /** How many bytes a reader may be behind. */
@@ -194,7 +194,7 @@ export class OpenBodies {
           this.#open.delete(body);
           resolve();
         } else if (sum > bucket.records.maxBytes) {
-          body.giveUp(new TooLong());
+          body.giveUp(new TooLong(TOO_LONG));
         }
       };
     });

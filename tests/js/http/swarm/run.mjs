@@ -180,7 +180,9 @@ class Run {
     const { evictionPolicy, maxBytes, maxEntries, shared, permissive } = this.config;
     const { hasPartition, hasListener, isLazy } = this.config;
     const on = ({ type, error }) => {
-      if (type === 'error' && !isPlanned(error)) this.errors.push(error);
+      // `cacheWillUpdate`: "Reading the body fails if it does not fit into `maxBytes`".
+      const isOfPlugin = this.config.plugins?.includes('reads') && /maxBytes/.test(error?.message);
+      if (type === 'error' && !isPlanned(error) && !isOfPlugin) this.errors.push(error);
     };
     this.cache = this.http.createCache({
       ...{ evictionPolicy, maxBytes, maxEntries, shared },
