@@ -1,0 +1,94 @@
+/**
+ * The `env` of a background request in Hono. With `@hono/node-server`, that has Node's response as
+ * `outgoing`. The client's response may have been sent, so a background request gets its own.
+ */
+
+import { nodeBuiltin } from '../../base/platform.js';
+import { FieldMap, type NodeFields } from '../field-map.js';
+import { isSentDirectly, outgoingOf, type HonoContext, type Outgoing } from '../hono-context.js';
+import { discard } from './origin.js';
+
+/** The part of Node's `ServerResponse` that is used here. */
+interface ServerResponse extends Outgoing {
+  appendHeader(name: string, value: string): unknown;
+  assignSocket(socket: Sink): void;
+  once(event: 'finish', listener: () => void): unknown;
+  end(): unknown;
+}
+
+/** A socket that drops what is written. */
+interface Sink {
+  on(event: 'error', listener: () => void): unknown;
+  destroy(): unknown;
+}
+
+interface HttpBuiltin {
+  readonly ServerResponse: new (request: object) => ServerResponse;
+}
+
+interface StreamBuiltin {
+  readonly PassThrough: new () => { resume(): Sink };
+}
+
+/** For Node's response of each background request, the response of the client that caused it. */
+const clients = new WeakMap<Outgoing, Outgoing>();
+
+/**
+ * Calls `fetch` for a background request of this client, and reads the response to its end.
+ * `fields` are those that Node's response had when the client's request reached the cache.
+ */
+export async function fetchInBackground(
+  context: HonoContext,
+  fields: NodeFields,
+  fetch: (env: unknown) => Response | Promise<Response>,
+): Promise<void> {
+  const client = outgoingOf(context);
+  // On other platforms, `outgoing` can be a binding of the app.
+  if (typeof client?.headersSent !== 'boolean') {
+    return discard((await fetch(context.env)).body);
+  }
+  const outgoing = standInFor(client, fields);
+  let isEndedByApp = false;
+  try {
+    const response = await fetch({ ...(context.env as object), outgoing });
+    isEndedByApp = isSentDirectly(outgoing, response);
+    await discard(response.body);
+  } finally {
+    if (!isEndedByApp) {
+      outgoing.end();
+    }
+  }
+}
+
+/** Returns the fields that were set on Node's response. */
+export function directFields(context: HonoContext): FieldMap {
+  const outgoing = outgoingOf(context);
+  const fields = FieldMap.ofNode(outgoing?.getHeaders?.() ?? {});
+  const client = outgoing && clients.get(outgoing);
+  if (client !== undefined) {
+    // An outer app does not run again, and may set its cookies only when it sends the response.
+    const { cookies } = FieldMap.ofNode(client.getHeaders?.() ?? {});
+    fields.cookies = [...fields.cookies, ...cookies];
+  }
+  return fields;
+}
+
+function standInFor(client: Outgoing, fields: NodeFields): ServerResponse {
+  const { ServerResponse } = nodeBuiltin('http') as HttpBuiltin;
+  const { PassThrough } = nodeBuiltin('stream') as StreamBuiltin;
+  const own = new ServerResponse(client.req ?? { method: 'GET' });
+  const sink = new PassThrough().resume();
+  // `outgoing.destroy(error)` passes its error on to the socket.
+  sink.on('error', () => undefined);
+  own.assignSocket(sink);
+  // This emits `close`, on which an app may release what the request holds.
+  own.once('finish', () => sink.destroy());
+  FieldMap.ofNode(fields).forEach((value, name) => own.appendHeader(name, value));
+  // An outer app adds methods and properties, such as Express's `locals`.
+  if (client instanceof ServerResponse) {
+    Object.setPrototypeOf(own, Object.getPrototypeOf(client) as object);
+  }
+  const added = Object.entries(client).filter(([name]) => !(name in own));
+  clients.set(own, client);
+  return Object.assign(own, Object.fromEntries(added));
+}
