@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createReadStream, readFileSync } from 'node:fs';
+import http2 from 'node:http2';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 
 import { serveHono } from '../../lib/servers/hono-server.mjs';
@@ -84,12 +87,37 @@ test('responseCache: a repeat may write its page to env.outgoing, or destroy tha
   for (const write of [
     (outgoing) => outgoing.writeHead(200, FIELDS).end('page'),
     (outgoing) => setImmediate(() => outgoing.writeHead(200, FIELDS).end('page')),
-    (outgoing) => createReadStream(FILE).pipe(outgoing),
+    (outgoing) => Readable.from(Array(4).fill(Buffer.alloc(1 << 20))).pipe(outgoing),
     (outgoing) => outgoing.destroy(new Error('no file')),
   ]) {
     const site = await setUp(t, (_, outgoing) => (write(outgoing), RESPONSE_ALREADY_SENT));
     assert.equal((await CAUSES.repeat(site)).status, 304);
   }
+});
+
+test('responseCache: a refresh may configure its socket, and ends with its status', async (t) => {
+  const [statuses, logged] = [[200, 404], []];
+  const site = await setUp(t, (context, outgoing) => {
+    outgoing.setTimeout(0).socket.setNoDelay(true).setKeepAlive(true);
+    outgoing.once('finish', () => logged.push(outgoing.statusCode));
+    return context.text('page', statuses.shift(), FIELDS);
+  });
+  await CAUSES.refresh(site);
+  assert.deepEqual(logged, [200, 404]);
+});
+
+test('responseCache: with HTTP/2, a refresh knows the stream that has caused it', async (t) => {
+  const cache = createCache({ shared: true, storage: 'memory' });
+  const app = new Hono();
+  app.get('/', responseCache(app, cache), (context) =>
+    context.text(`${context.env.outgoing.stream.id}`, 200, { ...FIELDS, age: '61' }),
+  );
+  const server = http2.createServer(need('@hono/node-server').getRequestListener(app.fetch));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const session = http2.connect(`http://127.0.0.1:${server.address().port}`);
+  t.after(() => (session.close(), server.close()));
+  const get = () => text(session.request()).finally(() => cache.settled());
+  assert.deepEqual([await get(), await get(), await get()], ['1', '1', '3']);
 });
 
 /** Returns a function that serves an app behind this middleware of Express. */

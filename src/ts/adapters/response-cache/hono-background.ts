@@ -10,6 +10,7 @@ import { discard } from './origin.js';
 
 /** The part of Node's `ServerResponse` that is used here. */
 interface ServerResponse extends Outgoing {
+  statusCode: number;
   appendHeader(name: string, value: string): unknown;
   assignSocket(socket: Sink): void;
   once(event: 'finish', listener: () => void): unknown;
@@ -27,7 +28,7 @@ interface HttpBuiltin {
 }
 
 interface StreamBuiltin {
-  readonly PassThrough: new () => { resume(): Sink };
+  readonly PassThrough: new (options: { highWaterMark: number }) => { resume(): Sink };
 }
 
 /** For Node's response of each background request, the response of the client that caused it. */
@@ -48,13 +49,13 @@ export async function fetchInBackground(
     return discard((await fetch(context.env)).body);
   }
   const outgoing = standInFor(client, fields);
-  let isEndedByApp = false;
+  let response: Response | undefined;
   try {
-    const response = await fetch({ ...(context.env as object), outgoing });
-    isEndedByApp = isSentDirectly(outgoing, response);
+    response = await fetch({ ...(context.env as object), outgoing });
     await discard(response.body);
   } finally {
-    if (!isEndedByApp) {
+    if (response === undefined || !isSentDirectly(outgoing, response)) {
+      outgoing.statusCode = response?.status ?? 500;
       outgoing.end();
     }
   }
@@ -75,11 +76,8 @@ export function directFields(context: HonoContext): FieldMap {
 
 function standInFor(client: Outgoing, fields: NodeFields): ServerResponse {
   const { ServerResponse } = nodeBuiltin('http') as HttpBuiltin;
-  const { PassThrough } = nodeBuiltin('stream') as StreamBuiltin;
   const own = new ServerResponse(client.req ?? { method: 'GET' });
-  const sink = new PassThrough().resume();
-  // `outgoing.destroy(error)` passes its error on to the socket.
-  sink.on('error', () => undefined);
+  const sink = newSink();
   own.assignSocket(sink);
   // This emits `close`, on which an app may release what the request holds.
   own.once('finish', () => sink.destroy());
@@ -90,5 +88,15 @@ function standInFor(client: Outgoing, fields: NodeFields): ServerResponse {
   }
   const added = Object.entries(client).filter(([name]) => !(name in own));
   clients.set(own, client);
-  return Object.assign(own, Object.fromEntries(added));
+  return Object.assign(own, Object.fromEntries(added), client.stream && { stream: client.stream });
+}
+
+function newSink(): Sink {
+  const { PassThrough } = nodeBuiltin('stream') as StreamBuiltin;
+  // No write may wait for `drain`, which only a server passes on to its response.
+  const sink = new PassThrough({ highWaterMark: 2 ** 30 }).resume();
+  const ignore = (): Sink => sink;
+  // `outgoing.destroy(error)` passes its error on to the socket.
+  sink.on('error', ignore);
+  return Object.assign(sink, { setTimeout: ignore, setNoDelay: ignore, setKeepAlive: ignore });
 }

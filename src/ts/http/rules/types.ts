@@ -72,8 +72,8 @@ export interface Plugin {
    * Returns the response to store: the one passed in, another, or `null` to store none. Strategies
    * other than `HttpSemantics` then store statuses other than 200 too, but not 206, 304, 412 and
    * 416. It cannot override the origin's `no-store` or `Vary: *`. If its result is not stored, an
-   * older stored response stays. Reading the body fails if it does not fit into `maxBytes`,
-   * together with the other bodies of unknown length that are being stored.
+   * older stored response stays. Bodies of unknown length share `maxBytes` while they are being
+   * stored. Above that limit, reading fails.
    */
   cacheWillUpdate?(
     call: PluginCall & { readonly response: Response },

@@ -180,7 +180,7 @@ class Run {
     const { evictionPolicy, maxBytes, maxEntries, shared, permissive } = this.config;
     const { hasPartition, hasListener, isLazy } = this.config;
     const on = ({ type, error }) => {
-      // `cacheWillUpdate`: "Reading the body fails if it does not fit into `maxBytes`".
+      // `cacheWillUpdate`: "Above that limit, reading fails."
       const isOfPlugin = this.config.plugins?.includes('reads') && /maxBytes/.test(error?.message);
       if (type === 'error' && !isPlanned(error) && !isOfPlugin) this.errors.push(error);
     };
