@@ -34,7 +34,8 @@ let browser;
 let server;
 
 before(async () => {
-  const { count, checked } = await build();
+  // For the client, rustdoc has to check its dependencies once more, which takes a minute.
+  const { count, checked } = await build(longer('default', 'client'));
   assert.ok(count > 50 && checked > 1_000, `${count} pages with ${checked} links`);
   server = await serveFolder(site);
   browser = await startChromium();

@@ -23,8 +23,8 @@ import { inRoot, run, tools } from './tools.mjs';
 /** Where the site is. */
 export const site = inRoot('target/docs');
 
-/** Builds the site; returns what the check of its links counted. */
-export async function build() {
+/** Builds the site with these features of the crate; returns what the link check counted. */
+export async function build(features = 'client') {
   const pages = path.join(tools, 'pages');
   await rm(pages, { recursive: true, force: true });
   await mkdir(path.join(pages, '.vitepress'), { recursive: true });
@@ -37,7 +37,7 @@ export async function build() {
   await writeFile(settings('theme/first-example.md'), await firstExample());
   await rm(site, { recursive: true, force: true });
   const vitepress = path.join(tools, 'node_modules/vitepress/bin/vitepress.js');
-  const rust = ['doc', '--quiet', '--no-deps', '--lib', '--features', 'client'];
+  const rust = ['doc', '--quiet', '--no-deps', '--lib', '--features', features];
   await Promise.all([
     run('cargo', rust, { env: { RUSTDOCFLAGS: '-Dwarnings' } }),
     run(process.execPath, [vitepress, 'build', pages], {

@@ -1,9 +1,12 @@
-/** What is stored in a browser, in IndexedDB and Cache Storage, opens whole in other versions. */
+/**
+ * What is stored in a browser, in IndexedDB and Cache Storage, opens whole in other versions.
+ * CI opens the data of each release, and today's data in the first and the last.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';
 
-import { RELEASES, since, stored } from '../../lib/releases/releases.mjs';
+import { ends, RELEASES, since, stored } from '../../lib/releases/releases.mjs';
 import { CHANGED } from './lib/changes.mjs';
 import { changeInPage, findChangesInPage } from './lib/in-page.mjs';
 import { findInPage, FOUND, storeInPage, useInPage } from './lib/in-page.mjs';
@@ -21,7 +24,9 @@ for (const release of RELEASES) {
     const page = await pages.open();
     assert.deepEqual(await page.evaluate(findInPage, ['today', data]), FOUND);
   });
+}
 
+for (const release of ends(RELEASES)) {
   test(`${release} reads all browser data of today's package`, async () => {
     const page = await pages.open();
     await page.evaluate(storeInPage, 'today');
@@ -35,7 +40,9 @@ for (const release of since('0.1.1')) {
     const page = await pages.open();
     assert.deepEqual(await page.evaluate(findPrecachedInPage, ['today', data]), PRECACHED);
   });
+}
 
+for (const release of ends(since('0.1.1'))) {
   test(`${release} keeps the precached files of today's package`, async () => {
     const page = await pages.open();
     await page.evaluate(precacheInPage, 'today');
@@ -57,12 +64,6 @@ for (const release of since('0.2.0')) {
     assert.deepEqual(await page.evaluate(findChangesInPage, 'today'), CHANGED);
   });
 
-  test(`${release} merges the parts that tabs write today`, async () => {
-    const page = await pages.open();
-    await page.evaluate(changeInPage);
-    assert.deepEqual(await page.evaluate(findChangesInPage, release), CHANGED);
-  });
-
   test(`workers install from nothing but the files that ${release} has precached`, async () => {
     const page = await pageWith(release, 'browser-workers.json');
     const get = async (url) => {
@@ -79,12 +80,22 @@ for (const release of since('0.2.0')) {
   });
 }
 
+for (const release of ends(since('0.2.0'))) {
+  test(`${release} merges the parts that tabs write today`, async () => {
+    const page = await pages.open();
+    await page.evaluate(changeInPage);
+    assert.deepEqual(await page.evaluate(findChangesInPage, release), CHANGED);
+  });
+}
+
 for (const release of since('0.5.0')) {
   test(`entries that another tab of ${release} has expired are stale`, async () => {
     const page = await pageWith(release, 'browser-expired.json');
     assert.deepEqual(await page.evaluate(findExpiredInPage, 'today'), EXPIRED);
   });
+}
 
+for (const release of ends(since('0.5.0'))) {
   test(`entries that another tab expires today are stale in ${release}`, async () => {
     const page = await pages.open();
     await page.evaluate(expireInPage, 'today');

@@ -353,7 +353,7 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["cargo test --quiet --features shuttle --test sync_schedules"],
     },
     Step {
-        name: "rustdoc", about: "the crate's documentation alone; `docs` builds it, too",
+        name: "rustdoc", about: "the crate's documentation with the client; `docs` has the rest",
         tier: Matrix, counting: ExitCode, needs: &[Cargo],
         affected_by: &[RUST],
         commands: &["RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --no-deps --lib --features client"],
