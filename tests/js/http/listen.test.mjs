@@ -48,6 +48,14 @@ test('listen leaves to the browser what no file, route or option names', async (
   assert.equal(answered({ fallback: new NetworkOnly() }), all);
 });
 
+test('listen says that appShell.except has to be an array', () => {
+  const appShell = { url: `${SITE}/index.html`, except: '/api/*' };
+  assert.throws(() => listenerOf(countingCache(), { appShell }), {
+    code: 'ERR_CACHE_INVALID_ARGUMENT',
+    message: /appShell\.except .* pass an array/,
+  });
+});
+
 test('listen ignores the query of precached Next.js data, and of no other file', async () => {
   const cache = countingCache();
   const files = ['/about.txt', '/a/__next.$d$id.txt', '/_next/data/b1/posts/1.json'];

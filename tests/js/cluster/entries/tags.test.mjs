@@ -163,8 +163,10 @@ test('a cache that is switched off needs no node, and still shares loads', async
   cluster,
   open,
 }) => {
-  const cache = open({ nodes: [cluster.silent('a').node], enabled: false }).namespace('n');
+  const whole = open({ nodes: [cluster.silent('a').node], enabled: false });
+  const cache = whole.namespace('n');
   const loader = slow(10, 'v');
+  await whole.clear();
   await cache.connect();
   const calls = [
     cache.set('k', 1),

@@ -29,6 +29,14 @@ test('evictions that onEvicted causes are reported in order', async () => {
   assert.deepEqual([...cache.sync.keys()], ['from from a']);
 });
 
+test('a listener may return null', async () => {
+  const { cache, errors } = makeCache(() => null);
+  cache.on('remove', () => null);
+  await cache.setMany({ a: 0, b: 0 });
+  await turn();
+  assert.deepEqual(errors, []);
+});
+
 test('each method may be called from a callback', async () => {
   for (const call of [
     () => cache.sync.get('new'),
