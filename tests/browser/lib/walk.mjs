@@ -17,7 +17,7 @@ import { until } from '../../lib/wait.mjs';
 import { CACHES, KEYS, Model, TAGS } from './walk-model.mjs';
 
 /** The release that some tabs run. */
-export const RELEASE = '0.10.0';
+export const RELEASE = '0.11.0';
 
 /** A release whose loads can undo another tab's removal. The model has to find that. */
 export const FAULTY_RELEASE = '0.5.0';

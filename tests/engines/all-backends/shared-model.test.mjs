@@ -1,5 +1,5 @@
 /**
- * Two clients and one each of 0.10.0, 0.6.0, 0.3.0 and 0.2.0 make concurrent random calls, on lines
+ * Two clients and one each of 0.11.0, 0.6.0, 0.3.0 and 0.2.0 make concurrent random calls, on lines
  * with random delays, while markers get lost. No call may return a value that a change or a load
  * with `fresh` had outdated before the call began; after `expire`, only as a stale one. On SQL,
  * today's clients take the places of the two oldest. On PostgreSQL, crowds of reads also share
@@ -26,7 +26,7 @@ after(stopServers);
 
 const [RELEASED, WITH_ENVELOPES] = [await releasedApi(), await releasedApi('0.3.0')];
 const WITHOUT_FRESH = await releasedApi('0.6.0', ['postgres', 'sqlite']);
-const RECENT = await releasedApi('0.10.0', ['postgres', 'sqlite']);
+const RECENT = await releasedApi('0.11.0', ['postgres', 'sqlite']);
 const [CLIENTS, WORKERS, CALLS_EACH] = [5, 15, 20];
 const CROWD_READS = 16;
 const KEYS = ['a', 'b', 'c'];
@@ -360,7 +360,7 @@ async function search(t, backend) {
   };
   const oldCaches = [await openReleased(WITHOUT_FRESH)];
   if (!backend.isNew) oldCaches.push(await openReleased(WITH_ENVELOPES));
-  const caches = [...oldCaches, await openReleased(RECENT)];
+  const caches = [...oldCaches, await clients.open(options, portOf, RECENT)];
   while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
   const released = await clients.open({}, portOf, backend.isNew ? TODAY : RELEASED);
   // Today's clients refuse reserved keys.

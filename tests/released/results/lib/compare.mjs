@@ -11,7 +11,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { loadReleased, loadToday } from '../../../lib/releases/releases.mjs';
 
 /** The release that today's build is compared with. */
-export const RELEASE = process.env.RELEASE ?? '0.10.0';
+export const RELEASE = process.env.RELEASE ?? '0.11.0';
 
 const { TODAY } = process.env;
 
