@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import '../../../lib/untracked.mjs';
-import { load } from '../../../lib/package.mjs';
+import { load, loadFresh } from '../../../lib/package.mjs';
 import { atScale } from '../../../lib/random.mjs';
 import { turn } from '../../../lib/tools.mjs';
 
 const { cached, TTLCache, withCache } = await load();
+const otherCopy = await loadFresh();
 
 const TENANTS = ['a', 'b', 'c'];
 const rowsOf = async ({ tenant }) => `rows of ${tenant}`;
@@ -31,6 +32,8 @@ const FUNCTIONS = {
   'a function of a namespace': () => withCache(new TTLCache().namespace('rows'), rowsOf, '1m'),
   'a function of a subclass': () => withCache(new Traced(), rowsOf),
   'a function of a cache that is off': () => withCache(new TTLCache({ enabled: false }), rowsOf),
+  'a function of a cache from another copy of the package': () =>
+    otherCopy.withCache(new TTLCache(), rowsOf, { keyPrefix: 'rows' }),
   'a function that is cached twice': () =>
     withCache(new TTLCache(), withCache(new TTLCache(), rowsOf)),
   'a decorated method': () => cached(new TTLCache())(rowsOf, { name: 'rows' }).bind({}),
