@@ -264,8 +264,8 @@ test('a 304 replaces the stored Vary', async () => {
 
 test('only a 200 to HEAD updates the stored response, or removes another version', async () => {
   for (const [stored, status, pauseMs, expected] of [
-    [{}, 200, 61_000, ['page', '"2"']],
-    [{}, 403, 61_000, ['new', null]],
+    [{ etag: '"2"' }, 200, 61_000, ['page', '"2"']],
+    [{ etag: '"2"' }, 403, 61_000, ['new', null]],
     [{ etag: '"1"' }, 200, 0, ['new', null]],
     [{ etag: '"1"' }, 403, 0, ['page', '"1"']],
   ]) {
@@ -273,6 +273,58 @@ test('only a 200 to HEAD updates the stored response, or removes another version
     site.now += pauseMs;
     await site.get({ method: 'HEAD', cache: 'no-cache' });
     assert.deepEqual([await site.get(), site.headers.get('etag')], expected);
+  }
+});
+
+test('a HEAD renews a stored response only if they share a validator', async () => {
+  const [tagged, dated] = [{ etag: '"1"' }, { 'last-modified': new Date(0).toUTCString() }];
+  for (const [stored, sent, expected] of [
+    [{}, {}, 'new'],
+    [{}, tagged, 'new'],
+    [tagged, {}, 'new'],
+    [tagged, dated, 'new'],
+    [{ 'content-length': '4' }, { 'content-length': '4' }, 'new'],
+    [tagged, tagged, 'page'],
+    [dated, dated, 'page'],
+    [{ ...tagged, ...dated }, dated, 'page'],
+  ]) {
+    const site = await withPage(stored, [[200, { 'cache-control': 'max-age=60', ...sent }]]);
+    site.now += 61_000;
+    await site.get({ method: 'HEAD' });
+    assert.equal(await site.get(), expected, JSON.stringify([stored, sent]));
+  }
+});
+
+/** Resolves with a site that has stored `status`, and now has a 200 with the same validators. */
+async function withFormerStatus(status, control) {
+  const validators = { etag: '"1"', 'last-modified': new Date(0).toUTCString() };
+  const fields = { 'cache-control': control, ...validators };
+  const site = setUp((asked, { statuses }) => {
+    if (statuses.length === 0) return [status, fields, 'former'];
+    const isConditional = asked.has('if-none-match') || asked.has('if-modified-since');
+    return isConditional ? [304, fields] : [200, fields, 'page'];
+  });
+  await site.get();
+  site.now += 61_000;
+  return site;
+}
+
+for (const control of ['max-age=60', REFRESHED]) {
+  test(`only a stored 2xx is revalidated, ${control}`, async () => {
+    for (const status of [200, 203, 300, 301, 404, 410, 429]) {
+      const site = await withFormerStatus(status, control);
+      await site.get();
+      const expected = status < 300 ? ['former', [status, 304]] : ['page', [status, 200]];
+      assert.deepEqual([await site.get(), site.statuses], expected);
+    }
+  });
+}
+
+test("neither a HEAD nor the caller's own 304 renews a stored 404", async () => {
+  for (const init of [{ method: 'HEAD' }, { headers: { 'if-none-match': '"1"' } }]) {
+    const site = await withFormerStatus(404, 'max-age=60');
+    await site.get(init);
+    assert.equal(await site.get(), 'page');
   }
 });
 

@@ -40,12 +40,17 @@ async function listen(t, handler) {
   return Number(new URL(url).port);
 }
 
-/** The handler of an API. It answers with a file's data, a redirect for a folder, or a 404. */
+/**
+ * The handler of an API. It answers with a file's data, a redirect for a folder, or a 404. The 404
+ * for a draft has the data too.
+ */
 function answer(root, pathname, { json, redirect, missing }) {
   const file = path.join(root, pathname.replace(/\/$/, '/index.html'));
+  const read = (name) => JSON.parse(readFileSync(name, 'utf8'));
+  if (existsSync(`${file}.draft`)) return json(read(`${file}.draft`), 404);
   if (!existsSync(file)) return missing();
   if (statSync(file).isDirectory()) return redirect(`${pathname}/`);
-  return json(JSON.parse(readFileSync(file, 'utf8')));
+  return json(read(file), 200);
 }
 
 /** In any other environment, Express prints an error for each request that it refuses. */
@@ -53,7 +58,7 @@ const express = () => need('express')().set('env', 'test');
 
 const expressApi = (root) => (request, response) =>
   answer(root, request.path, {
-    json: (data) => response.json(data),
+    json: (data, status) => response.status(status).json(data),
     redirect: (to) => response.redirect(301, to),
     missing: () => response.sendStatus(404),
   });
@@ -63,7 +68,7 @@ async function hono(t, root) {
   app.use(need('hono/compress').compress(), need('hono/etag').etag());
   app.get('*', (context) =>
     answer(root, context.req.path, {
-      json: (data) => context.json(data),
+      json: (data, status) => context.json(data, status),
       redirect: (to) => context.redirect(to, 301),
       missing: () => context.notFound(),
     }),
@@ -79,7 +84,7 @@ function koa(t, root) {
   app.use(need('koa-compress')()).use(need('koa-conditional-get')()).use(need('@koa/etag')());
   app.use((context) =>
     answer(root, context.path, {
-      json: (data) => (context.body = data),
+      json: (body, status) => Object.assign(context, { status, body }),
       redirect: (to) => context.redirect(to),
       missing: () => (context.status = 404),
     }),
@@ -96,7 +101,7 @@ async function fastify(t, addRoutes) {
 
 const fastifyApi = (root) => (request, reply) =>
   answer(root, request.url, {
-    json: (data) => reply.send(data),
+    json: (data, status) => reply.code(status).send(data),
     redirect: (to) => reply.redirect(to, 301),
     missing: () => reply.code(404).send(),
   });

@@ -1,6 +1,6 @@
 /** Plays one scenario with one client and one origin, on a file of its own. */
 import assert from 'node:assert/strict';
-import { mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { letTimePass, until } from '../../lib/wait.mjs';
@@ -19,6 +19,8 @@ const EVENTS = {
   changeAtOnce: ({ file }) => file.write(0.5),
   rollBack: ({ file }) => file.write(-HOUR_SECONDS),
   remove: ({ file }) => file.remove(),
+  hide: ({ file }) => file.hide(),
+  publish: ({ file }) => file.publish(),
   moveToFolder: ({ file }) => file.moveToFolder(),
   moveToCdn: ({ route }) => (route.isOnCdn = true),
   expire: () => letTimePass(EXPIRY_MS),
@@ -31,8 +33,8 @@ const EVENTS = {
  * opens the client.
  */
 export async function play(name, open, { relay, root, port }) {
-  const { steps, cacheControl, options, countsRequests } = SCENARIOS[name];
-  const route = relay.addRoute(folderOf(name), port, cacheControl);
+  const { steps, options, countsRequests } = SCENARIOS[name];
+  const route = relay.addRoute(folderOf(name), port, SCENARIOS[name]);
   const { folder, log } = route;
   const pathname = folder + (steps.includes('moveToFolder') ? 'tides' : 'tides.json');
   const url = relay.url + pathname;
@@ -68,7 +70,7 @@ export async function play(name, open, { relay, root, port }) {
 
 /** A file that is about a year old, and large enough to be compressed. */
 class ServedFile {
-  /** Its content, or `undefined` while it is removed. */
+  /** Its content, or `undefined` while it is removed or hidden. */
   text;
   #path;
   #version = 0;
@@ -90,6 +92,17 @@ class ServedFile {
   remove() {
     rmSync(this.#path);
     this.text = undefined;
+  }
+
+  /** Makes it a draft, which an API sends with the status 404. */
+  hide() {
+    renameSync(this.#path, `${this.#path}.draft`);
+    this.text = undefined;
+  }
+
+  publish() {
+    renameSync(`${this.#path}.draft`, this.#path);
+    this.text = readFileSync(this.#path, 'utf8');
   }
 
   /** Replaces it by a folder with an older page, to which its URL redirects. */

@@ -1,6 +1,6 @@
 /**
  * The relay between the clients and the origins. It logs the status of each response, and changes
- * only `Cache-Control`, where a scenario sets it, and the port of a redirect.
+ * only `Cache-Control` and the validators, where a scenario says so, and the port of a redirect.
  *
  * It has a second port, which is another origin for browsers. Like a CDN, that one lets every page
  * read its responses, but allows no further request headers in a preflight.
@@ -40,9 +40,9 @@ export class Relay {
    * Forwards a new folder below `parent` to the origin at `port`. Returns its route, which has the
    * `folder` and the `log`. Once `isOnCdn` is set, its requests are redirected to the second port.
    */
-  addRoute(parent, port, cacheControl = []) {
+  addRoute(parent, port, { cacheControl = [], hasNoValidators }) {
     const folder = `${parent}${this.#routes.length}/`;
-    const route = { folder, port, cacheControl, log: [], isOnCdn: false };
+    const route = { folder, port, cacheControl, hasNoValidators, log: [], isOnCdn: false };
     this.#routes.push(route);
     return route;
   }
@@ -66,7 +66,7 @@ export class Relay {
   }
 }
 
-function forward({ port, cacheControl, log }, request, response) {
+function forward({ port, cacheControl, hasNoValidators, log }, request, response) {
   const { method, url } = request;
   // An origin may close a kept connection just as it is used again.
   const headers = { ...request.headers, connection: 'close' };
@@ -78,6 +78,10 @@ function forward({ port, cacheControl, log }, request, response) {
     delete fields.connection;
     if (cacheControl.length > 0 && OF_THE_FILE.includes(statusCode)) {
       fields['cache-control'] = cacheControl[log.length] ?? cacheControl.at(-1);
+    }
+    if (hasNoValidators) {
+      delete fields.etag;
+      delete fields['last-modified'];
     }
     if (fields.location !== undefined) {
       fields.location = new URL(fields.location, `http://origin${url}`).pathname;

@@ -3,6 +3,7 @@
  *
  * - `steps` names requests (`requests.mjs`) and events (`play.mjs`).
  * - `cacheControl` replaces the origin's header. A second value is for all but the first response.
+ * - `hasNoValidators` removes the origin's `ETag` and `Last-Modified`.
  * - `options` are those of `HttpSemantics`.
  * - `origins` limits the scenario to some origins.
  * - `countsRequests` counts each request after the second as a download, too.
@@ -27,6 +28,16 @@ export const SCENARIOS = {
   deletion: { cacheControl: NO_CACHE, steps: 'get remove get change get' },
   restart: { cacheControl: NO_CACHE, steps: 'get restart get get' },
   HEAD: { cacheControl: NO_CACHE, steps: 'get head get change head get' },
+  'HEAD without a validator': {
+    cacheControl: [SHORT, LONG],
+    hasNoValidators: true,
+    steps: 'get change expire head get',
+  },
+  // Only an API can send one body with two statuses.
+  'a 404 with the body of the 200': {
+    origins: ['Express JSON', 'Express behind nginx', 'Hono', 'Koa', 'Fastify JSON'],
+    steps: 'hide get publish get get',
+  },
 
   expiry: { cacheControl: [SHORT, LONG], steps: 'get expire get get get', countsRequests: true },
   'refresh in the background': {

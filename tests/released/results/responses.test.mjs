@@ -8,7 +8,7 @@ import test, { mock } from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { forSeeds, longer } from '../../lib/random.mjs';
-import { loadReleased } from '../../lib/releases/releases.mjs';
+import { loadReleased, since } from '../../lib/releases/releases.mjs';
 import { assertSame, differences, loadTested, RELEASE } from './lib/compare.mjs';
 import { responseProgram, runResponses, STORAGES } from './lib/response-programs.mjs';
 
@@ -39,11 +39,39 @@ function withoutAddedMaxAge({ steps }, expected, actual) {
   return result;
 }
 
+/**
+ * Up to 0.11.0, a stored 301 or 404 is revalidated by its `ETag`. Returns the program in which such
+ * responses have none. Today's build has to treat them as the release does then.
+ */
+function withoutTagsAbove299(program) {
+  const steps = program.steps.map((step) => {
+    if (!(step.change?.status >= 300)) return step;
+    return { ...step, change: { ...step.change, fields: withoutTag(step.change.fields) } };
+  });
+  return { ...program, steps };
+}
+
+/** Returns a transcript without the `ETag` of those responses. */
+function withoutTagsOfResponses(seen) {
+  const isAbove299 = ({ status }) => status >= 300 && status !== 304;
+  const entries = Object.entries(seen);
+  return Object.fromEntries(
+    entries.map(([name, got]) => [name, isAbove299(got) ? withoutTag(got) : got]),
+  );
+}
+
+const withoutTag = (fields) =>
+  Object.fromEntries(Object.entries(fields).filter(([name]) => name !== 'etag'));
+
 async function compare(program) {
   const load = (entry) => loadReleased(RELEASE, entry);
-  const expected = await runResponses(load, program, { pauses: true });
-  const actual = await runResponses(loadTested, program, { pauses: false });
-  return differences(expected, withoutAddedMaxAge(program, expected, actual));
+  const expected = await runResponses(load, withoutTagsAbove299(program), { pauses: true });
+  const actual = withoutTagsOfResponses(await runResponses(loadTested, program, { pauses: false }));
+  const lacksMaxAge = !since('0.11.0').includes(RELEASE);
+  return differences(
+    expected,
+    lacksMaxAge ? withoutAddedMaxAge(program, expected, actual) : actual,
+  );
 }
 
 for (const storage of Object.keys(STORAGES)) {

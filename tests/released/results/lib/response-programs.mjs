@@ -75,13 +75,26 @@ const FIRST = {
   chunks: 1,
 };
 
+/**
+ * Up to 0.11.0, a 200 to HEAD renews a stored response even if they share no validator. Unless both
+ * have an `ETag`, such a HEAD gets a 203 here, which renews nothing in any version.
+ */
+function forHead({ method, headers }, init, resource) {
+  const tag = headers.get('if-none-match');
+  const isStoredTag = tag !== null && tag !== init.headers['if-none-match'];
+  const sharesTag = isStoredTag && resource.fields.etag !== undefined;
+  const isUnsure = method === 'HEAD' && resource.status === 200 && !sharesTag;
+  return isUnsure ? { ...resource, status: 203 } : resource;
+}
+
 /** Returns the origin's response, or throws as `fetch` does. */
 function respond(request, { version, status, fields, chunks, hasLength }, failure) {
   const { method, headers: asked } = request;
   if (failure === 'offline') throw new TypeError('offline');
   if (failure === 503) return new Response('busy', { status: 503 });
   if (method !== 'GET' && method !== 'HEAD') return new Response(null, { status: 204 });
-  if (asked.get('if-none-match') === fields.etag) {
+  // A server ignores validators unless it would answer with a 2xx (RFC 9110, 13.2.1).
+  if (status < 300 && asked.get('if-none-match') === fields.etag) {
     return new Response(null, { status: 304, headers: fields });
   }
   const chunk = new TextEncoder().encode(`${version} ${asked.get('accept-language')};`);
@@ -139,7 +152,7 @@ async function run(http, { storage, options, steps }, pauses) {
     } else {
       const network = async (request) => {
         (seen[`origin ${id}`] ??= []).push([request.method, ...request.headers].join(' '));
-        return respond(request, resources[path], failure);
+        return respond(request, forHead(request, init, resources[path]), failure);
       };
       const send = cache.fetch(network, new http[strategy]());
       const got = await read(send(ORIGIN + path, { mode: 'same-origin', ...init }));
