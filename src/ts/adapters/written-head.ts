@@ -1,0 +1,95 @@
+/**
+ * The head that Node writes. Middleware such as express-session wraps `writeHead`, as `on-headers`
+ * does, and so changes a head after Hono or Fastify has finished with it.
+ */
+
+import { members } from '../http/rules/fields.js';
+import { FieldMap, type NodeFields } from './field-map.js';
+import type { Head } from './heads.js';
+
+/** Node's response. Test tools and other platforms may pass an object without these members. */
+export interface NodeResponse {
+  readonly headersSent?: boolean;
+  readonly destroyed?: boolean;
+  readonly statusCode?: number;
+  getHeaders?(): NodeFields;
+  once?(event: 'close', listener: () => void): unknown;
+}
+
+/** Returns the fields that were set on Node's response. */
+export const nodeFieldsOf = (response: NodeResponse | undefined): NodeFields =>
+  response?.getHeaders?.() ?? {};
+
+/** Whether the head is still to be written, and middleware has wrapped `writeHead`. */
+export const hasPendingHooks = (response: NodeResponse): boolean =>
+  response.headersSent === false && Object.hasOwn(response, 'writeHead');
+
+/**
+ * Calls `listener` after `writeHead`, with the head that its hooks have left and the fields that
+ * they were given.
+ */
+export function onWritten(
+  response: NodeResponse,
+  listener: (written: Head, given: FieldMap) => void,
+): void {
+  const methods = response as { writeHead: (...parts: unknown[]) => unknown };
+  const { writeHead } = methods;
+  methods.writeHead = (...parts) => {
+    // Hono and Fastify pass their fields as an object, and it replaces those that were set.
+    const passed = parts.find((part) => typeof part === 'object' && !Array.isArray(part));
+    const given = withFields(FieldMap.ofNode(nodeFieldsOf(response)), (passed ?? {}) as NodeFields);
+    const result = writeHead.apply(response, parts);
+    const headers = withFields(FieldMap.of(given), nodeFieldsOf(response));
+    listener({ status: response.statusCode ?? Number(parts[0]), headers }, given);
+    return result;
+  };
+}
+
+/** Sets fields, as Node's `setHeader` does. */
+function withFields(fields: FieldMap, later: NodeFields): FieldMap {
+  const { values, cookies } = FieldMap.ofNode(later);
+  values.forEach((value, name) => fields.values.set(name, value));
+  if (cookies.length > 0) {
+    fields.cookies = cookies;
+  }
+  return fields;
+}
+
+/**
+ * Whether hooks have neither changed the `Cache-Control` that they were `given`, nor added a name
+ * to `Vary`. `made` has the fields of the handler's response, if they are known.
+ */
+export function keepsCaching(written: FieldMap, given: FieldMap, made?: FieldMap): boolean {
+  const namesOf = (fields: FieldMap): string[] => members(fields.get('vary')?.toLowerCase());
+  const known = namesOf(given);
+  if ((made?.get('content-encoding') ?? null) === null) {
+    // Compression outside the cache runs again for each hit.
+    known.push('accept-encoding');
+  }
+  return (
+    written.get('cache-control') === given.get('cache-control') &&
+    namesOf(written).every((name) => known.includes(name))
+  );
+}
+
+/**
+ * Resolves with the result of {@link keepsCaching} when the head is written, or with `false` if the
+ * client leaves before that. Returns `undefined` if no hook can change the head.
+ */
+export function watchHooks(response: NodeResponse): Promise<boolean> | undefined {
+  if (!hasPendingHooks(response)) {
+    return undefined;
+  }
+  return new Promise((resolve) => {
+    const onClose = (): void => {
+      resolve(false);
+    };
+    onWritten(response, ({ headers }, given) => {
+      resolve(keepsCaching(headers, given));
+    });
+    response.once?.('close', onClose);
+    if (response.destroyed === true) {
+      onClose();
+    }
+  });
+}
