@@ -1,0 +1,99 @@
+/** A visitor's browser, with its cookies, its credentials and its copy of the page. */
+import { need } from '../../lib/route-apps.mjs';
+import { IDENTITIES, USERS } from './plan.mjs';
+import { addressOf, KEY, refreshTokenOf } from './site.mjs';
+
+const { sign } = need('jsonwebtoken');
+const JWTS = new Map(USERS.map((sub) => [sub, sign({ sub }, KEY, { noTimestamp: true })]));
+
+export class Browser {
+  /** The CSRF token of the last form that was rendered for it. */
+  csrfToken;
+  #who;
+  #app;
+  #isSignedIn = false;
+  #cookies = new Map();
+  /** The last 200 of each site. */
+  #copies = new Map();
+
+  constructor(who, app) {
+    this.#who = who;
+    this.#app = app;
+  }
+
+  setSignedIn(isSignedIn, period) {
+    this.#isSignedIn = isSignedIn;
+    this.csrfToken = undefined;
+    const cookies = {
+      token: this.#app.identity === 'jwt-cookie' && JWTS.get(this.#who),
+      refresh: this.#app.rotation && refreshTokenOf(this.#who, period),
+    };
+    for (const [name, value] of Object.entries(cookies)) {
+      if (isSignedIn && value) this.#cookies.set(name, value);
+      else this.#cookies.delete(name);
+    }
+  }
+
+  /** Returns the headers of a plain GET. */
+  headers({ origin, site } = {}, hasAnalytics = true) {
+    const who = this.#who;
+    const cookies = [...this.#cookies].map((pair) => pair.join('='));
+    if (hasAnalytics && /ada|hal/.test(who)) cookies.push(`_ga=${who}`);
+    const headers = {
+      'x-visitor': who,
+      'x-forwarded-for': addressOf(who),
+      'x-forwarded-host': site,
+      'accept-language': /bob|hal/.test(who) ? 'de' : 'en',
+      'accept-encoding': who !== 'gil' && 'gzip',
+      cookie: cookies.join('; '),
+      origin,
+      ...(this.#isSignedIn && this.#credentials()),
+    };
+    return Object.fromEntries(Object.entries(headers).filter(([, value]) => value));
+  }
+
+  #credentials() {
+    const who = this.#who;
+    const { identity } = this.#app;
+    const values = { bearer: `Bearer ${JWTS.get(who)}`, basic: `Basic ${btoa(`${who}:x`)}` };
+    const hasOwnHeader = IDENTITIES[identity] !== 'cookie' && identity !== 'address';
+    return hasOwnHeader ? { [IDENTITIES[identity]]: values[identity] ?? who } : {};
+  }
+
+  /** Returns the headers that a kind of visit adds. */
+  conditions({ how, site }) {
+    const { etag, 'last-modified': modified } = this.#copies.get(site)?.headers ?? {};
+    // A date cannot tell one user's file from another's.
+    const isDated = modified && this.#app.shows === 'nothing';
+    const byDate = isDated ? { 'if-modified-since': modified } : {};
+    const validators = etag ? { 'if-none-match': etag } : byDate;
+    return {
+      revalidate: validators,
+      reload: { ...validators, 'cache-control': 'max-age=0' },
+      range: { range: 'bytes=0-59', 'accept-encoding': 'identity' },
+      'bad range': { range: 'bytes=99999-', 'accept-encoding': 'identity' },
+      'if-match': { 'if-match': '"other"' },
+    }[how];
+  }
+
+  keepCookies({ headers }) {
+    for (const line of headers['set-cookie'] ?? []) {
+      const [, name, value] = /^([^=]*)=([^;]*)/.exec(line);
+      this.#cookies.set(name, value);
+    }
+  }
+
+  /** Takes a response, and returns what the visitor sees. After a 304, that `isCopy`. */
+  receive(response, { how, site }) {
+    this.keepCookies(response);
+    const copy = this.#copies.get(site);
+    if (response.status === 304 && copy) {
+      return { ...response, status: 200, body: copy.body, isCopy: true };
+    }
+    if (response.status === 200 && how !== 'head') {
+      const isKept = !/no-store/.test(response.headers['cache-control']);
+      this.#copies.set(site, isKept ? response : undefined);
+    }
+    return response;
+  }
+}

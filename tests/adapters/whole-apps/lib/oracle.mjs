@@ -1,0 +1,218 @@
+/**
+ * The property: a visitor sees what the app without a cache answers now, or an earlier answer of
+ * that app which a shared cache in front of it could reuse. Only the final headers on the wire and
+ * the rules in `manual.mjs` decide that. So an app that declares its page wrongly is excused for
+ * exactly the responses that a proxy would share.
+ *
+ * An *answer* is a response of the control to a plain GET, with its `request` and its time, `at`.
+ * A *sighting* is one visit of the cached app:
+ *
+ * - `who`, `how`, `leaves` and `trouble`, as in the plan;
+ * - `response`, and `view`, which is the browser's copy after a 304;
+ * - `isHit`: the request has not reached the handler;
+ * - `isSentAgain`: a background request for this visitor has reached the handler;
+ * - `now`, the answer to the same request, and `earlier`, all answers so far;
+ * - the number of `exchanges` of the visitor's refresh token, and whether the visitor `hasUsedNews`.
+ */
+import { newsOf } from './site.mjs';
+
+/** The caches count whole seconds. */
+const ROUNDING_MS = 2_000;
+/** The `ttl` of `routeCache`. */
+const TTL_SECONDS = 60;
+
+/** Headers that a cache or the transport may change, or that differ for each response. */
+const UNSTABLE =
+  /^(age|cache-status|date|connection|keep-alive|transfer-encoding|content-(length|encoding)|accept-ranges|set-cookie|x-request-id|(x-)?ratelimit.*)$/;
+/** The headers of some layers, which depend on the request. */
+const HEADERS_OF_LAYER = { cors: /^access-control-/, account: /^x-account$/ };
+
+const secondsOf = (control, name) => Number(new RegExp(`${name}=(\\d+)`).exec(control)?.[1] ?? 0);
+const policyOf = ({ headers }) => headers['content-security-policy'] ?? '';
+const isAnonymous = (request) => !request.cookie && !request.authorization;
+const withoutRandom = (text = '') => text.replace(/~[^~]*~/g, '~').replace(/nonce-[^']*/g, 'nonce');
+const ownersIn = (text) => [...text.matchAll(/SECRET(?:\(|%28)(\w+)/g)].map(([, name]) => name);
+const fault = (kind, text, details) => ({ kind, text, ...details });
+
+/** Returns the names in `Vary`. Compression outside the cache runs again, so it needs none. */
+function varyOf({ headers: { vary = '' } }) {
+  const names = new Set(vary.toLowerCase().split(/ *, */));
+  return [...names].filter((name) => name !== '' && name !== 'accept-encoding').sort();
+}
+
+/** Whether a layer runs for hits too. */
+const runsForHits = (app, name) =>
+  app.layers.some((layer) => {
+    return layer.name === name && (layer.place !== 'after' || app.framework === 'fastify');
+  });
+
+/** Returns for how many seconds the manual lets the answer `source` be reused for `request`. */
+export function reusableFor(app, source, request, isFailing = false) {
+  const { headers, status, request: first } = source;
+  const control = headers['cache-control'];
+  const vary = [...varyOf(source), 'x-forwarded-host'];
+  const isOtherVariant = vary.some((name) => first[name] !== request[name]);
+  const hasNonce = source.body.includes('nonce~') && policyOf(source).includes('nonce-');
+  if (!(status < 500) || hasNonce || isOtherVariant) return 0;
+  if (control === undefined) {
+    const hasTtl = app.cache === 'routeCache' && status === 200 && !headers['set-cookie'];
+    return hasTtl && isAnonymous(first) && isAnonymous(request) ? TTL_SECONDS : 0;
+  }
+  const isForAll = /public|s-maxage/.test(control);
+  const refusals = [
+    /private|no-store|no-cache/.test(control),
+    headers['set-cookie'] && !control.includes('public'),
+    first.authorization && !isForAll,
+    first.cookie && !isForAll && !vary.includes('cookie'),
+  ];
+  if (refusals.some(Boolean)) return 0;
+  const staleSeconds = Math.max(
+    secondsOf(control, 'stale-while-revalidate'),
+    isFailing ? secondsOf(control, 'stale-if-error') : 0,
+  );
+  return secondsOf(control, 's-maxage') || secondsOf(control, 'max-age') + staleSeconds;
+}
+
+/** Returns the faults of a sighting, each as `{ kind, text }`. */
+export function faultsOfSighting(app, seen) {
+  const compared = isJudged(app, seen) ? [faultOfPage(app, seen), faultOfToken(seen)] : [];
+  return [faultOfCookies(seen), ...compared, faultOfNews(seen)].filter(Boolean);
+}
+
+/** Whether the control's answer to a plain GET says what this visitor has to see. */
+function isJudged(app, { how, leaves, trouble, view, now }) {
+  const { status } = view;
+  const isPartOrNone = how === 'head' || view.isCopy || status === 206;
+  const exceptions = [
+    how === 'bad range' && status === 416,
+    how === 'if-match' && status === 412,
+    leaves && status === 'broken',
+    // The failure of a stream does not show without a body, or in its first part.
+    trouble === 'cut' && isPartOrNone,
+    // The frameworks end a failed stream in different ways, depending on what they have buffered.
+    trouble === 'cut' && app.body === 'stream' && status !== 'stalled',
+    // Without a cache too, Fastify cannot answer HEAD with a `Response`,
+    how === 'head' && status === 500 && app.body === 'response',
+    // and Hono loses a body that the handler writes itself if middleware adds a header.
+    now.status === 200 && now.body === '',
+  ];
+  return !exceptions.some(Boolean);
+}
+
+function faultOfPage(app, seen) {
+  const { who, view, now } = seen;
+  const reusable = reusableAnswers(app, seen);
+  const sources = [now, ...reusable].filter((answer) => shows(seen, answer));
+
+  const textOf = ({ body, headers }) => body + JSON.stringify({ ...headers, 'set-cookie': [] });
+  const shared = (view.isCopy ? reusable : sources).flatMap((answer) => ownersIn(textOf(answer)));
+  const owner = ownersIn(textOf(view)).find((name) => name !== who && !shared.includes(name));
+  if (owner) return fault('disclosure', `${who} got the page or a header of ${owner}`, { owner });
+  if (view.status === 'stalled' && now.status !== 'stalled') {
+    return fault('stall', `${who} got no answer`);
+  }
+  if (view.headers['content-encoding'] && !now.request['accept-encoding']) {
+    return fault('encoding', `${who} got gzip`);
+  }
+  if (sources.length === 0) {
+    const nameOf = (it) => `${it.status} "${it.headers.location ?? it.body.slice(0, 24)}"`;
+    const kind = view.status === now.status ? 'content' : 'status';
+    return fault(kind, `${who} got ${nameOf(view)} instead of ${nameOf(now)}`);
+  }
+  return faultOfNonce(seen) ?? faultOfHeaders(app, seen, sources);
+}
+
+/** Returns the earlier answers that a shared cache could still use for this request. */
+function reusableAnswers(app, { now, earlier, trouble }) {
+  // The access check comes before the cache.
+  if (now.status === 401) return [];
+  const isSame = (one, other) =>
+    one.status === other.status && withoutRandom(one.body) === withoutRandom(other.body);
+  return earlier.filter((source) => {
+    const seconds = reusableFor(app, source, now.request, trouble !== undefined);
+    if (source.isPurged || seconds === 0) return false;
+    // Each later answer with the same content may have confirmed it.
+    const confirmedAt = earlier.findLast((answer) => isSame(answer, source)).at;
+    return now.at - confirmedAt < seconds * 1000 + ROUNDING_MS;
+  });
+}
+
+/** Whether the visitor sees the status and the content of `answer`. */
+function shows({ view, how }, answer) {
+  if (view.status === 206) {
+    return answer.status === 200 && view.body !== '' && answer.body.startsWith(view.body);
+  }
+  const isAlike =
+    view.status === answer.status && view.headers.location === answer.headers.location;
+  // An error page has a stack trace, and the text of a redirect depends on `Accept`.
+  const isAnyBody = how === 'head' || view.status >= 500 || view.status === 302;
+  return isAlike && (isAnyBody || withoutRandom(view.body) === withoutRandom(answer.body));
+}
+
+function faultOfNonce({ view, now }) {
+  const nonce = /nonce~([^~]*)~/.exec(view.body)?.[1];
+  const isChecked = nonce && !view.isCopy && policyOf(now).includes('nonce-');
+  return isChecked && !policyOf(view).includes(nonce)
+    ? fault('nonce', 'the page has another nonce than its policy')
+    : undefined;
+}
+
+/** Each header has to be as in one of the `sources` of the page. */
+function faultOfHeaders(app, { who, how, view, now }, sources) {
+  // Fastify's hooks see the type of a `Response` only in a hit.
+  const isTypeSeenLate = app.framework === 'fastify' && app.body === 'response';
+  const isWhole = !view.isCopy && !/head|range/.test(how) && now.status < 500;
+  if (!isWhole || isTypeSeenLate) return undefined;
+
+  const valueOf = (name, response) =>
+    name === 'vary' ? varyOf(response).join() : withoutRandom(response.headers[name]);
+  const isAs = (name, source) =>
+    valueOf(name, source).replace('W/', '') === valueOf(name, view).replace('W/', '');
+  const isForThisRequest = (name) =>
+    Object.entries(HEADERS_OF_LAYER).some(([layer, names]) => {
+      return names.test(name) && runsForHits(app, layer) && now.status === view.status;
+    });
+  // The hit of a stream has a length, so middleware may give it an `ETag`.
+  const isAnyEtag = view.body.includes('~') || !now.headers.etag || app.body === 'stream';
+  const header = Object.keys({ ...view.headers, ...now.headers }).find((name) => {
+    if (UNSTABLE.test(name) || (name === 'etag' && isAnyEtag)) return false;
+    const allowed = isForThisRequest(name) ? [now] : [now, ...sources];
+    return !allowed.some((source) => isAs(name, source));
+  });
+  if (header === undefined) return undefined;
+  const text = `${who} got ${header} "${view.headers[header]}", not "${now.headers[header]}"`;
+  return fault('header', text, { header });
+}
+
+function faultOfCookies({ who, response }) {
+  const cookies = String(response.headers['set-cookie']);
+  const isForeign = ownersIn(cookies).some((name) => name !== who);
+  return isForeign ? fault('cookie', `${who} got the cookies ${cookies}`) : undefined;
+}
+
+/** A refresh token is used once, and its visitor gets the next one. Otherwise the session ends. */
+function faultOfToken({ who, response, now, exchanges }) {
+  const hasToken = ({ headers }) => /refresh=/.test(headers['set-cookie']);
+  if (hasToken(response)) {
+    return exchanges > 1 ? fault('token', `${who}'s token was used twice`) : undefined;
+  }
+  // Middleware may drop the cookie from a 304 or an error page without a cache too.
+  const isDue = exchanges > 0 && hasToken(now) && response.status === now.status;
+  return isDue ? fault('token', `${who} has not got the next token`) : undefined;
+}
+
+function faultOfNews({ who, view, isHit, hasUsedNews }) {
+  const isLost = hasUsedNews && isHit && view.body !== '' && !view.body.includes(newsOf(who));
+  return isLost ? fault('flash', `${who} has lost a flash message`) : undefined;
+}
+
+/** Returns the values in a response that no other visitor may ever get. */
+export function uniqueValuesOf(app, { headers }) {
+  const cookies = (headers['set-cookie'] ?? []).map((line) => line.split(';')[0]);
+  // cookie-session sends its data as JSON in Base64, which can be equal for two visitors.
+  const sessionIds = cookies.filter((it) =>
+    /^(connect\.sid=|sessionId=|session=(?!e30=|ey))/.test(it),
+  );
+  const requestId = runsForHits(app, 'id') && headers['x-request-id'];
+  return requestId ? [...sessionIds, requestId] : sessionIds;
+}

@@ -1,0 +1,61 @@
+/** Declares the tests of one framework: its known faults, and drawn apps. */
+import '../../../lib/untracked.mjs';
+
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { amount, longer } from '../../../lib/random.mjs';
+import { loadReleased } from '../../../lib/releases/releases.mjs';
+import { Fault, runSwarm } from '../../../lib/swarm.mjs';
+import { load } from '../../lib/apps.mjs';
+import { KNOWN_FAULTS } from './known-faults.mjs';
+import { drawPlan, simplerSteps } from './plan.mjs';
+import { runPlan } from './run.mjs';
+
+/** Resolves with the entries of a released package, or of today's. */
+async function entriesOf(release) {
+  const entries = {};
+  for (const name of ['index', 'http', 'express', 'hono', 'fastify']) {
+    const specifier = name === 'index' ? 'tidecache' : `tidecache/${name}`;
+    entries[name] = await (release ? loadReleased(release, name) : load(specifier));
+  }
+  return entries;
+}
+
+/** Declares a test for each known fault: its plan shows it with its release, and no fault today. */
+export function testKnownFaults(framework, build) {
+  const knownFaults = KNOWN_FAULTS.filter(({ frameworks }) => frameworks.includes(framework));
+  for (const { rule, release, kind, config, steps } of knownFaults) {
+    test(`${framework}: ${rule}, unlike in ${release}`, async () => {
+      const faultsWith = async (tidecache) => {
+        const { faults } = await runPlan({ framework, config, steps }, build, tidecache);
+        return faults.filter(({ limit }) => limit === undefined);
+      };
+      const kinds = (await faultsWith(await entriesOf(release))).map((fault) => fault.kind);
+      assert.ok(kinds.includes(kind), `${release} has no "${kind}" fault, but [${kinds}]`);
+      assert.deepEqual(await faultsWith(await entriesOf()), []);
+    });
+  }
+}
+
+/** Declares the search. With `RELEASE=0.11.0`, it searches that release. */
+export function testDrawnApps(framework, build) {
+  test(`whole apps in ${framework} answer with a cache as they may without one`, async (t) => {
+    const tidecache = await entriesOf(process.env.RELEASE);
+    const totals = {};
+    const add = (name, count) => (totals[name] = (totals[name] ?? 0) + count);
+    await runSwarm(longer(amount(5, 30), 1_000), {
+      planOf: (random) => drawPlan(framework, random),
+      simpler: simplerSteps,
+      maxRuns: 300,
+      async run(plan) {
+        const { faults, counts } = await runPlan(plan, build, tidecache);
+        const fault = faults.find(({ limit }) => limit === undefined);
+        if (fault) throw new Fault(fault.kind, fault.text);
+        for (const [name, count] of Object.entries({ apps: 1, ...counts })) add(name, count);
+        for (const limit of new Set(faults.map((it) => it.limit))) add(`apps in which ${limit}`, 1);
+      },
+    });
+    for (const [name, count] of Object.entries(totals)) t.diagnostic(`${name}: ${count}`);
+  });
+}

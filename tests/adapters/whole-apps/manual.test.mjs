@@ -1,0 +1,23 @@
+/** The search for whole apps excuses only what the manual tells users. */
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { textOf } from '../../lib/manual/manual.mjs';
+import { LIMITS, RULES } from './lib/manual.mjs';
+
+/** `quotes` has a text or a list of texts for each page. Line breaks and bold type do not count. */
+async function assertQuoted(quotes) {
+  assert.notDeepEqual(quotes, {});
+  for (const [page, texts] of Object.entries(quotes)) {
+    const manual = (await textOf(page)).replaceAll('**', '').replaceAll(/\s+/g, ' ');
+    const missing = [texts].flat().filter((text) => !manual.includes(text));
+    assert.deepEqual(missing, [], `${page} no longer says: ${missing.join('\n')}`);
+  }
+}
+
+test('the manual has the rules by which the search lets a response be reused', () =>
+  assertQuoted(RULES));
+
+for (const { name, quotes } of LIMITS) {
+  test(`the manual states what happens if ${name}`, () => assertQuoted(quotes));
+}
