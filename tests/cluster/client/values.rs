@@ -191,13 +191,23 @@ fn table(heading: &str, column: usize, lines: Vec<Line>) -> Vec<(Vec<&'static st
 
 #[tokio::test]
 async fn every_line_of_the_tables_of_values_holds_in_both_directions() {
+    check_tables(false).await;
+}
+
+#[tokio::test]
+async fn every_line_of_the_tables_of_values_holds_if_javascript_has_compact() {
+    check_tables(true).await;
+}
+
+async fn check_tables(compact: bool) {
     let same = table("Which Rust type is which JavaScript value", 0, same_in_both());
     let also = table("What else Rust reads", 1, also_read());
     let refused = table("What Rust does not read", 1, not_read());
     let nodes = [Node::start(&[])];
     let cache = connected(options(&nodes)).await;
-    let mut script = text(
-        "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: '1m' });
+    let mut script = format!("const compact = {compact};");
+    script.push_str(
+        "const cache = new DistributedCache({ nodes: urls, WebSocket, timeout: '1m', compact });
         const write = async (key, value) => {
             await cache.set(key, value);
             await cache.set(`${key}[]`, [value]);

@@ -438,6 +438,30 @@ rule(
   },
 );
 
+rule('clients with and without compact share their entries', async ({ hasNear, open }) => {
+  const withNear = () => hasNear && { near: new TTLCache({ maxSize: 100 }) };
+  const [compact, plain] = [open({ compact: true, ...withNear() }), open({ ...withNear() })];
+  await Promise.all([compact, plain].map(connected));
+  // Only as a compact value does this list fit into the limit of 1 MiB.
+  const name = 'column '.repeat(300);
+  const rows = Array.from({ length: 600 }, (_, at) => ({ [name]: new Date(at) }));
+  await assert.rejects(plain.set('rows', rows), { code: 'ERR_CACHE_TOO_LARGE' });
+  await compact.set('rows', rows);
+  await compact.set('tagged', rows, { tags: ['t'], staleIfError: '1h' });
+  await plain.set('few', rows.slice(0, 2));
+  const wanted = new Map(Object.entries({ rows, tagged: rows, few: rows.slice(0, 2) }));
+  for (const cache of [compact, plain]) {
+    assert.deepEqual(await cache.getMany([...wanted.keys()]), wanted);
+    await until('a copy answers', async () => {
+      const hits = cache.getStats().nearHits;
+      assert.deepEqual(await cache.get('rows', { consistency: hasNear ? 'one' : 'quorum' }), rows);
+      return !hasNear || cache.getStats().nearHits > hits;
+    });
+  }
+  await plain.expire('tagged');
+  assert.deepEqual((await compact.getEntry('tagged', { allowStale: true })).value, rows);
+});
+
 rule('keys, values and options are checked before anything is sent', async ({ open, caches }) => {
   const [cache] = await caches(1);
   const rejects = (work, code) => assert.rejects(work, { code });

@@ -5,6 +5,9 @@
  * today's clients take the places of the two oldest. On PostgreSQL, crowds of reads also share
  * statements, and some of those reads time out.
  *
+ * Older clients cannot read compact values. So in a second search, all but one client are today's,
+ * and every other one has the option `compact`. The one of 0.11.0 still writes and deletes.
+ *
  * A seed fixes the calls. The order in which real sockets deliver them still varies.
  * `cargo xtask soak shared` runs many seeds.
  */
@@ -27,6 +30,7 @@ after(stopServers);
 const [RELEASED, WITH_ENVELOPES] = [await releasedApi(), await releasedApi('0.3.0')];
 const WITHOUT_FRESH = await releasedApi('0.6.0', ['postgres', 'sqlite']);
 const RECENT = await releasedApi('0.11.0', ['postgres', 'sqlite']);
+const WITHOUT_COMPACT = await releasedApi('0.11.0', ['postgres', 'sqlite']);
 const [CLIENTS, WORKERS, CALLS_EACH] = [5, 15, 20];
 const CROWD_READS = 16;
 const KEYS = ['a', 'b', 'c'];
@@ -62,7 +66,7 @@ class History {
       leasedUntil,
       unguardedIn,
     });
-    return isUndefined ? undefined : id;
+    return isUndefined ? undefined : { id };
   }
 
   async change(kind, subject, call) {
@@ -76,9 +80,10 @@ class History {
   }
 
   /** Records the result of a call with `fresh`, which outdates the values from before the call. */
-  reloaded(begun, subject, id) {
-    if (id === undefined) return;
-    if (this.#values[id].step < begun) this.faults.push(`fresh got an earlier load of ${subject}`);
+  reloaded(begun, subject, result) {
+    if (result === undefined) return;
+    if (this.#values[result.id].step < begun)
+      this.faults.push(`fresh got an earlier load of ${subject}`);
     // On nodes, a concurrent `expire` can bring the old value back as stale. loading.md says of
     // `fresh`: "If the old value must no longer be served, [...] delete the entry instead."
     const limits = { allowsStale: !this.isEngine, needsLeaseUntil: performance.now() };
@@ -87,14 +92,14 @@ class History {
 
   /** Writes a new value, which only those changes outdate that begin after the write has ended. */
   async set(subjects, write) {
-    const id = this.value(subjects);
+    const { id } = this.value(subjects);
     this.#values[id].step = Infinity;
-    await this.change('set', subjects[0], () => write(id));
+    await this.change('set', subjects[0], () => write({ id }));
     this.#values[id].step = this.step;
   }
 
   /** Checks the result of a call. `undefined` needs some loader that has found nothing. */
-  check(begun, name, id, status, client) {
+  check(begun, name, result, status, client) {
     this.count(status);
     const mayBeStale = status === 'stale' || status === 'batch';
     const mayHaveJoined = status === 'miss' || status === 'batch';
@@ -109,7 +114,9 @@ class History {
           !(change.allowsStale && mayBeStale),
       );
     const sources = (
-      id === undefined ? this.#values.filter((one) => one.isUndefined) : [this.#values[id]]
+      result === undefined
+        ? this.#values.filter((one) => one.isUndefined)
+        : [this.#values[result.id]]
     ).filter(({ subjects }) => subjects[0] === name);
     if (sources.every(outdating)) {
       const value = sources.at(-1);
@@ -348,7 +355,7 @@ function watchGuards(store, backend) {
   return names;
 }
 
-async function search(t, backend) {
+async function search(t, backend, hasCompact = false) {
   const clients = await Clients.of(t, backend);
   const portOf = await slowLines(t, clients.place.ports, new Random(1));
   const options = { waitUntil: clients.waitUntil, logger: { error() {} } };
@@ -358,14 +365,22 @@ async function search(t, backend) {
     if (backend.name.includes('nats')) unguarded.set(cache, watchGuards(clients.store, backend));
     return cache;
   };
-  const oldCaches = [await openReleased(WITHOUT_FRESH)];
-  if (!backend.isNew) oldCaches.push(await openReleased(WITH_ENVELOPES));
-  const caches = [...oldCaches, await clients.open(options, portOf, RECENT)];
-  while (caches.length < CLIENTS) caches.push(await clients.open(options, portOf));
-  const released = await clients.open({}, portOf, backend.isNew ? TODAY : RELEASED);
+  const [oldCaches, caches] = [[], []];
+  if (!hasCompact) {
+    oldCaches.push(await openReleased(WITHOUT_FRESH));
+    if (!backend.isNew) oldCaches.push(await openReleased(WITH_ENVELOPES));
+    caches.push(...oldCaches, await clients.open(options, portOf, RECENT));
+  }
+  while (caches.length < CLIENTS) {
+    const compact = hasCompact && caches.length % 2 === 0;
+    caches.push(await clients.open({ ...options, compact }, portOf));
+  }
+  const oldest = backend.isNew ? TODAY : RELEASED;
+  const released = await clients.open({}, portOf, hasCompact ? WITHOUT_COMPACT : oldest);
   // Today's clients refuse reserved keys.
+  const sweeper = backend.isNew ? undefined : await clients.open({}, portOf, RELEASED);
   const deleteReserved = (key) =>
-    backend.isNew ? clients.store.delete(key, new AbortController().signal) : released.delete(key);
+    sweeper?.delete(key) ?? clients.store.delete(key, new AbortController().signal);
   const counts = {};
   const sharesReads = backend.isNew === true && backend.isLocal !== true;
   const countShared = sharesReads ? watchSharedReads(t) : undefined;
@@ -407,6 +422,14 @@ const SOME = KINDS.filter(
 describe('no call returns an outdated value', { concurrency: 3 }, () => {
   for (const backend of longer(SOME, KINDS)) test(backend.name, (t) => search(t, backend));
 });
+
+describe(
+  'no call returns an outdated value if some clients have compact',
+  { concurrency: 3 },
+  () => {
+    for (const backend of longer(SOME, KINDS)) test(backend.name, (t) => search(t, backend, true));
+  },
+);
 
 describe('a continued load is stored after a second one has begun', { concurrency: true }, () => {
   for (const backend of longer(SOME, KINDS).filter(({ isEngine }) => isEngine)) {

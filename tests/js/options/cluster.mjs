@@ -107,6 +107,11 @@ const SHARED = {
   ),
   consistency: among((cluster, option) => withoutOne(cluster, option('all')).get('k')),
   hashLongKeys: client(true, (cache) => cache.set('k'.repeat(2000), 'v')),
+  // In devalue's text, these rows exceed the limit of a value.
+  compact: client(true, (cache) => {
+    const rows = Array.from({ length: 20_000 }, (_, id) => ({ ['long name'.repeat(9)]: id }));
+    return cache.set('k', rows);
+  }),
   reservedPrefix: warmClient('mine:', async (cache, _, cluster) => {
     await cache.set('k', 'v', { tags: ['t'] });
     return cluster.client().invalidateTags('t');

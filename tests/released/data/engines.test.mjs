@@ -10,6 +10,7 @@ import { NatsServers } from '../../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { compare, compareEngine } from './lib/caches.mjs';
+import { compareCompact } from './lib/compact.mjs';
 import { compareEnvelopes } from './lib/envelopes.mjs';
 import { compareTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues } from './lib/values.mjs';
@@ -38,6 +39,15 @@ for (const release of RELEASES) {
       });
       t.after(() => typed.close());
       await compareTypedAndHashed(typed);
+    }
+    if (since('0.11.0').slice(1).includes(release)) {
+      const compact = new DistributedCache({
+        engine: redisEngine({ client, prefix: 'compact:' }),
+        types: TYPES,
+        timeout: LONG_TIMEOUT_MS,
+      });
+      t.after(() => compact.close());
+      await compareCompact(compact);
     }
     const text = new TextEncoder().encode('by the gateway');
     assert.deepEqual(await cache.get('by-gateway'), text);

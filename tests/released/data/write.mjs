@@ -25,6 +25,7 @@ import { fillAdapters, fillAdaptersWithoutMarkers, fillBuilds } from './lib/adap
 import { fillApiKeys } from './lib/api-keys.mjs';
 import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
+import { fillCompact } from './lib/compact.mjs';
 import { fillEnvelopes } from './lib/envelopes.mjs';
 import { changeInPage, expireInPage, liveInPage } from './lib/in-page.mjs';
 import { precacheInPage, storeInPage } from './lib/in-page.mjs';
@@ -185,6 +186,13 @@ async function writeRedis(folder) {
     timeout: LONG_TIMEOUT_MS,
   });
   await fillTypedAndHashed(typed);
+  const compact = new DistributedCache({
+    engine: redisEngine({ client, prefix: 'compact:' }),
+    types: TYPES,
+    compact: true,
+    timeout: LONG_TIMEOUT_MS,
+  });
+  await fillCompact(compact);
   const gateway = await startGateway(url, { prefix: 'compat:' });
   const body = 'by the gateway';
   const { ok } = await gateway.fetch('/v1/kv/by-gateway', { method: 'PUT', body });
@@ -195,6 +203,7 @@ async function writeRedis(folder) {
   await cache.close();
   await json.close();
   await typed.close();
+  await compact.close();
   client.destroy();
   await gateway.end();
   await servers.stop();

@@ -1,4 +1,4 @@
-//! The fuzz target for stored values. The first byte of an input is its codec flags.
+//! The fuzz targets for stored values.
 
 use core::fmt::Debug;
 use core::time::Duration;
@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, OWN_CODEC, STRUCTURED, decode, encode, is_valid,
+    COMPACT, Codec, Encoded, JsBytes, JsDate, JsMap, JsSet, OWN_CODEC, STRUCTURED, decode, encode,
+    is_valid,
 };
 
-/// Reads an input with both codecs, as several types.
+/// Reads an input with both codecs, as several types. Its first byte is its codec flags.
 ///
 /// # Panics
 ///
@@ -30,6 +31,17 @@ pub fn check(input: &[u8]) {
     if encoded.flags == OWN_CODEC && serde_json::from_slice::<Value>(bytes).is_ok() {
         assert!(is_valid(Codec::Json, &encoded), "valid JSON is rejected");
     }
+}
+
+/// Reads an input as a compact value. Its first byte is the length of its items, which is easier
+/// for the fuzzer to keep right than the last four.
+///
+/// # Panics
+///
+/// As [`check`] does.
+pub fn check_compact(input: &[u8]) {
+    let Some((&length, rest)) = input.split_first() else { return };
+    check(&[&[COMPACT as u8], rest, &u32::from(length).to_le_bytes()].concat());
 }
 
 fn check_as<T: Serialize + DeserializeOwned + Debug>(codec: Codec, encoded: &Encoded) {
@@ -58,6 +70,19 @@ pub fn seeds() -> Vec<Vec<u8>> {
     all.extend(of_javascript.map(|text| Ok(Encoded { bytes: text.into(), flags: STRUCTURED })));
     let input = |value: Encoded| [vec![value.flags as u8], value.bytes].concat();
     all.into_iter().flatten().map(input).collect()
+}
+
+/// Returns inputs of [`check_compact`] that have every kind of item.
+pub fn compact_seeds() -> Vec<Vec<u8>> {
+    let values: [(&[u8], &str); 6] = [
+        (b"\x28\x0b\x11\x02\x0b\x21\x02", r#"[["a"],[["id","name"]]]"#),
+        (b"\x0b\x38\x05\x81\x01\x04\0\0\0\0\0\0\xf0\x3f", r#"[["-12"],[["Integers"]]]"#),
+        (b"\x0b\x2a\x20\x1b\x06\0\0\0\0\0\0\xf0\x3f", r#"[[],[["Pairs"],["Date"]]]"#),
+        (b"\x0b\x28\x27\x01\xff\x13", r#"[[],[["Bytes"]]]"#),
+        (b"\x0c\x29\x02\x30\x03", r#"[["\ud800"],[["7","a"]]]"#),
+        (b"\x0d\x00", r#"[[],[["Decimal"]]]"#),
+    ];
+    values.map(|(items, json)| [&[items.len() as u8], items, json.as_bytes()].concat()).into()
 }
 
 fn examples() -> Vec<Typed> {
@@ -119,5 +144,8 @@ enum Untagged {
 fn the_seeds_pass_the_check() {
     for seed in seeds() {
         check(&seed);
+    }
+    for seed in compact_seeds() {
+        check_compact(&seed);
     }
 }

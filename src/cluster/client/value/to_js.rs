@@ -8,7 +8,7 @@ use serde_wasm_bindgen::Serializer;
 use wasm_bindgen::{JsCast, JsValue};
 
 use super::error::{DELETE, ValueError};
-use super::graph::{Binary, Budget, Graph, Id, PROTO, Part, TEXT_CLASSES};
+use super::graph::{Binary, Budget, Graph, Id, PROTO, Part, Span, TEXT_CLASSES};
 use super::{Codec, Encoded};
 
 /// Returns the value that a JavaScript client reads.
@@ -140,6 +140,13 @@ impl Creator<'_> {
                 }
             }
             Part::Sparse(_, span) | Part::Object(span) | Part::Bare(span) => {
+                if self.has_far_index(span) {
+                    // V8 gives `{ 1000: 0 }` an array of 12 kB, which the budget of the compact
+                    // format does not allow for. After the greatest index it uses a hash table.
+                    let greatest = JsValue::from(u32::MAX - 1);
+                    _ = Reflect::set(collection, &greatest, &JsValue::NULL);
+                    _ = Reflect::delete_property(collection.unchecked_ref::<Object>(), &greatest);
+                }
                 for &[name, value] in graph.links(span).as_chunks().0 {
                     let (key, value) = (self.value(name)?, self.value(value)?);
                     // Only JSON can have `__proto__`. A bare target makes it an ordinary property.
@@ -151,6 +158,13 @@ impl Creator<'_> {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Whether an object has a name that is an index far beyond its number of properties.
+    fn has_far_index(&self, pairs: Span) -> bool {
+        let names = self.graph.links(pairs).iter().step_by(2);
+        let mut indexes = names.filter_map(|&name| self.graph.string(name)?.parse::<u32>().ok());
+        indexes.any(|index| index / 2 > pairs.len)
     }
 }
 

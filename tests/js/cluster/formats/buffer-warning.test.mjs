@@ -36,6 +36,10 @@ for (const [name, store] of Object.entries({
   'set warns once of a Buffer if types lacks it': (open) => open({ types: ID }).set('k', bytes),
   'set warns once of a nested Buffer if types lacks it': (open) =>
     open({ types: ID }).set('k', { bytes }),
+  'set warns once of a nested Buffer with compact': (open) =>
+    open({ compact: true }).set('k', { bytes }),
+  'set warns once of a nested Buffer with compact if types lacks it': (open) =>
+    open({ compact: true, types: ID }).set('k', { bytes }),
 })) {
   test(name, async (t) => {
     const warnings = await warningsOf(t, (open) => Promise.all([store(open), store(open)]));
@@ -46,14 +50,17 @@ for (const [name, store] of Object.entries({
 
 test('a Buffer causes no warning with its type, with a codec, or from an adapter', async (t) => {
   const warnings = await warningsOf(t, async (open) => {
-    for (const value of [bytes, { bytes }]) {
-      await open({ types: BUFFER }).set('k', value);
-      await open({ codec: { encode: () => bytes, decode: () => value } }).set('k', value);
-      await unstorageDriver(open({ defaultTtl: '1h' })).setItemRaw('k', value);
+    for (const compact of [false, true]) {
+      const driverOf = (types) => unstorageDriver(open({ compact, types, defaultTtl: '1h' }));
+      for (const value of [bytes, { bytes }]) {
+        await open({ compact, types: BUFFER }).set('k', value);
+        await open({ codec: { encode: () => bytes, decode: () => value } }).set('k', value);
+        await driverOf().setItemRaw('k', value);
+      }
+      await driverOf(ID).setItemRaw('k', [bytes, new Id()]);
+      await open({ compact, types: ID }).set('k', new Id());
+      await open({ compact }).set('k', [new Uint8Array(1)]);
     }
-    await unstorageDriver(open({ types: ID, defaultTtl: '1h' })).setItemRaw('k', [bytes, new Id()]);
-    await open({ types: ID }).set('k', new Id());
-    await open().set('k', [new Uint8Array(1)]);
   });
   assert.deepEqual(warnings, []);
 });

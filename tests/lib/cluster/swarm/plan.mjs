@@ -72,7 +72,10 @@ export function planOf(random, backend) {
   return { config, steps: Array.from({ length: STEPS }, () => planner.step()) };
 }
 
-/** Returns the options of both clients, and in `tiny`, `policy` and so on those of their place. */
+/**
+ * Returns the options of both clients, and in `tiny`, `policy` and so on those of their place.
+ * `compact` lists the clients that have that option.
+ */
 function configOf(random, { isEngine, canEvict }) {
   const draws = {
     tiny: [canEvict ? 0.4 : 0, [2, 4, 8, 20]],
@@ -99,7 +102,10 @@ function configOf(random, { isEngine, canEvict }) {
     }),
   };
   const drawn = Object.entries(draws).filter(([, [share]]) => random.happens(share));
-  return Object.fromEntries(drawn.map(([name, [, values]]) => [name, random.pick(values)]));
+  const config = Object.fromEntries(drawn.map(([name, [, values]]) => [name, random.pick(values)]));
+  // With the option in only one client, both formats meet on a key.
+  if (!config.codec && random.happens(0.6)) config.compact = random.pick([[0], [1], [0, 1]]);
+  return config;
 }
 
 /** Draws steps from the subset of methods, options, keys and tags that one seed has. */

@@ -95,8 +95,8 @@ class Run {
   }
 
   async open(openClient, steps) {
-    for (const near of this.#nearCaches()) {
-      const client = { ...openClient(this.#optionsOf(near)), events: { hits: 0, misses: 0 } };
+    for (const [by, near] of this.#nearCaches().entries()) {
+      const client = { ...openClient(this.#optionsOf(by, near)), events: { hits: 0, misses: 0 } };
       client.cache.on('hit', () => client.events.hits++);
       client.cache.on('miss', () => client.events.misses++);
       client.cache.on('error', ({ error }) => this.#checkError(error.cause ?? error));
@@ -109,13 +109,14 @@ class Run {
     }
   }
 
-  #optionsOf(near) {
+  #optionsOf(by, near) {
     const { config } = this;
     return {
       ...Object.fromEntries(Object.entries(config).filter(([name]) => !OF_TEST.includes(name))),
       near,
       codec: CODECS[config.codec],
       types: config.types && TYPES,
+      compact: config.compact?.includes(by),
       defaultTtl: HOUR,
       timeout: this.backend.isVirtual ? undefined : LONG_TIMEOUT_MS,
       waitUntil: (work) => this.#background.push(work),
