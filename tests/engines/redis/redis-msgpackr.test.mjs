@@ -16,7 +16,7 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { until } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
 
-const [{ code }] = await unrunExamples('distributed/codecs.md#Faster hits on large values');
+const [{ code }] = await unrunExamples('distributed/codecs.md#MessagePack');
 const names = ['Packr', 'DistributedCache', 'redisEngine', 'client'];
 const recipe = compileFunction(`${code.replace(/^import .*/, '')} return cache;`, names);
 const { Packr } = requireApp('msgpackr');
