@@ -5,7 +5,7 @@ import { NatsServers } from '../../../tests/lib/servers/nats-servers.mjs';
 import { buildServer } from '../../../tests/lib/servers/release-build.mjs';
 import { versionsOf } from '../lib/machine.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
-import { chosen, runRounds } from '../lib/rounds.mjs';
+import { chosen, newNodeVersion, runNewNode, runRounds } from '../lib/rounds.mjs';
 import { Server } from '../lib/servers.mjs';
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
@@ -45,7 +45,8 @@ export async function runClientCost(options) {
     };
     const parameters = { urls, tasks: 64, ms: quick ? 500 : 1200 };
     const [part, cells] = ['client-cost', [{ name: 'get and set', parameters, contestants }]];
-    const [results] = await runRounds({ ...options, part, script, cells, count: rounds });
+    const measure = (...cell) => runNewNode(script, ...cell);
+    const [results] = await runRounds({ ...options, part, measure, cells, count: rounds });
     printHead(part, ABOUT);
     const byCall = CALLS.map((call) =>
       results.map((round) => Object.fromEntries(contestants.map((who) => [who, round[who][call]]))),
@@ -58,6 +59,7 @@ export async function runClientCost(options) {
     return {
       tables: [printTable(['µs of CPU', ...CALLS], rows)],
       cases: casesOf(calls, byCall),
+      node: newNodeVersion(),
       versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
     };
   } finally {

@@ -4,7 +4,8 @@
  *
  * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/,
  * `details` are the tables of the block `PART:details`, `cases` go into docs/data/PART.csv, `chart`
- * into docs/data/PART.svg, and `headline` into the README.
+ * into docs/data/PART.svg, and `headline` into the README. `node` is the version of Node, if the
+ * part has run in another one.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -27,8 +28,7 @@ export async function documentedParts(folder = root) {
 
 /** Writes the parts that the journal has and a page has a block for. */
 export async function writeDocs({ reports, machine }, folder = root) {
-  const { cpu, cores, node, date, build } = machine;
-  const measuredOn = `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}, build ${build}`;
+  const measuredOn = runOf(machine);
   const pages = await pagesOf(folder);
   for (const file of pages) {
     await rewrite(file, (name, text) => {
@@ -39,7 +39,9 @@ export async function writeDocs({ reports, machine }, folder = root) {
       if (part === MACHINE) return isWhole ? measuredOn : undefined;
       if (reports[part]?.[field] === undefined) return undefined;
       const isNamed = text.includes(`<!-- bench:${MACHINE} -->${isWhole ? '' : `${measuredOn}<`}`);
-      const source = sourceOf(part, reports[part], machine, isNamed ? [] : [measuredOn]);
+      const { node } = reports[part];
+      const run = isNamed ? node && `Node ${node}` : runOf(machine, node);
+      const source = sourceOf(part, reports[part], machine, run ? [run] : []);
       return `\n\n${[...reports[part][field].map(markdown), source].join('\n\n')}\n\n`;
     });
   }
@@ -50,10 +52,20 @@ export async function writeDocs({ reports, machine }, folder = root) {
     if (chart) await writeFile(path.join(folder, `docs/data/${part}.svg`), chart);
   }
   // Last, because it throws if `--cells` has left out one of its figures.
-  if (!SUMMED_UP.every((part) => part in reports)) return;
-  const summary = `\n\n${markdown(summaryOf(reports))}\n\n`;
-  for (const file of pages) await rewrite(file, (name) => (name === SUMMARY ? summary : undefined));
+  if (!SUMMED_UP.some((part) => part in reports)) return;
+  const summary = (block) => `\n\n${markdown(summaryOf(reports, rowsIn(block)))}\n\n`;
+  for (const file of pages) {
+    await rewrite(file, (name, _, block) => (name === SUMMARY ? summary(block) : undefined));
+  }
 }
+
+function runOf({ cpu, cores, node, date, build }, ownNode = node) {
+  return `${cpu}, ${cores} cores, Node ${ownNode}, ${date.slice(0, 10)}, build ${build}`;
+}
+
+/** Returns the rows of the table in a block, without its heads. */
+const rowsIn = (block) =>
+  (block.match(/^\| .*/gm) ?? []).slice(1).map((row) => row.slice(2, -2).split(' | '));
 
 async function pagesOf(folder) {
   const names = await readdir(path.join(folder, 'docs'));
@@ -70,7 +82,7 @@ const partsOf = (text) =>
 async function rewrite(file, contentOf) {
   const text = await readFile(file, 'utf8');
   const written = text.replace(BLOCK, (block, begin, part, end) => {
-    const content = contentOf(part, text);
+    const content = contentOf(part, text, block);
     return content === undefined ? block : `${begin}${content}${end}`;
   });
   if (written !== text) await writeFile(file, written);

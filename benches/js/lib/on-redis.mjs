@@ -1,5 +1,6 @@
 /** The set-up of the parts that compare `getOrSet` on one Redis with BentoCache. */
 import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
+import { newNodeVersion } from './rounds.mjs';
 import { redisVersion, Server } from './servers.mjs';
 
 /** Resolves with the report of `measure`, which gets a server, and with the versions. */
@@ -11,7 +12,7 @@ export async function onRedis(options, measure) {
     const where = { project, folders, port: redis.respPort, ms: options.quick ? 400 : 800 };
     const report = await measure(where, msgpackr);
     const all = { ...versions, ...report.versions, 'redis-server': await redisVersion() };
-    return { ...report, versions: all };
+    return { ...report, node: newNodeVersion(), versions: all };
   } finally {
     await redis.stop();
   }

@@ -4,7 +4,7 @@
  * round, so none is always the first; and a round runs all cells before the next round begins, so a
  * disturbance of a minute touches one ratio of a cell and not all of them.
  */
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -15,6 +15,13 @@ const run = promisify(execFile);
 export const NODE_24 = fileURLToPath(
   new URL('../../../node_modules/node-24/bin/node', import.meta.url),
 );
+
+/** Node 24, if it is installed. Most users run it, and some peers no longer support Node 20. */
+export const NEW_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
+
+/** Returns the version of {@link NEW_NODE}. */
+export const newNodeVersion = () =>
+  execFileSync(NEW_NODE, ['--print', 'process.versions.node'], { encoding: 'utf8' }).trim();
 
 /**
  * Returns the cells that a run has: those that `--cells` names, or else those of the documents, and
@@ -69,9 +76,8 @@ async function runCell({ contestants, parameters }, isReversed, measure, environ
 /** Runs one cell by a script in a process of its own; returns what it prints. */
 export const runNode = (...cell) => runIn(process.execPath, ...cell);
 
-/** The same in Node 24, if it is installed: for peers that no longer support Node 20. */
-export const runNewNode = (...cell) =>
-  runIn(existsSync(NODE_24) ? NODE_24 : process.execPath, ...cell);
+/** The same in {@link NEW_NODE}. */
+export const runNewNode = (...cell) => runIn(NEW_NODE, ...cell);
 
 async function runIn(node, script, parameters, environment, flags = []) {
   const { stdout } = await run(node, [...flags, script, JSON.stringify(parameters)], {

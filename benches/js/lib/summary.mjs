@@ -4,54 +4,85 @@
  */
 import { numberIn, quotient } from './report.mjs';
 
-/** The parts whose reports the summary needs. */
-export const SUMMED_UP = ['stampede', 'loading', 'single', 'sql', 'outages', 'routes', 'worker'];
-
-/** The page that has most of their tables. */
+/** The page that has most of the tables. */
 const DETAILS = 'benchmarks-details.md';
+const BENTO = 'BentoCache';
 
-/** Returns the summary, given the reports by part. */
-export function summaryOf({ stampede, loading, single, sql, outages, routes, worker }) {
-  const hand = 'GET and SET';
-  const bento = 'BentoCache';
-  const down = (report, head) => (who) => cellOf(report, who, head);
-  const across = (report, row) => (who) => cellOf(report, row, who);
-  const [withLimits, workbox] = cellOf(worker, 'generated with limits, route', 'kB after gzip')
-    .replace(')', '')
-    .split(' (');
-  const rows = [
-    rowOf(
-      '[Hot keys expire](#hot-keys-that-expire) in 8 processes: database queries',
-      versus(down(stampede, 'queries'), 'Tidecache', [hand, bento]),
-    ),
-    ...loadingRows(loading),
-    rowOf(
-      '[A miss on Redis](#single-calls-on-redis), one call at a time: µs of CPU',
-      versus(across(single, 'miss, one row'), 'Tidecache', ['GET by hand', bento]),
-    ),
-    rowOf(
-      '[A large value on Redis](#single-calls-on-redis), with msgpackr: µs of CPU per hit',
-      versus(across(single, 'hit, 200 rows'), 'Tidecache, msgpackr', ['GET by hand', bento]),
-    ),
-    rowOf(
-      `[A miss on PostgreSQL](${DETAILS}#sqlite-and-postgresql), one call at a time: µs of CPU`,
-      versus(across(sql, 'PostgreSQL: miss'), 'Tidecache', [bento, 'Keyv']),
-    ),
-    rowOf(
-      `[A shop](${DETAILS}#an-application-through-outages) with two tiers: µs of CPU per request`,
-      versus(down(outages, 'µs of CPU, application'), 'Tidecache, near', [`${bento}, memory`]),
-    ),
-    rowOf(
-      `[A hit of an Express route](${DETAILS}#cached-routes) whose handler takes 5 ms: µs of CPU`,
-      versus(across(routes, 'Express: hit, handler of 5 ms'), 'routeCache', ['apicache']),
-    ),
-    rowOf(`[A service worker](${DETAILS}#service-workers) with a runtime cache: kB after gzip`, {
-      ours: withLimits,
-      theirs: workbox,
-      rival: 'Workbox',
-    }),
-  ];
+const down = (report, head) => (who) => cellOf(report, who, head);
+const across = (report, row) => (who) => cellOf(report, row, who);
+
+/** The rows in their order: the part of each, and a function of that part's report. */
+const ROWS = [
+  [
+    'stampede',
+    (report) =>
+      rowOf(
+        '[Hot keys expire](#hot-keys-that-expire) in 8 processes: database queries',
+        versus(down(report, 'queries'), 'Tidecache', ['GET and SET', BENTO]),
+      ),
+  ],
+  ...[0, 1, 2].map((at) => ['loading', (report) => loadingRows(report)[at]]),
+  [
+    'single',
+    (report) =>
+      rowOf(
+        '[A miss on Redis](#single-calls-on-redis), one call at a time: µs of CPU',
+        versus(across(report, 'miss, one row'), 'Tidecache', ['GET by hand', BENTO]),
+      ),
+  ],
+  [
+    'single',
+    (report) =>
+      rowOf(
+        '[200 rows on Redis](#single-calls-on-redis), with `compact`: µs of CPU per hit',
+        versus(across(report, 'hit, 200 rows'), 'Tidecache, compact', ['GET by hand', BENTO]),
+      ),
+  ],
+  [
+    'sql',
+    (report) =>
+      rowOf(
+        `[A miss on PostgreSQL](${DETAILS}#sqlite-and-postgresql), one call at a time: µs of CPU`,
+        versus(across(report, 'PostgreSQL: miss'), 'Tidecache', [BENTO, 'Keyv']),
+      ),
+  ],
+  [
+    'outages',
+    (report) =>
+      rowOf(
+        `[A shop](${DETAILS}#an-application-through-outages) with two tiers: µs of CPU per request`,
+        versus(down(report, 'µs of CPU, application'), 'Tidecache, near', [`${BENTO}, memory`]),
+      ),
+  ],
+  [
+    'routes',
+    (report) =>
+      rowOf(
+        `[A hit of an Express route](${DETAILS}#cached-routes) whose handler takes 5 ms: µs of CPU`,
+        versus(across(report, 'Express: hit, handler of 5 ms'), 'routeCache', ['apicache']),
+      ),
+  ],
+  ['worker', workerRow],
+];
+
+/** The parts whose reports the summary needs. */
+export const SUMMED_UP = [...new Set(ROWS.map(([part]) => part))];
+
+/** Returns the summary, given the reports by part. A part that has not run keeps its `old` rows. */
+export function summaryOf(reports, old) {
+  const rows = ROWS.map(([part, make], at) => (part in reports ? make(reports[part]) : old[at]));
+  const isWhole = SUMMED_UP.every((part) => part in reports);
+  if (!isWhole && old.length !== ROWS.length) {
+    throw new Error(`the summary has other rows; run all of ${SUMMED_UP.join()}`);
+  }
   return { heads: ['Job', 'Tidecache', 'best rival', 'Tidecache / best rival'], rows };
+}
+
+function workerRow(report) {
+  const cell = cellOf(report, 'generated with limits, route', 'kB after gzip');
+  const [ours, theirs] = cell.replace(')', '').split(' (');
+  const job = `[A service worker](${DETAILS}#service-workers) with a runtime cache: kB after gzip`;
+  return rowOf(job, { ours, theirs, rival: 'Workbox' });
 }
 
 function rowOf(job, { ours, theirs, rival }) {

@@ -24,13 +24,16 @@ const ENOUGH_NS = 200_000;
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
 
-/** Measures the loading calls in this Node, in Node 24 and, for the documents, in Chromium. */
+/** Measures the loading calls in Node 24, in this Node and, for the documents, in Chromium. */
 export async function runLoading(options) {
   const { folder, before, rounds } = options;
   printHead('loading', ABOUT);
   const chromium = options.hasBrowser ? await openChromium(folder, before) : undefined;
-  const nodes = { [`Node ${parseInt(process.versions.node)}`]: process.execPath };
-  if (existsSync(NODE_24)) nodes['Node 24'] ??= NODE_24;
+  // The first runtime is that of the README, the summary and the table of times.
+  const nodes = {
+    ...(existsSync(NODE_24) && { 'Node 24': NODE_24 }),
+    [`Node ${parseInt(process.versions.node)}`]: process.execPath,
+  };
   const builds = { [OURS]: folder, ...(before !== undefined && { [BEFORE]: before }) };
   const entryOf = (who, runtime) =>
     runtime in nodes

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 import { onRedis } from '../lib/on-redis.mjs';
 import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
-import { chosen } from '../lib/rounds.mjs';
+import { chosen, NEW_NODE } from '../lib/rounds.mjs';
 
 const app = fileURLToPath(new URL('app.mjs', import.meta.url));
 
@@ -17,9 +17,11 @@ const CASES = [
   { name: 'hit, one row', rows: 1, calls: 300 },
   { name: 'hit, 10 rows with a tag', rows: 10, hasTag: true, calls: 200 },
   { name: 'hit, 200 rows', rows: 200, calls: 40 },
+  { name: 'hit, 200 rows from pg', rows: 200, isOfPg: true, calls: 20 },
   { name: 'miss, one row', rows: 1, isMiss: true, calls: 100 },
 ];
-const DIRECT = ['GET by hand', 'Tidecache', 'BentoCache'];
+const [OURS, COMPACT, BENTO] = ['Tidecache', 'Tidecache, compact', 'BentoCache'];
+const DIRECT = ['GET by hand', BENTO, OURS, COMPACT];
 const TUNED = [
   'Tidecache, msgpackr',
   'Tidecache, jsonCodec',
@@ -37,14 +39,14 @@ export function runSingle(options) {
   return onRedis(options, async (where, msgpackr) => {
     const results = await measureSingles(cases, contestants, where, options);
     printHead('single', ABOUT);
-    const tables = [printSingles(cases, results, others)];
+    const tables = printSingles(cases, results, others);
     return { tables, cases: casesOf(cases, results), versions: { msgpackr } };
   });
 }
 
-/** Starts the process of a contestant. `run(slice)` resolves with the CPU nanoseconds of a call. */
+/** Starts the process of a contestant. `run(slice)` resolves with its answer. */
 async function startApp(who, where) {
-  const child = fork(app, [JSON.stringify({ ...where, who })]);
+  const child = fork(app, [JSON.stringify({ ...where, who })], { execPath: NEW_NODE });
   const ended = once(child, 'exit').then(() => Promise.reject(new Error(`${who} has ended`)));
   const next = async () => (await Promise.race([once(child, 'message'), ended]))[0];
   await next();
@@ -71,18 +73,34 @@ async function measureSingles(cases, contestants, where, { rounds, quick, onProg
         }
       }
     }
+    for (const [at, slice] of cases.entries()) {
+      for (const { who, run } of slice.isMiss ? [] : apps) {
+        const bytes = await run({ ...slice, asksForBytes: true });
+        for (const round of results[at]) round[who].bytes = bytes;
+      }
+    }
     return results;
   } finally {
     for (const { child } of apps) child.kill();
   }
 }
 
+/** Prints and returns the times of the usual set-ups, their bytes, and the times of the others. */
 function printSingles(cases, results, others) {
-  const rows = cases.map(({ name }, at) => {
-    const of = (who) => figureOf(results[at], who, 'cpuNs', 1e3);
-    const ratio = quotient(of('Tidecache'), of('BentoCache'));
-    return [name, ...DIRECT.map(of), ratio, ...others.map(of)];
-  });
-  const heads = ['one call at a time, µs of CPU', ...DIRECT, 'Tidecache / BentoCache', ...others];
-  return printTable(heads, rows);
+  // A column is a contestant, or the two whose quotient it has.
+  const tableOf = (head, columns, field, unit) => {
+    const rows = cases.flatMap(({ name }, at) => {
+      const of = (who) => figureOf(results[at], who, field, unit);
+      const cellOf = (column) => (Array.isArray(column) ? quotient(...column.map(of)) : of(column));
+      return field in results[at][0][OURS] ? [[name, ...columns.map(cellOf)]] : [];
+    });
+    console.log();
+    return printTable([head, ...columns.map((column) => [column].flat().join(' / '))], rows);
+  };
+  const paired = others.includes('before') ? [[OURS, 'before']] : [];
+  return [
+    tableOf('µs of CPU', [...DIRECT, [OURS, BENTO], [COMPACT, BENTO]], 'cpuNs', 1e3),
+    tableOf('bytes in Redis', [...DIRECT, [COMPACT, OURS]], 'bytes', 1),
+    tableOf('µs of CPU with a codec or from memory', [...others, ...paired], 'cpuNs', 1e3),
+  ];
 }

@@ -35,7 +35,7 @@ const report = {
 };
 
 /** Writes the reports into documents of the test's own; resolves with a function that reads one. */
-async function written(context, reports) {
+async function written(context, reports, pages = {}) {
   const folder = await mkdtemp(path.join(os.tmpdir(), 'tidecache-bench-'));
   context.after(() => rm(folder, { recursive: true }));
   await write(folder, {
@@ -44,6 +44,7 @@ async function written(context, reports) {
     'docs/summary.md': summaryPageOf('old'),
     'docs/data/a.csv': 'old',
     'docs/more.md': block('machine', 'another') + block('a:details', 'old'),
+    ...pages,
   });
   assert.deepEqual(await documentedParts(folder), ['a', 'b']);
   await writeDocs({ reports, machine }, folder);
@@ -73,8 +74,20 @@ const [summaryPage, detailsPage] = await Promise.all(
   ['benchmarks', 'benchmarks-details'].map((name) => readFile(inRoot(`docs/${name}.md`), 'utf8')),
 );
 
-test('the benchmarks are from one build, which each page names once', () => {
-  const buildsIn = (page) => page.match(/\bbuild\s[0-9a-f]{12}\b/g);
+test('a part that has run in another Node names it', async (context) => {
+  const b = { ...report, node: '24' };
+  for (const [reports, run] of [
+    [{ a: report, b }, 'Node 24'],
+    [{ b }, RUN.replace('Node 20', 'Node 24')],
+  ]) {
+    const read = await written(context, reports);
+    assert.ok((await read('docs/page.md')).includes(tableOf(`\`--only b\`, ${run}, other 1.0.`)));
+  }
+});
+
+test('both pages name the same build, and only the line below a table names another', () => {
+  const buildsIn = (page) =>
+    page.replaceAll(/^`--only [^]*?\n\n/gm, '').match(/\bbuild\s[0-9a-f]{12}\b/g);
   assert.equal(buildsIn(summaryPage).length, 1);
   assert.deepEqual(buildsIn(detailsPage), buildsIn(summaryPage));
 });
@@ -141,7 +154,7 @@ test('the summary has the best rival of each job, and only steady cases', async 
     ),
     loading: { compared },
     single: reportOf(
-      '|GET by hand|Tidecache|BentoCache|Tidecache, msgpackr',
+      '|GET by hand|Tidecache|BentoCache|Tidecache, compact',
       'hit, 200 rows|500|900|400|360',
       'miss, one row|100|300|150|280',
     ),
@@ -173,6 +186,18 @@ test('the summary has the best rival of each job, and only steady cases', async 
   // The site checks the links of the page, so a new run has to write the same ones.
   const linksIn = (table) => table.join().match(/\]\(.+?\)/g);
   assert.deepEqual(linksIn(rows), linksIn(tablesIn(summaryPage)[0]));
+});
+
+test('a run of one part replaces only its own rows of the summary', async (context) => {
+  const heads = ['', 'Tidecache', 'BentoCache', 'Keyv'];
+  const sql = { tables: [{ heads, rows: [['PostgreSQL: miss', '1', '4', '2']] }] };
+  const page = summaryPage.match(/<!-- bench:summary -->[^]*?<!-- bench:end -->/)[0];
+  const read = await written(context, { sql }, { 'docs/summary.md': page });
+  const isOfSql = ([job]) => job.includes('PostgreSQL');
+  const wanted = tablesIn(page)[0].map((row) =>
+    isOfSql(row) ? [row[0], '1', '2 (Keyv)', '0.50'] : row,
+  );
+  assert.deepEqual(tablesIn(await read('docs/summary.md')), [wanted]);
 });
 
 test('the bars of a chart are as long as their values', () => {
