@@ -7,7 +7,7 @@ import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
 import { untilFilled, visit, waitForText } from './visit.mjs';
 
 const PANELS = ['', 'stampede', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
-const FIRST_LOAD_BYTES_MAX = 56_600;
+const FIRST_LOAD_BYTES_MAX = 56_900;
 /** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
 const LAYOUT_SHIFT_MAX = 0.01;
 

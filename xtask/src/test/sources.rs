@@ -28,6 +28,7 @@ pub(super) const PACKAGE: &[&str] = &[
     "xtask/js/manifest.mjs",
     "xtask/js/module-text.mjs",
     "xtask/js/plugins.mjs",
+    "xtask/js/stack-check.mjs",
     "xtask/js/glue.mjs",
     "xtask/js/without-wasm.mjs",
     "xtask/bindgen",
