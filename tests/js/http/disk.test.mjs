@@ -1,25 +1,28 @@
-/** The files of `tidecache/http` on a disk that is full, or that may not be written. */
+/** The files of `tidecache/http` on a disk that is full or damaged, or when they are deleted. */
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { createRequire } from 'node:module';
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 
 import { load } from '../../lib/package.mjs';
+import { elapse, virtualTest } from '../../lib/time/virtual-time.mjs';
+import { deferred } from '../../lib/tools.mjs';
 import { Disk } from '../lib/disk.mjs';
 
 const { CacheOnly, createCache } = await load('tidecache/http');
 
 const ORIGIN = 'http://origin.test/';
-const bodyOf = (name) => name.padEnd(5_000, name);
-const failure = (code) => Object.assign(new Error(`${code}: the disk says so`), { code });
+/** A body above 64 kB is streamed from its file. */
+const bodyOf = (name) => name.padEnd(name === 'large' ? 300_000 : 5_000, name);
+const failure = (code) => ({ code });
 
 /** A cache over a disk of which `decide` says what becomes of a call. */
 async function start(t, decide, options = {}) {
   const root = await mkdtemp(path.join(tmpdir(), 'tidecache-disk-'));
   t.after(() => rm(root, { recursive: true, force: true }));
-  const directory = path.join(root, 'cache');
+  const directory = path.join(root, 'dist', 'cache');
   const disk = new Disk(directory, decide);
   t.after(() => disk.restore());
   const events = [];
@@ -47,14 +50,14 @@ async function start(t, decide, options = {}) {
     return names.filter((_, at) => all[at].status === 200);
   };
   const told = (type) => events.filter((event) => event.type === type);
-  return { asked, bodies, cache, found, get, told };
+  return { asked, bodies, cache, directory, disk, fetched, found, get, root, told };
 }
 
 test('a full disk makes room, and tries once more', async (t) => {
   let isFull = false;
-  const decide = (_, name) => {
+  const decide = ({ name }) => {
     if (name === 'rm') isFull = false;
-    return isFull && name === 'write' ? failure('ENOSPC') : undefined;
+    return isFull && name === 'handle.write' ? failure('ENOSPC') : undefined;
   };
   const { asked, bodies, found, get, told } = await start(t, decide);
   for (const name of ['a', 'b', 'c']) await get(name);
@@ -74,8 +77,10 @@ test('a full disk makes room, and tries once more', async (t) => {
 
 test('a disk that stays full stores nothing, and fails nobody', async (t) => {
   let isFull = false;
-  const decide = (_, name) =>
-    isFull && ['write', 'appendFile', 'writeFile'].includes(name) ? failure('ENOSPC') : undefined;
+  const decide = ({ name }) =>
+    isFull && ['handle.write', 'appendFile', 'writeFile'].includes(name)
+      ? failure('ENOSPC')
+      : undefined;
   const { asked, cache, get, told } = await start(t, decide);
   await get('a');
   isFull = true;
@@ -93,7 +98,7 @@ test('a disk that stays full stores nothing, and fails nobody', async (t) => {
 
 test('responses are found on a disk that is full at the start', async (t) => {
   let isFull = false;
-  const decide = (_, name) => (isFull && name === 'writeFile' ? failure('ENOSPC') : undefined);
+  const decide = ({ name }) => (isFull && name === 'writeFile' ? failure('ENOSPC') : undefined);
   const { found, get } = await start(t, decide);
   await get('a');
   isFull = true;
@@ -102,7 +107,7 @@ test('responses are found on a disk that is full at the start', async (t) => {
 
 test('a response is not stored if its journal record cannot be written', async (t) => {
   let fails = false;
-  const decide = (_, name) => (fails && name === 'appendFile' ? failure('ENOSPC') : undefined);
+  const decide = ({ name }) => (fails && name === 'appendFile' ? failure('ENOSPC') : undefined);
   const { bodies, found, get, told } = await start(t, decide);
   await get('a');
   fails = true;
@@ -116,7 +121,7 @@ test('a response is not stored if its journal record cannot be written', async (
 
 for (const code of ['EACCES', 'EROFS', 'EMFILE']) {
   test(`${code} for a body file emits an error, and the response is still served`, async (t) => {
-    const decide = (_, name) => (name === 'open' ? failure(code) : undefined);
+    const decide = ({ flags }) => (flags === 'w' ? failure(code) : undefined);
     const { asked, get, told } = await start(t, decide);
     await get('a');
     await get('a');
@@ -128,7 +133,7 @@ for (const code of ['EACCES', 'EROFS', 'EMFILE']) {
 }
 
 test('if mkdir fails, the cache emits an error and falls back to memory', async (t) => {
-  const decide = (_, name) => (name === 'mkdir' ? failure('EACCES') : undefined);
+  const decide = ({ name }) => (name === 'mkdir' ? failure('EACCES') : undefined);
   const { asked, get, told } = await start(t, decide);
   await get('a');
   await get('a');
@@ -140,15 +145,14 @@ test('if mkdir fails, the cache emits an error and falls back to memory', async 
 });
 
 test('files that are temporarily unreadable are kept for the next start', async (t) => {
-  const { asked, bodies, cache, found, get } = await start(t, () => undefined);
+  let fails = false;
+  const decide = ({ name }) => (fails && name === 'readFile' ? failure('EMFILE') : undefined);
+  const { asked, bodies, cache, found, get } = await start(t, decide);
   await get('a');
   await cache.close();
-  const files = createRequire(import.meta.url)('node:fs/promises');
-  t.mock.method(files, 'readFile', async () => {
-    throw failure('EMFILE');
-  });
+  fails = true;
   assert.deepEqual(await found('a'), []);
-  t.mock.restoreAll();
+  fails = false;
   assert.deepEqual(await found('a'), ['a']);
   assert.deepEqual([asked, (await bodies()).length], [['a'], 1]);
 });
@@ -165,7 +169,7 @@ test('a burst of more than there is room for leaves no body without its record',
 
 test('each record of a failed journal batch is retried', async (t) => {
   let writes = NaN;
-  const decide = (_, name) =>
+  const decide = ({ name }) =>
     // The first record lands alone, and the others together.
     name === 'appendFile' && writes++ === 1 ? failure('EIO') : undefined;
   const { bodies, cache, found, get, told } = await start(t, decide);
@@ -194,4 +198,126 @@ test('a HEAD finds the response that has just been read and is still being writt
   await fetched(ORIGIN, { method: 'HEAD' });
   await cache.settled();
   assert.deepEqual(methods, ['GET']);
+});
+
+for (const [what, deleted] of Object.entries({
+  'the folder above the directory': '..',
+  'the directory': '.',
+  'the folder of the bodies': 'tidecache%2Fdefault/bodies',
+})) {
+  test(`after ${what} is deleted, each response is downloaded once more`, async (t) => {
+    const { asked, directory, found, get, told } = await start(t, () => undefined);
+    await get('a');
+    rmSync(path.join(directory, deleted), { recursive: true });
+    for (const name of ['a', 'b', 'a', 'b']) await get(name);
+    assert.deepEqual([asked, told('error')], [['a', 'a', 'b'], []]);
+    assert.deepEqual(await found('a', 'b'), ['a', 'b']);
+  });
+}
+
+if (process.platform !== 'win32') {
+  test('a directory that is created again is private, and the folders above it are not', async (t) => {
+    const { directory, get, root } = await start(t, () => undefined);
+    await get('a');
+    const above = path.dirname(directory);
+    const usual = statSync(above).mode;
+    rmSync(root, { recursive: true });
+    await get('a');
+    assert.deepEqual([statSync(root).mode, statSync(above).mode], [usual, usual]);
+    assert.equal(statSync(directory).mode & 0o777, 0o700);
+  });
+}
+
+test('removals and close succeed in a deleted directory, and do not create it', async (t) => {
+  const { cache, directory, fetched, get, told } = await start(t, () => undefined);
+  for (const name of ['a', 'b', 'c', 'd']) await get(name);
+  rmSync(directory, { recursive: true });
+  await cache.purge({ url: `${ORIGIN}a` });
+  await (await fetched(`${ORIGIN}b`, { method: 'POST' })).text();
+  await cache.clear();
+  await cache.close();
+  assert.deepEqual([existsSync(directory), told('error')], [false, []]);
+});
+
+virtualTest('responses that end after close do not create a deleted directory', async (t) => {
+  const { cache, directory, get } = await start(t, () => undefined);
+  await get('a');
+  const closed = deferred();
+  const fresh = { headers: { 'cache-control': 'max-age=600' } };
+  const lateBody = new ReadableStream({ pull: (out) => closed.promise.then(() => out.close()) });
+  const lateHead = () => closed.promise.then(() => new Response('late', fresh));
+  const late = [lateHead, async () => new Response(lateBody, fresh)].map(async (origin, at) => {
+    await (await cache.fetch(origin)(ORIGIN + at)).text();
+  });
+  await elapse(1);
+  await cache.close();
+  rmSync(directory, { recursive: true });
+  closed.resolve();
+  await Promise.all([...late, elapse(1)]);
+  assert.equal(existsSync(directory), false);
+});
+
+test('a purge reaches a relative directory after the working directory has changed', async (t) => {
+  const { bodies, directory, root } = await start(t, () => undefined);
+  const before = process.cwd();
+  await mkdir(directory, { recursive: true });
+  try {
+    process.chdir(path.dirname(directory));
+    const cache = createCache({ storage: { directory: 'cache' } });
+    const fresh = { headers: { 'cache-control': 'max-age=600' } };
+    await (await cache.fetch(async () => new Response('a', fresh))(ORIGIN)).text();
+    await cache.settled();
+    assert.equal((await bodies()).length, 1);
+    process.chdir(root);
+    await cache.purge({ url: ORIGIN });
+    await cache.close();
+  } finally {
+    process.chdir(before);
+  }
+  assert.deepEqual([await bodies(), readdirSync(root)], [[], ['dist']]);
+});
+
+for (const isReadOnly of [false, true]) {
+  const where = isReadOnly ? 'a read-only disk' : 'a disk';
+  test(`an unreadable block on ${where} fails one request, and is reported`, async (t) => {
+    let [damaged, reads] = [undefined, 0];
+    const decide = ({ name, file }) => {
+      damaged ??= name === 'handle.write' ? file : undefined;
+      reads = name === 'handle.read' ? reads + 1 : 0;
+      if (file !== damaged) return undefined;
+      return (isReadOnly && name === 'rm' && failure('EROFS')) || (reads > 2 && failure('EIO'));
+    };
+    const { asked, bodies, disk, fetched, get, told } = await start(t, decide);
+    await get('large');
+    await assert.rejects((await fetched(`${ORIGIN}large`)).text(), { code: 'EIO' });
+    assert.deepEqual(
+      told('error').map(({ error }) => error.code),
+      ['EIO'],
+    );
+    assert.equal((await bodies()).length, isReadOnly ? 1 : 0);
+    await get('large');
+    await get('large');
+    assert.deepEqual([asked, disk.handles.size], [['large', 'large'], 0]);
+  });
+}
+
+virtualTest('a download that is cancelled during a read keeps its body', async (t) => {
+  const [reading, cancelled] = [deferred(), deferred()];
+  let reads = 0;
+  const decide = ({ name }) => {
+    if (name !== 'handle.read' || ++reads !== 2) return undefined;
+    reading.resolve();
+    return cancelled.promise;
+  };
+  const { asked, fetched, get, told } = await start(t, decide);
+  await get('large');
+  const reader = (await fetched(`${ORIGIN}large`)).body.getReader();
+  await reader.read();
+  const second = reader.read();
+  await reading.promise;
+  await Promise.all([reader.cancel(), second]);
+  cancelled.resolve();
+  await elapse(1);
+  await get('large');
+  assert.deepEqual([asked, told('error')], [['large'], []]);
 });

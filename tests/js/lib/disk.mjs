@@ -1,93 +1,115 @@
-/**
- * The disk between `tidecache/http` and its files: it counts the calls that change something, and
- * stops or fails at one of them. A process that has died does nothing any more: whatever it calls
- * never answers, and its folder stays as it is.
- */
-import { createRequire } from 'node:module';
+/** The disk below one folder: it lists the calls of `node:fs/promises`, and gives any a fault. */
+import { rmSync } from 'node:fs';
+import files from 'node:fs/promises';
 import path from 'node:path';
 
-const files = createRequire(import.meta.url)('node:fs/promises');
-const CHANGING = ['appendFile', 'mkdir', 'open', 'rename', 'rm', 'writeFile'];
-const originals = Object.fromEntries(CHANGING.map((name) => [name, files[name]]));
+import { deferred } from '../../lib/tools.mjs';
 
-/** The disk below one folder. */
+const CALLS = [
+  ...['appendFile', 'mkdir', 'open', 'readFile', 'readdir', 'readlink'],
+  ...['realpath', 'rename', 'rm', 'stat', 'truncate', 'writeFile'],
+];
+const HANDLE_CALLS = ['close', 'read', 'stat', 'write', 'writeFile'];
+
+const never = () => new Promise(() => {});
+
+/** Returns the arguments with which a call reads or writes only the first half. */
+function halved(name, [data, ...rest]) {
+  if (name === 'handle.read') return [data, rest[0], Math.ceil(rest[1] / 2), rest[2]];
+  return [data.slice(0, Math.ceil(data.length / 2))];
+}
+
+/** Replaces the functions of `node:fs/promises` until {@link Disk.restore}. */
 export class Disk {
-  #directory;
-  #decide;
-  #open = new Set();
+  /** The calls so far, each as `{ name, file, flags }`. Those of a file are named `handle.read`. */
   calls = [];
+  /** The files that are open. */
+  handles = new Set();
   isDead = false;
-  #tell;
-  died = new Promise((resolve) => (this.#tell = resolve));
+  #death = deferred();
+  #root;
+  #decide;
+  #running = new Set();
+  #originals = Object.fromEntries(CALLS.map((name) => [name, files[name]]));
 
   /**
-   * `decide(number, name)` is asked at each call below `directory` and answers what becomes of it:
-   * nothing, `'die'` before it, `'half'`: die when half of it is written (only of what writes), or
-   * an error to fail with.
+   * `decide(call)` returns or resolves with the fault of a call, if it has one:
+   *
+   * - `code`: the call rejects with this code.
+   * - `isKill`: the process dies. No call answers any more, and the folder stays as it is.
+   * - `effect`: `'half'` or `'all'` of the call happens first; without it, nothing does.
+   * - `deletesFolder`: another program deletes the folder just before.
    */
-  constructor(directory, decide) {
-    this.#directory = directory;
+  constructor(root, decide) {
+    this.#root = root;
     this.#decide = decide;
-    for (const name of CHANGING) this.#watch(name);
-  }
-
-  /** Puts the real calls back, and closes what a dead process has left open. */
-  async restore() {
-    Object.assign(files, originals);
-    await Promise.all([...this.#open].map((handle) => handle.close()));
-  }
-
-  #watch(name) {
-    files[name] = async (where, ...rest) => {
-      if (!path.normalize(String(where)).startsWith(this.#directory + path.sep)) {
-        return originals[name](where, ...rest);
-      }
-      if (name === 'open' && rest[0] === 'r') return this.#alive(originals.open(where, ...rest));
-      if ((await this.#next(name)) === 'half') {
-        await originals[name](where, rest[0].slice(0, rest[0].length >> 1));
-        return this.#end();
-      }
-      const result = await originals[name](where, ...rest);
-      return name === 'open' ? this.#handle(result) : result;
-    };
-  }
-
-  /** A file that is written. */
-  #handle(handle) {
-    this.#open.add(handle);
-    return {
-      stat: () => handle.stat(),
-      write: async (bytes) => {
-        if ((await this.#next('write')) === 'half') {
-          await handle.write(bytes.subarray(0, bytes.byteLength >> 1));
-          return this.#end();
+    for (const [name, real] of Object.entries(this.#originals)) {
+      files[name] = (file, ...words) => {
+        if (!`${path.resolve(String(file))}${path.sep}`.startsWith(root + path.sep)) {
+          return real(file, ...words);
         }
-        return handle.write(bytes);
-      },
-      close: async () => {
-        await this.#next('close');
-        this.#open.delete(handle);
-        await handle.close();
-      },
-    };
+        const open = async (...given) => this.#watch(await real(file, ...given), file);
+        const run = name === 'open' ? open : (...given) => real(file, ...given);
+        return this.#call({ name, file, flags: name === 'open' && words[0] }, words, run);
+      };
+    }
   }
 
-  async #next(name) {
-    if (this.isDead) return new Promise(() => {});
-    this.calls.push(name);
-    const fate = this.#decide(this.calls.length, name);
-    if (fate instanceof Error) throw fate;
-    return fate === 'die' ? this.#end() : fate;
+  /** Resolves when the process has died, and its last calls have ended. */
+  get died() {
+    return this.#death.promise;
   }
 
-  #end() {
+  /** Puts the real functions back, and closes the files that are still open. */
+  async restore() {
+    Object.assign(files, this.#originals);
     this.isDead = true;
-    this.#tell();
-    return new Promise(() => {});
+    await Promise.allSettled(this.#running);
+    await Promise.all([...this.handles].map((handle) => handle.close()));
   }
 
-  async #alive(work) {
-    const result = await work;
-    return this.isDead ? new Promise(() => {}) : result;
+  #watch(handle, file) {
+    this.handles.add(handle);
+    const method = (name, run) => [
+      name,
+      (...words) => this.#call({ name: `handle.${name}`, file }, words, run),
+    ];
+    const real = (name, ...words) => {
+      if (name === 'close') this.handles.delete(handle);
+      return handle[name](...words);
+    };
+    const methods = HANDLE_CALLS.map((name) => method(name, real.bind(undefined, name)));
+    // The power never fails here, so a real sync would only take time.
+    return Object.fromEntries([...methods, method('sync', async () => {})]);
+  }
+
+  async #call(call, words, real) {
+    if (this.isDead) return never();
+    this.calls.push(call);
+    const fault = await this.#decide(call);
+    if (this.isDead) return never();
+    const run = (given) => {
+      const work = real(...given);
+      this.#running.add(work);
+      return work.finally(() => this.#running.delete(work));
+    };
+    if (!fault) return run(words);
+    const { code, isKill = false, effect, deletesFolder } = fault;
+    if (deletesFolder) {
+      while (this.#running.size > 0) await Promise.allSettled(this.#running);
+      rmSync(this.#root, { recursive: true, force: true });
+      return run(words);
+    }
+    this.isDead = isKill;
+    // A descriptor is gone even if `close` fails.
+    const hasEffect = effect !== undefined || call.name === 'handle.close';
+    const result = hasEffect && (await run(effect === 'half' ? halved(call.name, words) : words));
+    if (isKill) {
+      await Promise.allSettled(this.#running);
+      this.#death.resolve();
+      return never();
+    }
+    if (code) throw Object.assign(new Error(`${code}: the disk fails, ${call.name}`), { code });
+    return result;
   }
 }
