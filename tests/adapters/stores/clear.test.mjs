@@ -37,7 +37,9 @@ for (const [version, Version] of Object.entries({ 5: Keyv, 6: Keyv6 })) {
     const { mock } = t.mock.method(promises, 'open');
     await keyv.clear();
     assert.equal(await sizeAfterKill(), 1);
-    assert.ok(mock.callCount() <= 2, `${mock.callCount()} writes`);
+    // The folder is opened for reading, to sync it.
+    const writes = mock.calls.filter((call) => call.arguments[1] !== 'r').length;
+    assert.ok(writes <= 2, `${writes} writes`);
   });
 }
 

@@ -10,6 +10,7 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { dirname } from 'node:path';
 import test from 'node:test';
 
 import '../../../lib/untracked.mjs';
@@ -107,7 +108,8 @@ test('concurrent removals share a write, and one change writes one entry', async
   const snapshot = readFileSync(name);
   const opened = t.mock.method(promises, 'open');
   await Promise.all(Array.from({ length: 50 }, (_, at) => cache.delete(`fill ${at}`)));
-  assert.equal(opened.mock.callCount(), 1);
+  const names = opened.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(names, [journalOf(name), dirname(name)], 'the folder of a new file is synced');
   const { size } = statSync(journalOf(name));
   await cache.set('fill 70', 'changed');
   await cache.flush();

@@ -1,0 +1,178 @@
+/** `file` when any one call of the disk fails. A model says what a restart may find. */
+import assert from 'node:assert/strict';
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, utimesSync } from 'node:fs';
+import path from 'node:path';
+import test from 'node:test';
+
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { forSeeds } from '../../../lib/random.mjs';
+import { turn } from '../../../lib/tools.mjs';
+import { ENDLESS_TIMEOUT_MS } from '../../../lib/wait.mjs';
+import { newFolder, removeFolder, sweepDisk } from '../../lib/disk-sweep.mjs';
+
+const { TTLCache } = await load();
+const { file } = await load('tidecache/persist');
+
+// A cache takes what a failed call has left for the work of another process.
+test.mock.method(console, 'warn', () => undefined);
+
+/** Enough entries for a journal. */
+const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
+/** The steps of the first seed. Others draw theirs from these. */
+const STEPS = [
+  ...['set', 'flush', 'delete', 'set', 'tag', 'delete', 'setAll', 'flush'],
+  ...['together', 'clear', 'setAll', 'flush', 'delete', 'set'],
+];
+const HAS_MODES = process.platform !== 'win32';
+
+const valueOf = (key, version) => `<${key}#${version}>`.padEnd(200, '.');
+const tagOf = (key) => `tag${key.slice(1) % 7}`;
+const textOf = (entries) =>
+  Array.from(entries, ([, value]) => value.replace(/\.+$/, ''))
+    .sort()
+    .join('');
+const filesIn = (folder) =>
+  existsSync(folder) ? readdirSync(folder).map((name) => path.join(folder, name)) : [];
+
+function open(folder, onError = () => {}) {
+  const persist = file(path.join(folder, 'cache.bin'), { delay: ENDLESS_TIMEOUT_MS });
+  const cache = new TTLCache({ persist, defaultTtl: '1d' });
+  cache.on('error', onError);
+  return cache;
+}
+
+/** Resolves with a folder that has a private snapshot and a killed process's journal. */
+async function prepare() {
+  const folder = newFolder();
+  const cache = open(folder, assert.fail);
+  for (const key of KEYS) await cache.set(key, valueOf(key, 0), { tags: [tagOf(key)] });
+  await cache.flush();
+  chmodSync(path.join(folder, 'cache.bin'), 0o600);
+  await cache.delete(KEYS[0]);
+  const start = newFolder(folder);
+  await cache.close();
+  return start;
+}
+
+/** A cache on a failing disk, and its model. */
+class Run {
+  #trial;
+  #cache;
+  #errors = 0;
+  #version = 0;
+  #model = new Map(KEYS.slice(1).map((key) => [key, valueOf(key, 0)]));
+  /** What a restart may find: the last acknowledged state, and each later one. */
+  #allowed = [textOf(this.#model)];
+  #isRefused = false;
+
+  constructor(trial) {
+    this.#trial = trial;
+    this.#cache = open(trial.folder, () => this.#errors++);
+  }
+
+  async play(steps) {
+    const trial = this.#trial;
+    await this.#cache.start();
+    // docs/caching/persistence.md: with a file that it cannot read, the cache saves nothing.
+    this.#isRefused = this.#errors > 0;
+    if (this.#isRefused || (trial.fault.deletesFolder && this.#cache.size === 0)) {
+      this.#remove(KEYS);
+    }
+    for (const [kind, key] of steps) {
+      await this.#step(kind, key);
+      assert.equal(textOf(this.#cache.sync.entries()), textOf(this.#model), 'the memory is wrong');
+      // Two more steps show the recovery.
+      if (trial.hasFailed && trial.stepsLeft > -2) await this.checkRestart();
+      if (trial.hasFailed) trial.isHealed = --trial.stepsLeft <= 0;
+    }
+    if (trial.hasFailed && trial.stepsLeft !== Infinity) {
+      trial.isHealed = true;
+      if (!this.#isRefused) await this.#cache.flush();
+    }
+    await this.#step('close');
+    await this.checkRestart();
+  }
+
+  /** Checks what a process finds that starts much later. */
+  async checkRestart() {
+    const copy = newFolder(this.#trial.folder);
+    for (const name of filesIn(copy)) utimesSync(name, 1, 1);
+    const cache = open(copy);
+    const found = textOf(await cache.items());
+    const isDeleted = this.#trial.fault.deletesFolder && found === '';
+    assert.ok(isDeleted || this.#allowed.includes(found), 'a restart finds an outdated state');
+    assert.ok(!filesIn(copy).some((name) => name.endsWith('.draft')), 'a draft outlives a restart');
+    await cache.close();
+    removeFolder(copy);
+  }
+
+  async #step(kind, key) {
+    const { fault, folder } = this.#trial;
+    const errors = this.#errors;
+    await this[kind](key);
+    const isSaved = !this.#isRefused && this.#errors === errors && !kind.startsWith('set');
+    if (isSaved) this.#allowed = [textOf(this.#model)];
+    if (isSaved && kind === 'clear') {
+      const hasValues = (name) => readFileSync(name).includes('<k');
+      assert.ok(!filesIn(folder).some(hasValues), 'cleared bytes stay');
+    }
+    // The mode is that of the old file, so it is unknown if that is gone or `stat` fails.
+    if (HAS_MODES && !fault.hits({ name: 'stat' })) {
+      const isShared = (name) => statSync(name).mode & 0o077;
+      assert.ok(!filesIn(folder).some(isShared), 'others can read a private file');
+    }
+  }
+
+  #remove(keys) {
+    for (const key of keys) this.#model.delete(key);
+    this.#allowed.push(textOf(this.#model));
+  }
+
+  set(key) {
+    this.#model.set(key, valueOf(key, ++this.#version));
+    this.#allowed.push(textOf(this.#model));
+    return this.#cache.set(key, this.#model.get(key), { tags: [tagOf(key)] });
+  }
+
+  setAll() {
+    return Promise.all(KEYS.map((key) => this.set(key)));
+  }
+
+  flush() {
+    return this.#cache.flush().catch(() => this.#errors++);
+  }
+
+  delete(key) {
+    this.#remove([key]);
+    return this.#cache.delete(key);
+  }
+
+  tag(key) {
+    this.#remove(KEYS.filter((one) => tagOf(one) === tagOf(key)));
+    return this.#cache.invalidateTags(tagOf(key));
+  }
+
+  clear() {
+    this.#remove(KEYS);
+    return this.#cache.clear();
+  }
+
+  together(key) {
+    const later = turn().then(() => this.delete('k2'));
+    return Promise.all([this.flush(), this.set(key), this.delete('k1'), later]);
+  }
+
+  close() {
+    return this.#cache.close();
+  }
+}
+
+test('file: whichever call of the disk fails, a restart finds all that was acknowledged', () =>
+  forSeeds(1, async (random, seed) => {
+    const steps = STEPS.map((kind) => [seed === 1 ? kind : random.pick(STEPS), random.pick(KEYS)]);
+    await sweepDisk(random, await prepare(), (trial) => {
+      const run = new Run(trial);
+      return Promise.race([run.play(steps), trial.disk.died.then(() => run.checkRestart())]);
+    });
+  }));
