@@ -55,6 +55,20 @@ test('the systemd unit passes all files that the example configuration names', (
   assert.equal(status, 0, stderr);
 });
 
+test('the systemd unit keeps restarting a node that cannot listen, unless a setting is wrong', async () => {
+  const unit = readFileSync(path.join(root, 'packaging/tidecache-node.service'), 'utf8');
+  const [general, service] = unit.split('\n[Service]\n');
+  assert.match(general, /^StartLimitIntervalSec=0$/m);
+  assert.match(service, /^Restart=always$/m);
+  const final = Number(/^RestartPreventExitStatus=(\d+)$/m.exec(service)[1]);
+  assert.equal(spawnSync(program, ['--listen', '127.0.0.1:0', '--epoch', 'one']).status, final);
+  await withNative({}, ({ at }) => {
+    const { status, stderr } = spawnSync(program, ['--listen', at.resp], { encoding: 'utf8' });
+    assert.ok(stderr.includes(at.resp), stderr);
+    assert.ok(status !== 0 && status !== final, `status ${status}`);
+  });
+});
+
 test('after SIGTERM the server answers what has arrived and exits', () =>
   withNative({ flags: ['--drain', '1h'] }, async (native) => {
     const idle = native.connect().say('PING\r\n');
