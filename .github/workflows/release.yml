@@ -12,7 +12,7 @@ jobs:
     environment: release
     permissions:
       contents: read
-      id-token: write # for npm's provenance
+      id-token: write # npm trusts this file and environment by name, and needs no token
     steps:
       - uses: actions/checkout@v7
         with:
@@ -29,13 +29,7 @@ jobs:
       - name: Run the commands that it has printed
         env:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: |
-          if [ -n "$NPM_TOKEN" ]; then
-            registry=$(npm config get registry)
-            npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          fi
-          sh -ex target/package/publish.sh
+        run: sh -ex target/package/publish.sh
   announce:
     needs: publish
     runs-on: ubuntu-latest

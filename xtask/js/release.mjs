@@ -23,6 +23,8 @@ const TARBALL = 'target/package/tidecache.tgz';
 const COMMANDS = 'target/package/publish.sh';
 /** What is published, so that npm and the repository have the same bytes. */
 const keptPackage = (version) => `packaging/releases/tidecache-${version}.tgz`;
+/** The file and the environment of the workflow that publishes. npm trusts it by these names. */
+const [WORKFLOW, ENVIRONMENT] = ['release.yml', 'release'];
 const NPM_LIST = 'packaging/npm-files.txt';
 
 /** What the crate holds beside its sources. */
@@ -109,6 +111,10 @@ async function checkManifests(packed) {
   // npm refuses a provenance whose repository is not the one that the build ran in.
   expect(packed.repository !== undefined, 'pkg.json: repository, which provenance needs');
   expect(/^repository = /m.test(cargo), 'Cargo.toml: repository');
+  const workflow = await read(`.github/workflows/${WORKFLOW}`);
+  for (const text of [`environment: ${ENVIRONMENT}\n`, 'id-token: write', `sh -ex ${COMMANDS}\n`]) {
+    check(workflow.includes(text), `${WORKFLOW} lacks "${text.trim()}"`);
+  }
   const readme = await read('packaging/README.md');
   expect(
     !readme.includes('not on npm yet'),
@@ -158,7 +164,9 @@ function checkNodePackages(version) {
  */
 function publishing(version) {
   const byNpm = (name, tarball) => ({
-    command: `npm publish ./${tarball} --provenance`,
+    // The package's `publishConfig` asks for provenance.
+    command: `npm publish ./${tarball}`,
+    takesFlags: true,
     isDone: `npm view ${name}@${version} version | grep -q .`,
   });
   const crate = {
@@ -167,6 +175,38 @@ function publishing(version) {
   };
   const server = PACKAGES.map((name) => byNpm(name, `${FOLDER}/${name}.tgz`));
   return [crate, ...server, byNpm('tidecache', keptPackage(version))];
+}
+
+/**
+ * Returns the script that publishes. It passes its arguments to npm.
+ * @param {string} version
+ */
+function scriptOf(version) {
+  // A registry takes a version once, so a second run goes on where the first has failed.
+  const lineOf = ({ command, isDone, takesFlags }) =>
+    `${isDone} || ${command}${takesFlags ? ' "$@"' : ''}\n`;
+  return publishing(version).map(lineOf).join('');
+}
+
+/**
+ * Prints what the workflow runs, and what docs/internals/maintaining.md leaves to a person.
+ * @param {string} version
+ */
+function printCommands(version) {
+  const print = (heading, commands) => console.log([heading, ...commands].join('\n        '));
+  console.log(pending.length === 0 ? 'ready' : 'after that:');
+  print('only if the packages are not on npm yet, publish them yourself:', [
+    `sh -ex ${COMMANDS} --provenance=false`,
+  ]);
+  const trusted = `--file ${WORKFLOW} --env ${ENVIRONMENT} --allow-publish`;
+  print(
+    'only for their second version, let npm trust the workflow:',
+    [...PACKAGES, 'tidecache'].map((name) => `npm trust github ${name} ${trusted}`),
+  );
+  print(
+    `push the tag v${version}; the workflow runs those of these that are not done, in this order:`,
+    publishing(version).map(({ command }) => command),
+  );
 }
 
 function listTarball() {
@@ -196,13 +236,8 @@ async function main(options) {
   for (const failure of failures) console.log(`FAILED  ${failure}`);
   const isReady = failures.length === 0 && (options.includes('--dry-run') || pending.length === 0);
   if (isReady) {
-    console.log(pending.length === 0 ? 'ready; in this order:' : 'after that, in this order:');
-    const steps = publishing(packed.version);
-    for (const { command } of steps) console.log(`        ${command}`);
-    console.log(`npm takes --provenance only in CI: push the tag v${packed.version} to run these`);
-    // A registry takes a version once, so a second run goes on where the first has failed.
-    const lines = steps.map(({ command, isDone }) => `${isDone} || ${command}\n`);
-    if (pending.length === 0) await writeFile(inRoot(COMMANDS), lines.join(''));
+    printCommands(packed.version);
+    if (pending.length === 0) await writeFile(inRoot(COMMANDS), scriptOf(packed.version));
   }
   process.exitCode = isReady ? 0 : 1;
 }
