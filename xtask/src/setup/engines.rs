@@ -63,6 +63,11 @@ pub(super) fn haproxy(project: &Project) -> String {
     system_programs(project, || is_there() || find(project, "haproxy").is_some(), &["haproxy"])
 }
 
+/// Brings promtool. conda-forge's Prometheus lacks it.
+pub(super) fn promtool(project: &Project) -> String {
+    system_programs(project, || find(project, "promtool").is_some(), &["prometheus"])
+}
+
 /// nginx and twemproxy: Debian's packages, whose programs have the same names.
 const PROXIES: [&str; 2] = ["nginx", "nutcracker"];
 
