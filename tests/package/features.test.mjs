@@ -126,6 +126,16 @@ test('the oldest browsers are those that have all that the package uses', async 
   together.forEach((version, at) => assert.ok(version <= PROMISED[at], `${together}`));
 });
 
+test('persist, channel and the distributed cache need no later language features', async () => {
+  for (const file of ['persist.js', 'channel.js', 'cluster.js']) {
+    const later = (await languageOf(inPackage(file)))
+      .filter(([, since]) => since.some((version, at) => version > PROMISED[at]))
+      .map(([name]) => name);
+    // devalue has a fallback for it, which tests/js/local/extend/older-browsers.test.mjs runs.
+    assert.deepEqual(later, ['`string.isWellFormed`'], file);
+  }
+});
+
 test('a feature is seen where it is used and not where it is only named', async () => {
   const sample = async (text) => {
     const file = path.join(project, 'sample.js');
