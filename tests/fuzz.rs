@@ -15,6 +15,8 @@ use shared::{commands, encoded, write_seeds};
 #[path = "../fuzz/targets"]
 mod targets {
     mod command;
+    #[cfg(fuzzing)]
+    mod compact;
     mod config;
     #[cfg(fuzzing)]
     mod envelopes;

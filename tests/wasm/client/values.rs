@@ -61,6 +61,7 @@ async fn values_of_javascript_return_as_they_were() {
         "[new Date(-1), new Date(8.64e15), new Date(NaN)]",
         "new Map([[{ a: 1 }, new Set([1, 'a', NaN])], [1, undefined]])",
         r"{ a: undefined, 1: 2, '\udc00': { __proto__: null, b: [] } }",
+        "[{ 1000: 1 }, { 4294967294: 2 }]",
         "[[1, , 3], Array(1000)]",
         "Uint8Array.of(1, 2, 3).subarray(1)",
         "Float64Array.of(0.1, NaN)",
