@@ -320,6 +320,12 @@ for (const control of ['max-age=60', REFRESHED]) {
   });
 }
 
+test("a refresh that gets a 304 for the caller's own ETag removes a stored 404", async () => {
+  const site = await withFormerStatus(404, REFRESHED);
+  const poll = () => site.get({ headers: { 'if-none-match': '"1"' } });
+  assert.deepEqual([await poll(), await poll()], ['former', 304]);
+});
+
 test("neither a HEAD nor the caller's own 304 renews a stored 404", async () => {
   for (const init of [{ method: 'HEAD' }, { headers: { 'if-none-match': '"1"' } }]) {
     const site = await withFormerStatus(404, 'max-age=60');
