@@ -66,6 +66,27 @@ function testBothCaches(name) {
     }
   });
 
+  test('a page is not stored if a hook of writeHead changes its status', async (t) => {
+    const forbidAda = ({ headers }, response, next) => {
+      if (headers['x-name'] === 'ada') need('on-headers')(response, () => response.status(403));
+      next();
+    };
+    const site = await siteInExpress(t, name, [forbidAda], greeting(PUBLIC));
+    assert.equal((await site.get(ADA)).status, 403);
+    assert.equal((await site.get(BOB)).body, 'bob');
+  });
+
+  test('an Expires that writeHead replaces does not count', async (t) => {
+    const fields = { expires: new Date(Date.now() + 3_600_000).toUTCString() };
+    const site = await siteInExpress(
+      t,
+      name,
+      [setLate(() => ({ expires: '0' }))],
+      greeting(fields),
+    );
+    assert.equal(await runsOfThree(site), 3);
+  });
+
   test('a handler that encodes its body counts on the Vary of compression', async (t) => {
     const page = ({ 'accept-encoding': coding }) =>
       coding ? ['encoded', { ...PUBLIC, 'content-encoding': 'br' }] : ['plain', PUBLIC];
@@ -126,16 +147,6 @@ function testHono(name) {
     const { fields } = await site.get();
     assert.match(fields['cache-status'], name.endsWith('routeCache') ? /hit;ttl=5$/ : /miss/);
   });
-
-  test('a page is not stored if a hook of writeHead changes its status', async (t) => {
-    const forbidAda = ({ headers }, response, next) => {
-      if (headers['x-name'] === 'ada') need('on-headers')(response, () => response.status(403));
-      next();
-    };
-    const site = await siteInExpress(t, name, [forbidAda], greeting(PUBLIC));
-    assert.equal((await site.get(ADA)).status, 403);
-    assert.equal((await site.get(BOB)).body, 'bob');
-  });
 }
 
 /** Each sends a request of Ada that can cause a background request. */
@@ -184,6 +195,42 @@ function testBackground(name) {
     assert.equal((await site.get()).isHit, true);
   });
 
+  test('a repeat refills the cache although its client has left', async (t) => {
+    const { promise, resolve } = deferred();
+    let requests = 0;
+    const handler = async (headers, _, response) => {
+      if (++requests === 1) {
+        response.once('close', resolve).destroy();
+        await promise;
+      }
+      return greeting(PUBLIC)(headers);
+    };
+    const site = await siteInExpress(t, name, [logger()], handler);
+    await assert.rejects(site.ask(POLL), { code: 'ECONNRESET' });
+    await promise;
+    await runsOfThree(site, POLL);
+    assert.equal((await site.get()).isHit, true);
+  });
+
+  test('a refresh uses the lifetime of Express, and stores no page without its session', async (t) => {
+    const outer = (request, response, next) => {
+      request.user = request.headers.cookie;
+      response.set({ 'cache-control': 'max-age=60, stale-while-revalidate=600', vary: 'Cookie' });
+      next();
+    };
+    const handler = (_, { user = 'guest' }) => [`${user} ${site.runs}`, {}];
+    const site = await siteInExpress(t, name, [outer], handler);
+    for (const cookie of [undefined, 'ada']) {
+      const headers = cookie && { cookie };
+      await site.get(headers);
+      site.now += 61_000;
+      await site.get(headers);
+      const { body, isHit } = await site.get(headers);
+      assert.equal(body.split(' ')[0], cookie ?? 'guest');
+      if (cookie === undefined) assert.deepEqual([body, isHit], ['guest 2', true]);
+    }
+  });
+
   for (const [neighbour, outerOf] of Object.entries({
     Express: () => [setEarly({ 'x-powered-by': 'Express' })],
     morgan: () => [logger()],
@@ -212,7 +259,9 @@ function testBackground(name) {
 
   test("a default of Express does not replace the page's lifetime after a 304", async (t) => {
     const fields = { ...REFRESHED, etag: '"1"' };
-    for (const control of ['max-age=0', 'max-age=86400']) {
+    // Hono stores no page behind the last two.
+    const forbidding = name.startsWith('Fastify') ? ['no-store', 'private'] : [];
+    for (const control of ['max-age=0', 'max-age=86400', ...forbidding]) {
       for (const ifSame of [fields, {}]) {
         const outer = [setEarly({ 'cache-control': control })];
         const site = await siteInExpress(t, name, outer, greeting(fields, ifSame));

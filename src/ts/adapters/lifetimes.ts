@@ -21,6 +21,11 @@ export function directivesOf(control: string): Directives {
   return directives;
 }
 
+/** Whether a `Cache-Control` keeps a response from answering other requests. */
+export function forbidsReuse(control: string | null): boolean {
+  return /private|no-store|no-cache/i.test(control ?? '');
+}
+
 /** Returns the milliseconds of a number of seconds; 0 if it is missing or invalid. */
 export function spanOf(seconds: string | null | undefined): number {
   return Math.min(1000 * Number(/^"?(\d+)"?\s*$/.exec(seconds ?? '')?.[1] ?? 0), YEAR_MS);

@@ -56,8 +56,8 @@ function withFields(fields: FieldMap, later: NodeFields): FieldMap {
 }
 
 /**
- * Whether hooks have neither changed the `Cache-Control` that they were `given`, nor added a name
- * to `Vary`. `made` has the fields of the handler's response, if they are known.
+ * Whether hooks have neither changed the `Cache-Control` or `Expires` that they were `given`, nor
+ * added a name to `Vary`. `made` has the fields of the handler's response, if they are known.
  */
 export function keepsCaching(written: FieldMap, given: FieldMap, made?: FieldMap): boolean {
   const namesOf = (fields: FieldMap): string[] => members(fields.get('vary')?.toLowerCase());
@@ -66,15 +66,17 @@ export function keepsCaching(written: FieldMap, given: FieldMap, made?: FieldMap
     // Compression outside the cache runs again for each hit.
     known.push('accept-encoding');
   }
+  const isKept = (name: string): boolean => written.get(name) === given.get(name);
   return (
-    written.get('cache-control') === given.get('cache-control') &&
+    isKept('cache-control') &&
+    (given.get('expires') === null || isKept('expires')) &&
     namesOf(written).every((name) => known.includes(name))
   );
 }
 
 /**
  * Resolves with the result of {@link keepsCaching} when the head is written, or with `false` if the
- * client leaves before that. Returns `undefined` if no hook can change the head.
+ * client leaves without one. Returns `undefined` if no hook can change the head.
  */
 export function watchHooks(response: NodeResponse): Promise<boolean> | undefined {
   if (!hasPendingHooks(response)) {
@@ -82,7 +84,10 @@ export function watchHooks(response: NodeResponse): Promise<boolean> | undefined
   }
   return new Promise((resolve) => {
     const onClose = (): void => {
-      resolve(false);
+      if (response.headersSent !== true) {
+        // A server usually writes the head in this task even if the client has left.
+        setTimeout(resolve, 0, false);
+      }
     };
     onWritten(response, ({ headers }, given) => {
       resolve(keepsCaching(headers, given));
