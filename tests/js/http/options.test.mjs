@@ -180,3 +180,11 @@ test('a strategy warns of options that it has no use for, and takes them', () =>
     'NetworkOnly tags',
   ]);
 });
+
+test('a strategy from another copy or import of the package throws, and says so', async () => {
+  const expected = { ...invalid('TypeError'), message: /same import and copy of tidecache/ };
+  for (const other of [await loadFresh('http.js'), await load('tidecache/http/lite')]) {
+    assert.throws(() => route('/a', new other.CacheFirst()), expected);
+    assert.throws(() => createCache().fetch(fetch, new other.CacheFirst()), expected);
+  }
+});

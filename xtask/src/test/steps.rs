@@ -156,7 +156,8 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/node"]],
         commands: &[
-            "{offline-test} --test-force-exit --test-concurrency=3 {tests:tests/node!haproxy}",
+            "{offline-test} --test-force-exit --test-concurrency=3 \
+             {tests:tests/node!haproxy,alerts}",
         ],
     },
     Step {
@@ -195,7 +196,9 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters"]],
-        commands: &["{offline-test} --test-concurrency=3 {tests:tests/adapters!next-webpack}"],
+        commands: &[
+            "{offline-test} --test-concurrency=3 {tests:tests/adapters!next-webpack,next-bundles}",
+        ],
     },
     Step {
         name: "released", about: "what the releases offered, stored and said is as it was",
@@ -414,6 +417,13 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} {tests:tests/node/haproxy}"],
     },
     Step {
+        name: "alerts", about: "promtool on the manual's alerts and query, with real scrapes",
+        tier: Matrix, counting: NodeTest,
+        needs: &[Package, Programs, Wait::Setup(Prerequisite::Promtool)],
+        affected_by: &[&["tests/node", "docs/nodes/production.md", "docs/caching/monitoring.md"]],
+        commands: &["{node-test} {tests:tests/node/alerts}"],
+    },
+    Step {
         name: "examples-more", about: "the demo on the release; the engines' examples with --once",
         tier: Matrix, counting: ExitCode, needs: &[Package, Programs, ENGINES],
         affected_by: &[RUST, &["examples"]],
@@ -583,6 +593,12 @@ pub(super) const STEPS: &[Step] = &[
         // `--changed` must not run it beside `adapters`, whose folder it uses.
         affected_by: &[],
         commands: &["{node-test} {tests:tests/adapters/stores/next-webpack}"],
+    },
+    Step {
+        name: "next-bundles", about: "a page and a route of Next.js share a cache on globalThis",
+        tier: Matrix, counting: NodeTest, needs: &[Package, FRAMEWORKS],
+        affected_by: &[&["tests/adapters/stores/next-bundles.test.mjs"]],
+        commands: &["{node-test} {tests:tests/adapters/stores/next-bundles}"],
     },
 ];
 

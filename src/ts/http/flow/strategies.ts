@@ -47,7 +47,10 @@ const plans = new WeakMap<object, { readonly config: StrategyConfig; readonly fl
 export function planOf(strategy: object): { config: StrategyConfig; flow: Flow } {
   const plan = plans.get(strategy);
   if (plan === undefined) {
-    throw wrongType(`the strategy is ${describe(strategy)}; pass one, such as new CacheFirst()`);
+    throw wrongType(
+      `the strategy is ${describe(strategy)}; pass one, such as new CacheFirst(), ` +
+        'from the same import and copy of tidecache as the cache',
+    );
   }
   return plan;
 }
