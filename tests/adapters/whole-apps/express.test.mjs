@@ -1,5 +1,5 @@
 /** Whole apps in Express. README.md describes the search. */
-import { testDrawnApps } from './lib/search.mjs';
+import { testWholeApps } from './lib/search.mjs';
 import { build } from './lib/express.mjs';
 
-testDrawnApps('express', build);
+testWholeApps('express', build);

@@ -1,6 +1,5 @@
 /** Whole apps in Fastify. README.md describes the search. */
-import { testDrawnApps, testKnownFaults } from './lib/search.mjs';
+import { testWholeApps } from './lib/search.mjs';
 import { build } from './lib/fastify.mjs';
 
-testKnownFaults('fastify', build);
-testDrawnApps('fastify', build);
+testWholeApps('fastify', build);

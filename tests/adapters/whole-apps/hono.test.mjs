@@ -1,6 +1,5 @@
 /** Whole apps in Hono. README.md describes the search. */
-import { testDrawnApps, testKnownFaults } from './lib/search.mjs';
+import { testWholeApps } from './lib/search.mjs';
 import { build } from './lib/hono.mjs';
 
-testKnownFaults('hono', build);
-testDrawnApps('hono', build);
+testWholeApps('hono', build);

@@ -2,21 +2,10 @@
  * Faults that a release had. Each has a plan, because a seed changes its meaning with `plan.mjs`.
  * With that `release`, the plan shows a fault of that `kind` in each of the `frameworks`.
  */
-
-const get = (who) => [{ who, how: 'get' }];
-const revalidate = (who) => [{ who, how: 'revalidate' }];
-const signIn = (who) => ({ do: 'sign in', who });
-
-/** Ends the lifetime of the page, but not its stale window. */
-const EXPIRE = { do: 'wait', seconds: 70 };
-const PUBLIC = 'public, max-age=60';
-const PUBLIC_OR_STALE = `${PUBLIC}, stale-while-revalidate=100`;
+import { BEFORE, EXPECT_HITS, EXPIRE, get, PRIVATE, PUBLIC, PUBLIC_OR_STALE } from './pinned.mjs';
+import { PUBLIC_PAGE, PURGE, revalidate, signIn, USERS_PAGE } from './pinned.mjs';
 
 const BOTH = ['hono', 'fastify'];
-const BEFORE = { place: 'before' };
-const PUBLIC_PAGE = { cache: 'responseCache', control: PUBLIC };
-const USERS_PAGE = { shows: 'user', auth: BEFORE };
-const PRIVATE = { what: 'private', only: 'personal' };
 
 export const KNOWN_FAULTS = [
   {
@@ -49,7 +38,7 @@ export const KNOWN_FAULTS = [
     frameworks: BOTH,
     kind: 'no refill',
     config: { ...PUBLIC_PAGE, etag: BEFORE },
-    steps: [{ do: 'expect hits' }],
+    steps: [EXPECT_HITS],
   },
   ...['routeCache', 'responseCache'].map((cache) => ({
     rule: `${cache} does not store RESPONSE_ALREADY_SENT`,
@@ -149,11 +138,7 @@ export const KNOWN_FAULTS = [
     frameworks: BOTH,
     kind: 'stall',
     config: { ...PUBLIC_PAGE, etag: BEFORE, pool: { ...BEFORE, size: 2 } },
-    steps: [
-      get('gil'),
-      { do: 'purge' },
-      [...revalidate('gil'), ...get('ada'), ...get('bob'), ...get('hal')],
-    ],
+    steps: [get('gil'), PURGE, [...revalidate('gil'), ...get('ada'), ...get('bob'), ...get('hal')]],
   },
   ...[
     ['the 304 of ETag middleware', { etag: { place: 'after' } }],
@@ -164,6 +149,6 @@ export const KNOWN_FAULTS = [
     frameworks: BOTH,
     kind: 'token',
     config: { ...PUBLIC_PAGE, rotation: { ...BEFORE, when: 'late' }, ...source },
-    steps: [signIn('ada'), get('ada'), EXPIRE, { do: 'purge' }, revalidate('ada')],
+    steps: [signIn('ada'), get('ada'), EXPIRE, PURGE, revalidate('ada')],
   })),
 ];

@@ -2,6 +2,9 @@
  * What the oracle takes from the manual. `manual.test.mjs` checks that each quote is there, so the
  * search excuses nothing that users are not told.
  */
+import { reusableFor } from './oracle.mjs';
+import { BEFORE, EXPECT_HITS, EXPIRE, get, PRIVATE, PUBLIC, PUBLIC_OR_STALE } from './pinned.mjs';
+import { PUBLIC_PAGE, PURGE, revalidate, signIn, USERS_PAGE } from './pinned.mjs';
 
 const ROUTES = 'http/routes.md';
 const MIDDLEWARE = 'http/response-middleware.md';
@@ -40,12 +43,20 @@ const isOnNode = (layer) => layer?.isOnNode || layer?.place === 'outer' || isInH
 
 const allowsStale = ({ control, lifetime }) => `${control} ${lifetime?.what}`.includes('stale');
 
+/** Whether a layer leaves out responses other than a 200, or other than HTML. */
+const marksOnlyPages = (mark) => mark?.when !== 'early' && /200|html/.test(mark?.only);
+
+const plan = (framework, config, ...steps) => ({ framework, config, steps });
+
 const MISSES = ['no hits', 'no refill'];
 const WRONG_PAGES = ['content', 'status', 'header'];
+/** The headers of the apps' users that the cache knows as credentials. */
+const CREDENTIALS = ['cookie', 'authorization', 'x-api-key', 'x-forwarded-user'];
 
 /**
  * The faults that the manual states as limits. `applies` gets a fault of one of the `kinds`, merged
- * with its sighting, the `app`, and the `history` of all sightings.
+ * with its sighting, the `app`, and the `history` of all sightings. The `example` is a plan that
+ * shows the limit today, so a limit that is gone does not stay in this list.
  */
 export const LIMITS = [
   {
@@ -56,6 +67,7 @@ export const LIMITS = [
       [MIDDLEWARE]: 'neither is a response with a nonce in its `Content-Security-Policy`',
     },
     applies: ({ now }) => /nonce-/.test(now.headers['content-security-policy']),
+    example: plan('fastify', { nonce: BEFORE, body: 'stream' }, EXPECT_HITS),
   },
   {
     name: "the handler writes to Node's response",
@@ -65,16 +77,22 @@ export const LIMITS = [
       [MIDDLEWARE]: 'or one that the handler writes to `reply.raw` or `env.outgoing` itself.',
     },
     applies: ({ app }) => app.body === 'raw' && !/^express|hono-fetch/.test(app.host),
+    example: plan('fastify', { body: 'raw' }, EXPECT_HITS),
   },
   {
     name: 'writeHead sets the lifetime',
     kinds: MISSES,
     quotes: {
       [MIDDLEWARE]:
-        '| another `Cache-Control` | stores nothing | obeys it; in Hono, it can only restrict storing |',
+        '| another `Cache-Control` or `Expires` | stores nothing | obeys it; in Hono, it can only restrict storing |',
     },
     applies: ({ app }) =>
       isInHead(app.lifetime) && (app.cache === 'responseCache' || app.framework === 'hono'),
+    example: plan(
+      'hono',
+      { lifetime: { ...BEFORE, what: PUBLIC, when: 'head' }, cache: 'responseCache' },
+      EXPECT_HITS,
+    ),
   },
   {
     name: 'writeHead sets Vary',
@@ -82,6 +100,32 @@ export const LIMITS = [
     quotes: { [MIDDLEWARE]: "| a name in `Vary`, other than compression's | stores nothing |" },
     applies: ({ app }) =>
       app.cache === 'responseCache' && app.mark?.what === 'vary' && isInHead(app.mark),
+    example: plan(
+      'fastify',
+      { ...PUBLIC_PAGE, mark: { ...BEFORE, what: 'vary', when: 'head' } },
+      EXPECT_HITS,
+    ),
+  },
+  {
+    name: 'writeHead sets Vary: Cookie in Hono',
+    kinds: MISSES,
+    quotes: { [MIDDLEWARE]: 'obey those headers, but they cost hits' },
+    applies: ({ app, now }) =>
+      app.framework === 'hono' &&
+      isInHead(app.mark) &&
+      now.request.cookie &&
+      /cookie/.test(now.headers.vary) &&
+      !/public|s-maxage/.test(now.headers['cache-control']),
+    example: plan(
+      'hono',
+      {
+        identity: 'session',
+        control: 'max-age=60',
+        setsCookie: true,
+        mark: { ...BEFORE, what: 'vary', when: 'head' },
+      },
+      EXPECT_HITS,
+    ),
   },
   {
     name: "Hono's Cache-Control replaces private on env.outgoing",
@@ -92,6 +136,11 @@ export const LIMITS = [
     },
     applies: ({ app }) =>
       app.framework === 'hono' && /private|no-store/.test(app.mark?.what) && isOnNode(app.mark),
+    example: plan(
+      'hono',
+      { control: PUBLIC, mark: { ...BEFORE, what: 'private', when: 'early', isOnNode: true } },
+      EXPECT_HITS,
+    ),
   },
   {
     name: "Hono's etag() answers a request that has a cookie",
@@ -102,15 +151,30 @@ export const LIMITS = [
     },
     applies: ({ app, now }) =>
       app.framework === 'hono' && app.cache === 'routeCache' && app.etag && now.request.cookie,
+    example: plan('hono', { control: PUBLIC, setsCookie: true, etag: BEFORE }, EXPECT_HITS),
   },
   {
     name: "a 304 lacks the page's Vary",
     kinds: ['no refill'],
-    quotes: { [ROUTES]: "Browsers get only 304s, which set a cookie or lack the page's `Vary`." },
-    applies: ({ app, now, response }) =>
-      app.cache === 'routeCache' &&
+    quotes: {
+      [ROUTES]: "Browsers get only 304s, which set a cookie or lack the page's `Vary`.",
+      [MIDDLEWARE]:
+        'If its `Cache-Control` or `Expires` allows storing and gives a lifetime above zero, the cache repeats',
+    },
+    applies: ({ now, response }) =>
+      now.request.cookie &&
       /cookie/.test(now.headers.vary) &&
       !/cookie/.test(response.headers.vary),
+    example: plan(
+      'express',
+      {
+        identity: 'session',
+        control: 'max-age=60',
+        setsCookie: true,
+        mark: { ...BEFORE, what: 'vary', only: '200', when: 'head' },
+      },
+      EXPECT_HITS,
+    ),
   },
   {
     name: 'a 304 has a header on env.outgoing',
@@ -125,6 +189,7 @@ export const LIMITS = [
         app.host === 'hono-in-express' || [app.mark, app.lifetime].some(isOnNode);
       return app.framework === 'hono' && app.cache === 'responseCache' && usesOutgoing;
     },
+    example: plan('hono', { ...PUBLIC_PAGE, host: 'hono-in-express', etag: BEFORE }, EXPECT_HITS),
   },
   {
     name: 'later middleware sets a header on env.outgoing',
@@ -137,6 +202,12 @@ export const LIMITS = [
       const layer = { vary: app.mark, 'cache-control': app.lifetime }[header];
       return app.framework === 'hono' && isHit && layer?.place === 'after' && isOnNode(layer);
     },
+    example: plan(
+      'hono',
+      { mark: { place: 'after', what: 'vary', when: 'late', isOnNode: true } },
+      get('gil'),
+      get('gil'),
+    ),
   },
   {
     name: 'a refresh resends a token or a session with a flash message',
@@ -148,6 +219,14 @@ export const LIMITS = [
       ],
     },
     applies: ({ app, isHit, isSentAgain }) => allowsStale(app) && isHit && isSentAgain,
+    example: plan(
+      'fastify',
+      { ...PUBLIC_PAGE, control: PUBLIC_OR_STALE, rotation: { ...BEFORE, when: 'early' } },
+      signIn('ada'),
+      get('gil'),
+      EXPIRE,
+      get('ada'),
+    ),
   },
   {
     name: 'writeHead sets the next token',
@@ -158,6 +237,15 @@ export const LIMITS = [
     },
     applies: ({ app, response, isSentAgain }) =>
       isInHead(app.rotation) && response.status === 304 && isSentAgain,
+    example: plan(
+      'fastify',
+      { ...PUBLIC_PAGE, etag: BEFORE, rotation: { ...BEFORE, when: 'head' } },
+      signIn('ada'),
+      get('ada'),
+      EXPIRE,
+      PURGE,
+      revalidate('ada'),
+    ),
   },
   {
     name: 'an outer app marks only a new 200 as personal, in writeHead',
@@ -165,15 +253,30 @@ export const LIMITS = [
     quotes: {
       [MIDDLEWARE]: [
         'Set `private` and `Vary` before the cache, or in Hono or Fastify itself.',
-        'It can store a personal page if `writeHead` makes only a new 200 private',
+        'It can store a personal page if `writeHead` sets `private` or a cookie only for a new 200',
       ],
     },
     applies({ app: { host, mark }, history, owner }) {
-      const isOnlyOnPages = mark?.place === 'outer' && isInHead(mark) && /200|html/.test(mark.only);
+      const isOnlyOnPages = mark?.place === 'outer' && marksOnlyPages(mark);
       const isCause = ({ who, isSentAgain, response }) =>
         isSentAgain && response.status !== 200 && who === (owner ?? who);
       return host.endsWith('in-express') && isOnlyOnPages && history.some(isCause);
     },
+    example: plan(
+      'hono',
+      {
+        ...USERS_PAGE,
+        host: 'hono-in-express',
+        cache: 'responseCache',
+        control: PUBLIC_OR_STALE,
+        mark: { place: 'outer', ...PRIVATE, only: 'personal 200', when: 'head' },
+      },
+      signIn('ada'),
+      get('gil'),
+      EXPIRE,
+      [{ who: 'ada', how: 'bad range' }],
+      get('gil'),
+    ),
   },
   {
     name: 'a background request of Fastify needs what an outer app knows',
@@ -191,6 +294,87 @@ export const LIMITS = [
       const isOuter = app.host === 'fastify-in-express' && layer?.place === 'outer';
       return isOuter && history.some(({ isSentAgain }) => isSentAgain);
     },
+    example: plan(
+      'fastify',
+      {
+        host: 'fastify-in-express',
+        cache: 'responseCache',
+        control: PUBLIC_OR_STALE,
+        shows: 'user',
+        auth: { place: 'outer' },
+      },
+      signIn('ada'),
+      get('ada'),
+      EXPIRE,
+      get('ada'),
+      get('ada'),
+    ),
+  },
+  {
+    name: "middleware outside Hono's etag() marks only a 200 as personal",
+    kinds: ['disclosure', ...WRONG_PAGES],
+    quotes: {
+      [ROUTES]: [
+        '`Vary` with its name, before `routeCache` and for every request',
+        '`Cache-Control: private`, so that it is not stored; in Hono, before `await next()`',
+        'It is not stored if its request has `Cookie`, `Authorization` or an API key that `Vary` does not name.',
+      ],
+    },
+    applies({ app, history, owner }) {
+      const isCause = ({ who, isHit, response, now }) =>
+        !isHit &&
+        response.status === 304 &&
+        who === (owner ?? who) &&
+        CREDENTIALS.every((name) => !now.request[name] || response.headers.vary?.includes(name));
+      const isBehindEtag = app.framework === 'hono' && app.cache === 'routeCache' && app.etag;
+      return isBehindEtag && marksOnlyPages(app.mark) && history.some(isCause);
+    },
+    example: plan(
+      'hono',
+      {
+        ...USERS_PAGE,
+        identity: 'tailscale',
+        mark: { ...BEFORE, ...PRIVATE, only: 'personal 200', when: 'late' },
+        etag: BEFORE,
+      },
+      signIn('bob'),
+      get('bob'),
+      EXPIRE,
+      revalidate('bob'),
+      get('gil'),
+    ),
+  },
+  {
+    name: 'a Vary: Cookie of middleware is replaced',
+    kinds: WRONG_PAGES,
+    quotes: {
+      [ROUTES]: 'A `Vary` that you set before `routeCache` counts even if the handler replaces it',
+      [MIDDLEWARE]: 'A `Vary` of earlier middleware counts even if the handler replaces it.',
+    },
+    // So the cache stores the visitor's own page, although the final headers do not allow it.
+    applies({ app, view, now, earlier, trouble }) {
+      const isOwnPage = (answer) => {
+        const kept = { ...answer, headers: { ...answer.headers, vary: 'cookie' } };
+        const seconds = reusableFor(app, kept, now.request, trouble !== undefined);
+        const isSame = answer.body.slice(0, 40) === view.body.slice(0, 40);
+        return isSame && !answer.isPurged && now.at - answer.at < seconds * 1000;
+      };
+      const isReplaced = app.mark?.what === 'vary' && !/cookie/.test(now.headers.vary);
+      return isReplaced && now.request.cookie && earlier.some(isOwnPage);
+    },
+    example: plan(
+      'fastify',
+      {
+        cache: 'responseCache',
+        identity: 'session',
+        control: 'max-age=60',
+        replacesVary: true,
+        mark: { ...BEFORE, what: 'vary', when: 'early' },
+      },
+      get('ada'),
+      { do: 'change' },
+      get('ada'),
+    ),
   },
 ];
 

@@ -173,7 +173,11 @@ function faultOfHeaders(app, { who, how, view, now }, sources) {
       return names.test(name) && runsForHits(app, layer) && now.status === view.status;
     });
   // The hit of a stream has a length, so middleware may give it an `ETag`.
-  const isAnyEtag = view.body.includes('~') || !now.headers.etag || app.body === 'stream';
+  const isNewEtag = !now.headers.etag || app.body === 'stream';
+  // Middleware may make it from a random text, or from compressed bytes.
+  const isOtherText =
+    view.body.includes('~') || !sources.some((it) => isAs('content-encoding', it));
+  const isAnyEtag = isNewEtag || isOtherText;
   const header = Object.keys({ ...view.headers, ...now.headers }).find((name) => {
     if (UNSTABLE.test(name) || (name === 'etag' && isAnyEtag)) return false;
     const allowed = isForThisRequest(name) ? [now] : [now, ...sources];

@@ -1,4 +1,4 @@
-/** Declares the tests of one framework: its known faults, and drawn apps. */
+/** Declares the tests of one framework: its known faults, its limits, and drawn apps. */
 import '../../../lib/untracked.mjs';
 
 import assert from 'node:assert/strict';
@@ -9,8 +9,16 @@ import { loadReleased } from '../../../lib/releases/releases.mjs';
 import { Fault, runSwarm } from '../../../lib/swarm.mjs';
 import { load } from '../../lib/apps.mjs';
 import { KNOWN_FAULTS } from './known-faults.mjs';
+import { LIMITS } from './manual.mjs';
 import { drawPlan, simplerSteps } from './plan.mjs';
 import { runPlan } from './run.mjs';
+
+/** `build` makes the apps of `framework`. */
+export function testWholeApps(framework, build) {
+  testKnownFaults(framework, build);
+  testLimits(framework, build);
+  testDrawnApps(framework, build);
+}
 
 /** Resolves with the entries of a released package, or of today's. */
 async function entriesOf(release) {
@@ -23,7 +31,7 @@ async function entriesOf(release) {
 }
 
 /** Declares a test for each known fault: its plan shows it with its release, and no fault today. */
-export function testKnownFaults(framework, build) {
+function testKnownFaults(framework, build) {
   const knownFaults = KNOWN_FAULTS.filter(({ frameworks }) => frameworks.includes(framework));
   for (const { rule, release, kind, config, steps } of knownFaults) {
     test(`${framework}: ${rule}, unlike in ${release}`, async () => {
@@ -38,8 +46,18 @@ export function testKnownFaults(framework, build) {
   }
 }
 
+/** Declares a test for each limit whose example is an app of this framework. */
+function testLimits(framework, build) {
+  for (const { name, example } of LIMITS.filter((it) => it.example.framework === framework)) {
+    test(`${framework}: the manual's limit applies if ${name}`, async () => {
+      const { faults } = await runPlan(example, build, await entriesOf());
+      assert.deepEqual(new Set(faults.map(({ limit, text }) => limit ?? text)), new Set([name]));
+    });
+  }
+}
+
 /** Declares the search. With `RELEASE=0.11.0`, it searches that release. */
-export function testDrawnApps(framework, build) {
+function testDrawnApps(framework, build) {
   test(`whole apps in ${framework} answer with a cache as they may without one`, async (t) => {
     const tidecache = await entriesOf(process.env.RELEASE);
     const totals = {};

@@ -1,0 +1,18 @@
+/** Parts of the plans that are written out instead of drawn. */
+
+export const get = (who) => [{ who, how: 'get' }];
+export const revalidate = (who) => [{ who, how: 'revalidate' }];
+export const signIn = (who) => ({ do: 'sign in', who });
+
+/** Ends the lifetime of the page, but not its stale window. */
+export const EXPIRE = { do: 'wait', seconds: 70 };
+export const PURGE = { do: 'purge' };
+export const EXPECT_HITS = { do: 'expect hits' };
+
+export const PUBLIC = 'public, max-age=60';
+export const PUBLIC_OR_STALE = `${PUBLIC}, stale-while-revalidate=100`;
+
+export const BEFORE = { place: 'before' };
+export const PUBLIC_PAGE = { cache: 'responseCache', control: PUBLIC };
+export const USERS_PAGE = { shows: 'user', auth: BEFORE };
+export const PRIVATE = { what: 'private', only: 'personal' };
