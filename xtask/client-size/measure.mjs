@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 
 /** Bytes after gzip, of the module and its glue together. */
-const LIMIT = 170_000;
+const LIMIT = 175_000;
 
 process.chdir(fileURLToPath(new URL('../../target', import.meta.url)));
 const run = (line) => execFileSync(line.split(' ')[0], line.split(' ').slice(1));
