@@ -51,6 +51,9 @@ const UNUSUAL = [
   Object.defineProperty({}, 'a', { enumerable: true, get: () => JSON.parse('') }),
 ];
 
+/** Each primitive and each unusual value, since chance draws only some of them. */
+export const ITEMS = [...PRIMITIVES, ...UNUSUAL];
+
 /** Returns an array, and whether it needs {@link BOX_TYPES}. */
 export function drawValue(random) {
   const some = (most) => Array.from({ length: random.below(most + 1) }, (_, at) => at);

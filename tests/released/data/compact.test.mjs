@@ -18,6 +18,8 @@ const ROWS = [1, 2].map((id) => ({ id, seen: new Date(id) }));
 
 const server = await RedisServers.start(PROGRAMS.redis);
 const { client, end } = LIBRARIES.ioredis.single(server.port);
+// Each cache listens to this client.
+client.setMaxListeners(0);
 after(() => {
   end();
   return server.stop();
