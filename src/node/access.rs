@@ -139,6 +139,16 @@ mod tests {
     }
 
     #[test]
+    fn failed_logins_are_kept_for_a_limited_number_of_addresses() {
+        let mut failed_logins = FailedLogins::default();
+        let address = |number: usize| IpAddr::from((number as u32).to_be_bytes());
+        assert!((0..ADDRESSES_MAX).all(|number| failed_logins.add(5, address(number), 7)));
+        assert!(!failed_logins.add(5, address(ADDRESSES_MAX), 7));
+        assert_eq!(failed_logins.wrong.len(), ADDRESSES_MAX);
+        assert!(failed_logins.add(5, address(0), 8), "a known address is still counted");
+    }
+
+    #[test]
     fn the_same_wrong_token_counts_once_in_a_window() {
         let mut failed_logins = FailedLogins::default();
         let from = IpAddr::from([127, 0, 0, 1]);

@@ -6,10 +6,14 @@
 mod dice;
 #[path = "future_cache/entry.rs"]
 mod entry;
+#[path = "../lib/hangs.rs"]
+mod hangs;
 #[path = "future_cache/loads.rs"]
 mod loads;
 #[path = "future_cache/model.rs"]
 mod model;
+#[path = "future_cache/observed.rs"]
+mod observed;
 #[path = "../lib/search.rs"]
 mod search;
 #[path = "future_cache/sizes.rs"]

@@ -3,10 +3,14 @@
 
 #[path = "sync_cache/compute.rs"]
 mod compute;
+#[path = "../lib/hangs.rs"]
+mod hangs;
 #[path = "sync_cache/housekeeping.rs"]
 mod housekeeping;
 #[path = "sync_cache/listeners.rs"]
 mod listeners;
+#[path = "sync_cache/races.rs"]
+mod races;
 #[path = "../lib/search.rs"]
 mod search;
 #[path = "sync_cache/shrinking.rs"]

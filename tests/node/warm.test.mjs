@@ -206,15 +206,21 @@ test('a node that cannot save says so and ends with a failure', async (t) => {
 
 test('files of others with the names of the lock and the partial file are left', async (t) => {
   const { file, start } = place(t);
-  for (const ending of ['lock', 'tmp']) {
-    fs.writeFileSync(`${file}.${ending}`, 'my notes\n');
+  // The node's own lock is empty, or one zero.
+  for (const [ending, text] of [
+    ['lock', 'my notes\n'],
+    ['lock', '1'],
+    ['lock', '\0\0'],
+    ['tmp', 'my notes\n'],
+  ]) {
+    fs.writeFileSync(`${file}.${ending}`, text);
     for (const flags of [['--check'], []]) {
       assert.match(
         refusal(file, ...flags),
         new RegExp(`the .${ending} beside it was not written by`),
       );
     }
-    assert.equal(fs.readFileSync(`${file}.${ending}`, 'utf8'), 'my notes\n');
+    assert.equal(fs.readFileSync(`${file}.${ending}`, 'utf8'), text);
     fs.rmSync(`${file}.${ending}`);
   }
   // What a node leaves that is killed while it saves.

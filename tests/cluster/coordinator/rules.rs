@@ -291,3 +291,20 @@ fn reads_eventually_return_to_a_node_that_was_slow_once() {
     }
     unreachable!("it is never asked again");
 }
+
+#[test]
+fn a_confirmed_repair_does_not_count_for_a_newer_version() {
+    let mut alone = Alone::greeted(3, 0);
+    alone.sent.clear();
+    alone.get(1, Consistency::Quorum);
+    let [first, second] = [0, 1].map(|at: usize| alone.sent[at].0);
+    alone.answer_last(first, held(5));
+    // The second replica is slow, so the third is asked too.
+    alone.ms = 700;
+    alone.handle(Input::Wake);
+    // This starts a repair with version 5, and then a newer version turns up.
+    alone.answer_last(second, held(2));
+    alone.answer_last(3 - first - second, held(9));
+    alone.answer_last(second, Reply::Applied);
+    assert!(alone.done.is_empty(), "only one replica has the newest version");
+}

@@ -1,7 +1,9 @@
 //! RFC 9111, 3: storing, updating, invalidating.
 
+use tidecache::http::fields::{HEAD_BYTES_MAX, HEAD_LINES_MAX};
 use tidecache::http::invalidation::invalidates;
 use tidecache::http::partial::{combines, is_complete};
+use tidecache::http::storable::storable;
 use tidecache::http::update::{freshen, headers_to_store};
 use tidecache::http::validation::{HeadVerdict, head, selects};
 use tidecache::http::{Options, Reason};
@@ -156,6 +158,33 @@ fn a_304_updates_all_but_what_describes_the_body() {
         freshen(&stored, &update, &shared()),
         lines("etag:\"a\"|y:1|content-length:5|x:3|content-type:b|date:now|new:1")
     );
+}
+
+#[test]
+fn a_304_with_too_many_bytes_or_lines_updates_nothing() {
+    let (stored, new) = ("cache-control:max-age=1\n", "cache-control:max-age=9\n");
+    let long = |bytes: usize| format!("{new}x:{}\n", "x".repeat(bytes - new.len() - "x:\n".len()));
+    let many = |count: usize| format!("{new}{}", "x:1\n".repeat(count - 1));
+    for update in [long(HEAD_BYTES_MAX), many(HEAD_LINES_MAX)] {
+        assert_eq!(freshen(stored, &update, &shared()), update);
+    }
+    for update in [long(HEAD_BYTES_MAX + 1), many(HEAD_LINES_MAX + 1)] {
+        assert_eq!(freshen(stored, &update, &shared()), stored);
+    }
+}
+
+#[test]
+fn the_content_location_of_a_post_is_its_whole_path_and_not_the_end_of_it() {
+    let is_stored = |url: &str, location: &str| {
+        let head = format!("cache-control:max-age=60\ncontent-location:{location}\n");
+        storable(("POST", url, ""), (200, &head), &shared(), 0) == Reason::Storable
+    };
+    assert!(is_stored("https://a.test/users/1/orders", "/users/1/orders"));
+    for before in
+        ["https://a.test/users/1", "https://a.test?to=", "https://a.test#", "https://", "a"]
+    {
+        assert!(!is_stored(&format!("{before}/orders"), "/orders"), "{before}");
+    }
 }
 
 #[test]
