@@ -239,6 +239,43 @@ test('a ticket opens one WebSocket with the scope of its token', () =>
     assert.equal((await native.fetch('/v1/kv/user:1', { headers: bearer(ticket) })).status, 401);
   }));
 
+test('only a POST to the listener for WebSockets issues a ticket', async () => {
+  const headers = bearer('all-s3cret');
+  await withNative(configured(), async (native) => {
+    assert.equal((await native.fetch('/v1/tickets', { headers })).status, 405);
+  });
+  const { flags } = configured();
+  await withNative({ flags: [...flags, '--ws', 'off'] }, async (native) => {
+    const response = await fetch(`http://${native.at.http}/v1/tickets`, {
+      method: 'POST',
+      headers,
+    });
+    assert.equal(response.status, 404);
+  });
+});
+
+test('a guessed ticket counts as a failed login', () =>
+  withNative(configured(), async (native) => {
+    const guess = (at) =>
+      Client.open(native.ws, { token: `ticket-${at}` }).then(
+        (client) => client.close(),
+        ({ message }) => message,
+      );
+    const answers = [];
+    // A window of ten seconds may end among the guesses; one of the two then has more than 20.
+    for (let at = 0; at < 45; at++) answers.push(await guess(at));
+    assert.match(answers.join(), /status 429/);
+  }));
+
+test('without the setting origins, no page may connect or send a preflight', () =>
+  withNative({}, async (native) => {
+    const headers = { origin: 'https://app.test' };
+    await assert.rejects(Client.open(native.ws, headers), /status 403/);
+    for (const method of ['GET', 'OPTIONS']) {
+      assert.equal((await native.fetch('/v1/kv/k', { method, headers })).status, 403, method);
+    }
+  }));
+
 test('only pages of listed origins may connect', () =>
   withNative({ flags: ['--origins', 'https://app.test'] }, async (native) => {
     const open = (origin) => Client.open(native.ws, { origin });
