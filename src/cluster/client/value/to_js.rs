@@ -163,8 +163,9 @@ impl Creator<'_> {
     /// Whether an object has a name that is an index far beyond its number of properties.
     fn has_far_index(&self, pairs: Span) -> bool {
         let names = self.graph.links(pairs).iter().step_by(2);
-        let mut indexes = names.filter_map(|&name| self.graph.string(name)?.parse::<u32>().ok());
-        indexes.any(|index| index / 2 > pairs.len)
+        // No index is longer. Parsing a long name for each object would take quadratic time.
+        let short = names.filter_map(|&name| self.graph.string(name)).filter(|it| it.len() <= 10);
+        short.filter_map(|name| name.parse::<u32>().ok()).any(|index| index / 2 > pairs.len)
     }
 }
 

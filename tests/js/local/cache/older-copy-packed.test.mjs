@@ -19,7 +19,7 @@ for (const release of ends(WITHOUT_HOOK)) {
     const expected = {
       name: 'TypeError',
       code: 'ERR_CACHE_INVALID_ARGUMENT',
-      message: /from an older version of tidecache; upgrade it, or use its own withCache$/,
+      message: /from an older version of tidecache; upgrade it, or import from that one$/,
     };
     assert.throws(() => withCache(cache, find, { keyPrefix: 'user' }), expected);
     assert.throws(() => cached(cache, { key: String })(find, { name: 'find' }), expected);
