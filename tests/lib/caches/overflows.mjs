@@ -87,7 +87,12 @@ const EXPORTS = {
       return () => wasm.__wbg_localcore_free(core, 0);
     },
   ],
-  bytes: [(wasm) => () => wasm.bytecore_new()],
+  bytes: [
+    (wasm) => {
+      const core = wasm.bytecore_new(1, 2, 3, 4);
+      return () => wasm.bytecore_resize(core, 5_000);
+    },
+  ],
   http: [(wasm) => () => wasm.httprules_new()],
   client: [(wasm) => () => wasm.__wbindgen_export(100, 1)],
   node: [(wasm) => () => wasm.__wbindgen_export(100, 1)],
