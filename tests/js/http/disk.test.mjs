@@ -1,7 +1,7 @@
 /** The files of `tidecache/http` on a disk that is full or damaged, or when they are deleted. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
@@ -268,13 +268,33 @@ test('a purge reaches a relative directory after the working directory has chang
     await (await cache.fetch(async () => new Response('a', fresh))(ORIGIN)).text();
     await cache.settled();
     assert.equal((await bodies()).length, 1);
-    process.chdir(root);
-    await cache.purge({ url: ORIGIN });
     await cache.close();
+    // This one has opened only another `cacheName`.
+    const next = createCache({ storage: { directory: 'cache' } });
+    await next.fetch(fetch, new CacheOnly({ cacheName: 'other' }))(ORIGIN);
+    process.chdir(root);
+    assert.equal(await next.purge({ url: ORIGIN }), 1);
+    await next.close();
   } finally {
     process.chdir(before);
   }
   assert.deepEqual([await bodies(), readdirSync(root)], [[], ['dist']]);
+});
+
+test('a directory with .. after a symbolic link is where the system finds it', async (t) => {
+  const root = await mkdtemp(path.join(tmpdir(), 'tidecache-disk-'));
+  t.after(() => rmSync(root, { recursive: true, force: true }));
+  await mkdir(path.join(root, 'releases/1'), { recursive: true });
+  await symlink(path.join(root, 'releases/1'), path.join(root, 'current'), 'junction');
+  const storage = { directory: `${root}/current/../cache` };
+  const cache = createCache({ storage });
+  const fresh = { headers: { 'cache-control': 'max-age=600' } };
+  await (await cache.fetch(async () => new Response('a', fresh))(ORIGIN)).text();
+  await cache.close();
+  assert.equal(readdirSync(storage.directory).length, 1);
+  const next = createCache({ storage });
+  assert.equal(await next.purge({ url: ORIGIN }), 1);
+  await next.close();
 });
 
 for (const isReadOnly of [false, true]) {

@@ -558,6 +558,18 @@ pub(super) const STEPS: &[Step] = &[
         commands: &["{node-test} {tests:tests/package/install-others}"],
     },
     Step {
+        name: "yarn", about: "`file` and `directory` under Yarn's Plug'n'Play",
+        tier: Matrix, counting: NodeTest, needs: &[Package],
+        affected_by: &[&["tests/package/install-yarn.test.mjs"]],
+        commands: &["{node-test} {tests:tests/package/install-yarn}"],
+    },
+    Step {
+        name: "overflows", about: "a stack overflow breaks no cache, in each runtime and browser",
+        tier: Matrix, counting: NodeTest, needs: &[Package, BROWSERS],
+        affected_by: &[&["*overflows.soak.mjs"]],
+        commands: &["{node-test} tests/package/overflows.soak.mjs tests/webkit/overflows.soak.mjs"],
+    },
+    Step {
         name: "machines", about: "the README's commands in a new clone, as on other machines",
         tier: Matrix, counting: NodeTest, needs: &[Package],
         affected_by: &[&["tests/soak/machines.test.mjs", "xtask/src", "xtask/js/serve.mjs"]],
@@ -673,6 +685,7 @@ pub(super) const LONG_FILES: &[&str] = &[
     "http/collections",
     "http/crashes",
     "http/deaths",
+    "http/disk-sweep",
     "http/eviction",
     "http/failures",
     "http/growth",

@@ -28,7 +28,7 @@ export interface ChangeMessage {
  */
 export function openStore(storage: StorageOption, name: string, failed: OnError): ResponseStore {
   if (typeof storage === 'object') {
-    const store = openFileStore(storage.directory, name, failed);
+    const store = openFileStore(storage, name, failed);
     if (store === undefined) {
       throw new CacheError(
         'ERR_CACHE_UNSUPPORTED',
@@ -44,7 +44,7 @@ export function openStore(storage: StorageOption, name: string, failed: OnError)
 /** Resolves with the names of all stores there, including those of other contexts. */
 export async function storedNames(storage: StorageOption): Promise<readonly string[]> {
   if (typeof storage === 'object') {
-    return listFileStores(storage.directory);
+    return listFileStores(storage);
   }
   return cacheStorage(storage) ? namesBelow(STORAGE_PREFIX, await cacheNames()) : [];
 }

@@ -102,16 +102,14 @@ for (const [failing, code, isReported] of [
 }
 
 // tests/package/install-yarn.test.mjs has the real Yarn.
-for (const [message, isStored] of [
-  ['Method not implemented.', true],
-  ['the disk has failed', false],
-]) {
+for (const [message, code] of [['Method not implemented.'], ['the disk has failed', 'EIO']]) {
+  const isStored = code === undefined;
   const outcome = isStored ? 'is skipped' : 'fails the write';
   test(`a sync that throws "${message}" ${outcome}, and leaves no file open`, async (t) => {
     const { name, cache, errors } = await filled(3);
     const [real, handles] = [promises.open, []];
     const sync = () => {
-      throw new Error(message);
+      throw Object.assign(new Error(message), code && { code });
     };
     t.mock.method(promises, 'open', async (...words) => {
       handles.push(Object.assign(await real(...words), { sync }));
@@ -119,6 +117,6 @@ for (const [message, isStored] of [
     });
     await cache.delete('fill 0');
     assert.deepEqual(new Set(handles.map(({ fd }) => fd)), new Set([-1]));
-    assert.deepEqual([await countIn(name), errors], isStored ? [2, []] : [3, [message]]);
+    assert.deepEqual([await countIn(name), errors], isStored ? [2, []] : [3, [code]]);
   });
 }
