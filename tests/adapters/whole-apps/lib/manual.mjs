@@ -109,7 +109,7 @@ export const LIMITS = [
   {
     name: 'writeHead sets Vary: Cookie in Hono',
     kinds: MISSES,
-    quotes: { [MIDDLEWARE]: 'obey those headers, but they cost hits' },
+    quotes: { [MIDDLEWARE]: 'in Hono, a late `Vary: Cookie` does not allow storing' },
     applies: ({ app, now }) =>
       app.framework === 'hono' &&
       isInHead(app.mark) &&
