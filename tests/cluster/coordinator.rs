@@ -14,6 +14,12 @@ mod crowds;
 mod dials;
 #[path = "coordinator/epochs.rs"]
 mod epochs;
+#[path = "coordinator/hints.rs"]
+mod hints;
+#[path = "coordinator/identities.rs"]
+mod identities;
+#[path = "coordinator/leases.rs"]
+mod leases;
 #[path = "coordinator/limits.rs"]
 mod limits;
 #[path = "coordinator/links.rs"]
@@ -24,10 +30,18 @@ mod loads;
 mod long_commands;
 #[path = "coordinator/near.rs"]
 mod near;
+#[path = "coordinator/node_lists.rs"]
+mod node_lists;
 #[path = "coordinator/overload.rs"]
 mod overload;
+#[path = "coordinator/queues.rs"]
+mod queues;
+#[path = "coordinator/reads.rs"]
+mod reads;
 #[path = "coordinator/refusals.rs"]
 mod refusals;
+#[path = "coordinator/renewals.rs"]
+mod renewals;
 #[path = "coordinator/replace.rs"]
 mod replace;
 #[path = "coordinator/rights.rs"]
@@ -40,8 +54,12 @@ mod search;
 mod silent;
 #[path = "sim/mod.rs"]
 mod sim;
+#[path = "coordinator/stalls.rs"]
+mod stalls;
 #[path = "coordinator/touches.rs"]
 mod touches;
+#[path = "coordinator/writes.rs"]
+mod writes;
 
 use std::time::Duration;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tidecache::Instant;
 use tidecache::cluster::{
-    Action, ClientRequest, Config, Consistency, Coordinator, Error, Input, NodeConfig, NodeState,
-    Now, Outcome, Output, Purpose, QuorumError,
+    Action, ClientRequest, Config, Consistency, Coordinator, Error, Input, LoadLease, NodeConfig,
+    NodeState, Now, Outcome, Output, Purpose, QuorumError,
 };
 use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
@@ -24,15 +24,45 @@ pub(crate) struct Alone {
 
 impl Alone {
     pub(crate) fn new(nodes: u32, near: u32) -> Self {
-        let coordinator = Coordinator::new(config(nodes, 1, near)).expect("they have quorums");
+        Self::of(config(nodes, 1, near))
+    }
+
+    pub(crate) fn of(config: Config) -> Self {
+        let coordinator = Coordinator::new(config).expect("they have quorums");
         Self { coordinator, ms: 0, sent: vec![], sent_at: vec![], done: vec![], dropped: vec![] }
     }
 
     /// Returns one whose links are all greeted.
     pub(crate) fn greeted(nodes: u32, near: u32) -> Self {
-        let mut alone = Self::new(nodes, near);
+        Self::greeted_of(config(nodes, 1, near))
+    }
+
+    pub(crate) fn greeted_of(config: Config) -> Self {
+        let nodes = config.nodes.len() as u32;
+        let mut alone = Self::of(config);
         (0..nodes).for_each(|node| alone.greet(node));
         alone
+    }
+
+    /// Returns one with three greeted nodes, and those in the order in which it asks them for `k`.
+    pub(crate) fn three() -> (Self, [u32; 3]) {
+        let alone = Self::greeted(3, 0);
+        let replicas = alone.replicas();
+        (alone, replicas)
+    }
+
+    pub(crate) fn replicas(&self) -> [u32; 3] {
+        self.coordinator.replicas(b"k").try_into().expect("a key has three replicas")
+    }
+
+    /// Lets `ms` pass, and wakes the coordinator only when it has asked for that.
+    pub(crate) fn wait(&mut self, ms: u64) {
+        for _ in 0..ms {
+            self.ms += 1;
+            if self.coordinator.deadline().is_some_and(|at| at <= self.now().instant) {
+                self.handle(Input::Wake);
+            }
+        }
     }
 
     pub(crate) fn now(&self) -> Now {
@@ -78,6 +108,38 @@ impl Alone {
         self.handle(Input::Reply { node, id, reply });
     }
 
+    /// Returns the id and the content of the last message to `node`.
+    pub(crate) fn last(&self, node: u32) -> (u64, Message) {
+        let last = self.sent.iter().rfind(|sent| sent.0 == node).expect("it was sent one");
+        (last.1, last.3.clone())
+    }
+
+    /// Returns the id and the version of the last write or repair to `node`.
+    fn last_write(&self, node: u32) -> (u64, Version) {
+        let mut sent = self.sent.iter().rev().filter(|sent| sent.0 == node);
+        let last = sent.find_map(|sent| match sent.3 {
+            Message::Put { version, .. } | Message::Clear { version, .. } => {
+                Some((sent.1, version))
+            }
+            _ => None,
+        });
+        last.expect("it was sent a write")
+    }
+
+    pub(crate) fn written(&self, node: u32) -> Version {
+        self.last_write(node).1
+    }
+
+    /// Answers the last write to `node`, also if a greeting has followed it.
+    pub(crate) fn answer_write(&mut self, node: u32, reply: Reply) {
+        self.handle(Input::Reply { node, id: self.last_write(node).0, reply });
+    }
+
+    /// Returns the nodes that messages of a kind were sent to, in order.
+    pub(crate) fn asked(&self, why: Purpose) -> Vec<u32> {
+        self.sent.iter().filter(|sent| sent.2 == why).map(|sent| sent.0).collect()
+    }
+
     /// Returns how many messages of a kind were sent.
     pub(crate) fn count(&self, why: Purpose) -> usize {
         self.sent.iter().filter(|sent| sent.2 == why).count()
@@ -85,6 +147,20 @@ impl Alone {
 
     pub(crate) fn states(&self) -> Vec<NodeState> {
         self.coordinator.nodes().iter().map(|node| node.state).collect()
+    }
+
+    pub(crate) fn only_hit(&self) -> Version {
+        match self.done.as_slice() {
+            [(_, Outcome::Hit(hit))] => hit.version,
+            other => unreachable!("{other:?} is not one hit"),
+        }
+    }
+
+    pub(crate) fn only_stored(&self) -> Version {
+        match self.done.as_slice() {
+            [(_, Outcome::Stored { version, .. })] => *version,
+            other => unreachable!("{other:?} is not one write that has succeeded"),
+        }
     }
 
     pub(crate) fn only_failure(&mut self) -> QuorumError {
@@ -125,4 +201,17 @@ pub(crate) fn version(ms: u64) -> Version {
 pub(crate) fn held(ms: u64) -> Reply {
     let (version, value) = (version(ms), Some(b"value".to_vec()));
     Reply::Held(ReplicaRecord { version, expires_at_ms: WALL_MS + 60_000, flags: 0, value })
+}
+
+pub(crate) const MARKER: &[u8] = "\u{ffff}tidecache:ttag".as_bytes();
+
+pub(crate) fn put_of(key: &[u8]) -> Action {
+    let ttl = Duration::from_secs(60);
+    Action::Put { key: key.to_vec(), value: b"value".to_vec(), flags: 0, ttl }
+}
+
+/// Returns the write of a value that was loaded with the version of `ms`.
+pub(crate) fn fill_of(ms: u64) -> Action {
+    let ticket = LoadLease { key: b"k".to_vec(), version: version(ms) };
+    Action::Fill { ticket, value: b"value".to_vec(), flags: 0, ttl: Duration::from_secs(60) }
 }

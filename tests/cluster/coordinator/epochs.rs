@@ -1,9 +1,13 @@
 //! What a new epoch does with what is under way.
 
-use tidecache::cluster::{Action, ConfigError, Consistency, Input, NodeState, Outcome, Purpose};
+use std::collections::BTreeSet;
+
+use tidecache::cluster::{
+    Action, ClientRequest, ConfigError, Consistency, Input, NodeState, Outcome, Purpose,
+};
 use tidecache::wire::{Reply, Request as Message};
 
-use super::alone::{Alone, TIMEOUT, config, held};
+use super::alone::{Alone, TIMEOUT, config, fill_of, held, put_of, version};
 
 #[test]
 fn a_new_epoch_begins_requests_anew_with_what_is_left_of_their_time() {
@@ -56,4 +60,43 @@ fn an_epoch_that_is_not_higher_is_refused_and_changes_nothing() {
     let none = alone.coordinator.reconfigure(alone.now(), config(0, 2, 0));
     assert_eq!(none, Err(ConfigError::Nodes));
     assert_eq!(alone.states(), [NodeState::Up]);
+}
+
+/// Changes to the second epoch, with one node, and greets that node.
+fn change_epoch(alone: &mut Alone) {
+    assert_eq!(alone.coordinator.reconfigure(alone.now(), config(1, 2, 0)), Ok(()));
+    alone.drain();
+    alone.greet(0);
+}
+
+#[test]
+fn a_loaded_value_keeps_its_version_in_a_new_epoch_and_a_put_gets_a_new_one() {
+    for (write, ms) in [(fill_of(0), 0), (put_of(b"k"), 400)] {
+        let mut alone = Alone::greeted(1, 0);
+        alone.ask(1, write);
+        alone.ms += 400;
+        change_epoch(&mut alone);
+        assert_eq!(alone.written(0).ms(), version(ms).ms());
+    }
+}
+
+#[test]
+fn a_version_in_a_new_epoch_exceeds_those_that_the_client_has_seen() {
+    let mut alone = Alone::greeted(1, 0);
+    alone.get(1, Consistency::Quorum);
+    alone.answer_last(0, held(400));
+    change_epoch(&mut alone);
+    alone.ask(2, put_of(b"k"));
+    assert!(alone.written(0) > version(400));
+}
+
+#[test]
+fn a_new_epoch_sends_no_message_of_the_old_one_and_repeats_no_id() {
+    let mut alone = Alone::greeted(1, 0);
+    let request = ClientRequest { id: 1, timeout: TIMEOUT, action: put_of(b"k") };
+    alone.coordinator.handle(alone.now(), Input::Request(request));
+    change_epoch(&mut alone);
+    assert_eq!(alone.count(Purpose::Write), 1);
+    let ids: BTreeSet<u64> = alone.sent.iter().map(|sent| sent.1).collect();
+    assert_eq!(ids.len(), alone.sent.len());
 }

@@ -76,3 +76,26 @@ fn a_lost_link_drops_the_near_copies_of_its_node() {
     alone.handle(Input::Down { node: 0 });
     assert_eq!(alone.dropped, [b"k"]);
 }
+
+#[test]
+fn a_new_link_or_a_missing_push_drops_the_near_copies_of_its_node() {
+    let push = Push::Invalidate { key: b"other".to_vec(), version: version(1), seq: 2 };
+    for input in [Input::Up { node: 0 }, Input::Push { node: 0, push }] {
+        let mut alone = Alone::greeted(1, 8);
+        alone.get(1, Consistency::One);
+        alone.answer_last(0, held(0));
+        alone.handle(input);
+        assert_eq!(alone.dropped, [b"k"]);
+    }
+}
+
+#[test]
+fn a_write_that_waits_for_room_drops_the_near_copy_at_once() {
+    let mut alone = Alone::greeted(1, 8);
+    alone.get(1, Consistency::One);
+    alone.answer_last(0, held(0));
+    alone.ms += 1;
+    alone.handle(Input::Congested { node: 0, is_full: true });
+    alone.ask(2, Action::Delete { key: b"k".to_vec() });
+    assert_eq!((alone.sent.len(), alone.dropped), (2, vec![b"k".to_vec()]));
+}

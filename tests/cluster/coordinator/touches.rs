@@ -91,3 +91,44 @@ fn a_touch_fails_without_a_quorum_of_answers() {
     alone.handle(Input::Wake);
     assert!(matches!(alone.done[..], [(1, Outcome::Failed(_))]), "{:?}", alone.done);
 }
+
+/// Returns a touch that has read a value, and has sent the new deadline to all three nodes.
+fn touching() -> Alone {
+    let mut alone = Alone::greeted(3, 0);
+    alone.ask(1, Action::Touch { key: b"k".to_vec(), ttl: Duration::from_secs(60) });
+    for node in readers(&alone) {
+        alone.answer_last(node, held(0));
+    }
+    alone
+}
+
+#[test]
+fn a_touch_returns_false_if_all_replicas_have_evicted_the_value_since_the_read() {
+    let mut alone = touching();
+    let evicted = Reply::Gone { version: version(0), expires_at_ms: u64::MAX, dead: false };
+    (0..3).for_each(|node| alone.answer_last(node, evicted.clone()));
+    assert_eq!(alone.done, [(1, Outcome::Touched(false))]);
+}
+
+#[test]
+fn a_touch_does_not_wait_for_a_replica_that_cannot_change_its_outcome() {
+    let mut alone = touching();
+    (0..2).for_each(|node| alone.answer_last(node, Reply::Superseded { version: version(1) }));
+    assert_eq!(alone.done, [(1, Outcome::Touched(false))]);
+
+    let mut alone = touching();
+    (0..2).for_each(|node| alone.handle(Input::Down { node }));
+    assert!(alone.only_failure().is_write);
+}
+
+#[test]
+fn a_touch_dials_a_lost_node_that_its_read_did_not_need() {
+    let mut alone = Alone::greeted(2, 0);
+    alone.handle(Input::Lost { node: 1 });
+    alone.ask(1, Action::Touch { key: b"k".to_vec(), ttl: Duration::from_secs(60) });
+    alone.answer_last(0, held(0));
+    assert_eq!(alone.coordinator.take_dials(), 1 << 1);
+    alone.greet(1);
+    (0..2).for_each(|node| alone.answer_last(node, Reply::Applied));
+    assert_eq!(alone.done, [(1, Outcome::Touched(true))]);
+}

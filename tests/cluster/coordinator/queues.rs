@@ -1,0 +1,95 @@
+//! Requests that wait for the time of a node, or for room on a link.
+
+use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Purpose};
+use tidecache::wire::{Reply, Request as Message};
+
+use super::alone::{Alone, TIMEOUT, config, held, put_of, version};
+
+fn put_of_bytes(key: &[u8], bytes: usize) -> Action {
+    Action::Put { key: key.to_vec(), value: vec![0; bytes], flags: 0, ttl: TIMEOUT }
+}
+
+fn congested() -> Alone {
+    let mut alone = Alone::greeted(1, 0);
+    alone.handle(Input::Congested { node: 0, is_full: true });
+    alone
+}
+
+#[test]
+fn the_first_call_dials_the_nodes_that_were_never_reached() {
+    let mut alone = Alone::new(1, 0);
+    alone.handle(Input::Lost { node: 0 });
+    alone.get(1, Consistency::Quorum);
+    assert_eq!(alone.coordinator.take_dials(), 1);
+    alone.greet(0);
+    alone.answer_last(0, held(0));
+    assert_eq!(alone.only_hit(), version(0));
+}
+
+#[test]
+fn a_new_link_is_not_congested_as_the_old_one_was() {
+    let mut alone = congested();
+    alone.handle(Input::Down { node: 0 });
+    alone.greet(0);
+    alone.get(1, Consistency::Quorum);
+    alone.answer_last(0, held(0));
+    assert_eq!(alone.only_hit(), version(0));
+}
+
+#[test]
+fn at_most_64_mib_of_values_wait_and_those_that_time_out_make_room() {
+    let mut alone = congested();
+    (0..64).for_each(|id| alone.ask(id, put_of_bytes(b"k", 1 << 20)));
+    assert_eq!(alone.done, []);
+    alone.ask(64, put_of(b"k"));
+    assert!(matches!(alone.done[..], [(64, Outcome::Failed(Error::TooMany { .. }))]));
+    alone.wait(1_000);
+    alone.done.clear();
+    alone.ask(65, put_of(b"k"));
+    assert_eq!((alone.done.len(), alone.count(Purpose::Write)), (0, 0));
+}
+
+#[test]
+fn a_short_write_does_not_overtake_a_long_one_that_waits_but_a_read_does() {
+    let mut alone = Alone::greeted(1, 0);
+    alone.ask(1, put_of_bytes(b"other", 10));
+    alone.ask(2, put_of_bytes(b"k", 1 << 20));
+    alone.ask(3, Action::Delete { key: b"k".to_vec() });
+    alone.get(4, Consistency::Quorum);
+    assert_eq!((alone.count(Purpose::Write), alone.count(Purpose::Read)), (1, 1));
+    alone.answer_write(0, Reply::Applied);
+    assert_eq!(alone.count(Purpose::Write), 3);
+    assert!(matches!(alone.last(0).1, Message::Put { value: None, .. }));
+}
+
+#[test]
+fn a_replica_that_falls_behind_gets_at_most_2_mib_of_values() {
+    let mut alone = Alone::greeted(3, 0);
+    for id in 0..3 {
+        alone.ask(id, put_of_bytes(b"k", 1 << 20));
+        (0..2).for_each(|node| alone.answer_write(node, Reply::Applied));
+    }
+    assert_eq!((alone.done.len(), alone.count(Purpose::Write)), (3, 3 + 3 + 2));
+}
+
+#[test]
+fn a_congested_replica_is_left_out_if_the_others_make_a_quorum() {
+    let mut alone = Alone::greeted(3, 0);
+    alone.handle(Input::Congested { node: 2, is_full: true });
+    alone.ask(1, put_of(b"k"));
+    (0..2).for_each(|node| alone.answer_write(node, Reply::Applied));
+    assert_eq!((alone.only_stored(), alone.count(Purpose::Write)), (alone.written(0), 2));
+}
+
+#[test]
+fn a_release_or_a_renewal_that_waits_stays_what_it_is_in_a_new_epoch() {
+    let key = b"k".to_vec();
+    for (action, ttl) in [(Action::Release { key: key.clone() }, 0), (Action::Renew { key }, 2_000)]
+    {
+        let mut alone = Alone::new(1, 0);
+        alone.ask(1, action);
+        assert_eq!(alone.coordinator.reconfigure(alone.now(), config(1, 2, 0)), Ok(()));
+        alone.greet(0);
+        assert!(matches!(alone.last(0).1, Message::Lease { ttl_ms, .. } if ttl_ms == ttl));
+    }
+}
