@@ -358,3 +358,7 @@ pub(super) const LEASE_MS: u64 = 2_000;
 const TAG_LEASE: u8 = 128;
 
 const TAGS: u8 = 64;
+
+/// Claims and checks of leases are not public, so `tests/cluster` cannot reach them.
+#[cfg(all(test, feature = "client"))]
+mod tests;
