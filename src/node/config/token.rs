@@ -182,4 +182,10 @@ mod tests {
             assert_eq!(utc_ms(&parsed), minutes.map(|minutes| minutes * 60_000), "{time}");
         }
     }
+
+    #[test]
+    fn a_secret_has_at_most_1024_characters() {
+        assert!(checked(&"x".repeat(1024)).is_ok());
+        assert!(checked(&"x".repeat(1025)).is_err());
+    }
 }

@@ -163,3 +163,6 @@ fn may_have_unread_body(status: StatusCode) -> bool {
 
 const HEADER_BYTES_MAX: usize = 16 << 10;
 const HEADERS_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests;

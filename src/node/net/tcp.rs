@@ -365,4 +365,34 @@ mod tests {
             assert!(connection.progressed_at >= pushed);
         });
     }
+
+    /// Returns the virtual seconds for which a client that sends `input` and reads nothing is
+    /// served; `None` for more than an hour.
+    fn seconds_served(input: &str) -> Option<u64> {
+        let mut seconds = None;
+        with_connection(&[], 1024, async |_, mut connection, mut client| {
+            tokio::time::pause();
+            client.write_all(input.as_bytes()).await.expect("the server reads");
+            let (sent, serving) = (Instant::now(), poll_fn(|context| connection.poll(context)));
+            let ended = tokio::time::timeout(Duration::from_secs(3600), serving).await;
+            seconds = ended.ok().map(|_| sent.elapsed().as_secs());
+        });
+        seconds
+    }
+
+    #[test]
+    fn an_idle_client_stays_connected() {
+        assert_eq!(seconds_served("PING\r\n"), None);
+    }
+
+    #[test]
+    fn the_rest_of_a_command_has_a_minute_to_arrive() {
+        assert_eq!(seconds_served("PING\r\nSET a"), Some(60));
+    }
+
+    #[test]
+    fn a_client_that_reads_nothing_is_disconnected_after_ten_seconds() {
+        let input = format!("SET k {}\r\nGET k\r\nGET k\r\n", "x".repeat(900));
+        assert_eq!(seconds_served(&input), Some(10));
+    }
 }

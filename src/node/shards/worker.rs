@@ -539,4 +539,30 @@ mod tests {
         assert!(threads.stop().is_empty());
         assert!(shared.thread_died.notified().now_or_never().is_some());
     }
+
+    #[test]
+    fn changes_beyond_the_limit_of_a_thread_are_dropped_and_it_is_told_once() {
+        let shared =
+            SharedState::new(config_of(&["--threads=2"])).expect("the system has random bytes");
+        let mut all = Shards::of(2, shared.shard_key()).into_iter();
+        let (own, _own_messages) = all.next().expect("there are two");
+        let (other, mut messages) = all.next().expect("there are two");
+        other.subscriptions.subscribed.store(1 << other.place.at, Ordering::SeqCst);
+        let worker = Worker::new(shared, Some(own), None);
+        let change =
+            |count| worker.with(|host| (0..count).for_each(|_| host.announce(0, Some(b"k"))));
+        change(CHANGES_MAX - 1);
+        change(1);
+        change(5);
+        let mut process = || match messages.try_recv() {
+            Ok(ThreadMessage::Changes(sent)) => {
+                Some((sent.len(), other.finish_changes(sent.len())))
+            }
+            _ => None,
+        };
+        assert_eq!(process(), Some((CHANGES_MAX - 1, true)));
+        assert_eq!((process(), process()), (Some((1, false)), None));
+        change(2);
+        assert_eq!(process(), Some((2, false)));
+    }
 }
