@@ -3,6 +3,7 @@
 
 mod http_rfc9111 {
     pub(crate) mod bytes;
+    pub(crate) mod edges;
     pub(crate) mod fields;
     pub(crate) mod hostile;
     pub(crate) mod neighbours;
