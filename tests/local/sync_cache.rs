@@ -133,6 +133,32 @@ fn an_entry_is_dead_from_its_deadline_on() {
 }
 
 #[test]
+fn is_empty_counts_no_expired_entry() {
+    let (cache, clock) = timed(100);
+    cache.insert(1, 1);
+    assert!(!cache.is_empty());
+    clock.advance(60 * SECOND);
+    assert!(cache.is_empty());
+}
+
+#[test]
+fn reset_stats_sets_each_counter_to_zero() {
+    let (cache, clock) = timed(1);
+    cache.insert(1, 1);
+    cache.insert(2, 2);
+    cache.get(&2);
+    clock.advance(60 * SECOND);
+    cache.get(&2);
+    let counts = || {
+        let stats = cache.stats();
+        [stats.hits, stats.misses, stats.evictions, stats.expirations]
+    };
+    assert_eq!(counts(), [1; 4]);
+    cache.reset_stats();
+    assert_eq!(counts(), [0; 4]);
+}
+
+#[test]
 fn a_lifetime_may_begin_anew_with_each_use() {
     let clock = Hands::default();
     let builder = Cache::builder().default_ttl(10 * SECOND).sliding(true).clock(clock.clone());

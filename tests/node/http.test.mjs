@@ -256,15 +256,14 @@ test('only a POST to the listener for WebSockets issues a ticket', async () => {
 
 test('a guessed ticket counts as a failed login', () =>
   withNative(configured(), async (native) => {
-    const guess = (at) =>
-      Client.open(native.ws, { token: `ticket-${at}` }).then(
-        (client) => client.close(),
-        ({ message }) => message,
+    let count = 0;
+    const isLockedOut = () =>
+      Client.open(native.ws, { token: `ticket-${count++}` }).then(
+        (client) => client.close().then(() => false),
+        ({ message }) => /status 429/.test(message),
       );
-    const answers = [];
-    // A window of ten seconds may end among the guesses; one of the two then has more than 20.
-    for (let at = 0; at < 45; at++) answers.push(await guess(at));
-    assert.match(answers.join(), /status 429/);
+    await until('the address is locked out', isLockedOut);
+    assert.ok(count > 20, `locked out after ${count} guesses`);
   }));
 
 test('without the setting origins, no page may connect or send a preflight', () =>

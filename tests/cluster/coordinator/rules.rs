@@ -307,4 +307,6 @@ fn a_confirmed_repair_does_not_count_for_a_newer_version() {
     alone.answer_last(3 - first - second, held(9));
     alone.answer_last(second, Reply::Applied);
     assert!(alone.done.is_empty(), "only one replica has the newest version");
+    alone.answer_last(first, Reply::Applied);
+    assert_eq!(alone.only_hit(), version(9));
 }

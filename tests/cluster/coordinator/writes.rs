@@ -169,7 +169,7 @@ fn queued() -> Alone {
 }
 
 #[test]
-fn a_write_that_has_failed_is_not_sent_when_its_node_is_ready() {
+fn a_queued_write_is_dropped_with_its_failure_or_its_connection() {
     for is_lost in [false, true] {
         let mut alone = queued();
         if is_lost {

@@ -10,7 +10,9 @@ use tidecache::http::validation::{HeadVerdict, head, selects};
 use tidecache::http::vary::variant_key;
 use tidecache::http::{Options, ParsedResponse, Reason, StoredResponse, Times, Verdict};
 
-use super::samples::{DATE, NOW, lines, planned, planned_as, private, shared, stored, stored_as};
+use super::samples::{
+    DATE, HOUR, NOW, lines, planned, planned_as, private, shared, stored, stored_as,
+};
 
 fn targeted() -> Options {
     Options { targets: vec!["cdn-cache-control".into()], ..shared() }
@@ -236,4 +238,28 @@ fn cache_status_quotes_a_key_and_what_is_no_token() {
     assert_eq!(with(None, Some("1")), "*c;hit;detail=\"1\"");
     assert_eq!(with(None, Some("a\r\nb")), "*c;hit");
     assert_eq!([7, 8].map(Forward::from_number), [Some(Forward::Partial), None]);
+}
+
+#[test]
+fn a_repeated_date_counts_only_if_both_agree() {
+    let expires = |hour| format!("expires: Sun, 06 Nov 1994 {hour}:49:37 GMT");
+    let lifetime = |other| {
+        planned("", &format!("{}|{}", expires(10), expires(other)), &shared(), 0).lifetime_ms
+    };
+    assert_eq!([lifetime(10), lifetime(11)], [2 * HOUR, 0]);
+}
+
+#[test]
+fn the_default_ttl_does_not_apply_with_an_invalid_last_modified() {
+    let options = Options { default_ttl_ms: 5_000, ..shared() };
+    let lifetime = |head| planned("", head, &options, 0).lifetime_ms;
+    assert_eq!([lifetime(""), lifetime("last-modified: yesterday")], [5_000, 0]);
+}
+
+#[test]
+fn if_range_reads_a_wednesday_as_a_date_and_not_as_a_weak_tag() {
+    let date = "Wed, 02 Nov 1994 08:49:37 GMT";
+    let request = lines(&format!("range: bytes=0-1|if-range: {date}"));
+    let found = range(("GET", &request), (200, &format!("{DATE}last-modified:{date}\n")), 10);
+    assert!(matches!(found, Range::Part { start: 0, end: 2, .. }));
 }

@@ -1,8 +1,8 @@
-//! A seeded model of all calls of `future::Cache`, and of the `sync::Cache` that it derefs to.
+//! A seeded model of the reads, writes and loads of `future::Cache`, and of its `sync::Cache`.
 //!
 //! After each call, it compares everything that a caller can observe with a `HashMap`. Each seed
 //! draws whether keys have equal hashes, and whether the cache is too large for one step of the
-//! sweep. Only in such a cache do calls meet expired entries.
+//! sweep. Only in such a cache does `get` meet an expired entry.
 //!
 //! A failure prints its seed; `SEED=7 cargo test --test future_cache observed` runs only that seed.
 
@@ -71,7 +71,6 @@ struct World {
     clock: ManualClock,
     groups: u64,
     fillers: u64,
-    is_limited: bool,
     held: HashMap<u64, Held>,
     /// The listener's calls since the last step.
     removals: Arc<Mutex<Vec<(Key, u64, RemovalReason)>>>,
@@ -111,7 +110,6 @@ impl World {
             clock,
             groups,
             fillers,
-            is_limited,
             held: HashMap::new(),
             removals,
             expected: HashMap::new(),
@@ -183,14 +181,26 @@ impl World {
         let (value, (ttl, tags)) = (self.last_value, self.draw_lifetime());
         let loaded = Loaded::new(value).ttl(ttl).tags(tags.clone());
         let (cache, blocking) = (&self.cache, &*self.cache);
-        let way = self.dice.below(6);
+        let way = self.dice.below(12);
+        let ok = Ok::<_, ()>(value);
         let got = match way {
             0 => block_on(cache.get_or_load_entry(&key, ready(loaded))),
             1 => blocking.get_or_load_entry(&key, || loaded),
             2 => block_on(cache.get_with(key, ready(value))),
             3 => block_on(cache.entry(key).or_insert_with(ready(value))).into_value(),
             4 => blocking.get_or_insert_with(key, || value),
-            _ => blocking.get_or_load(&key, || value),
+            5 => blocking.get_or_load(&key, || value),
+            6 => blocking.try_get_or_insert_with(key, || ok).unwrap(),
+            7 => blocking.try_get_or_load(&key, || ok).unwrap(),
+            8 => block_on(cache.try_get_with(key, ready(ok))).unwrap(),
+            9 => block_on(cache.try_get_or_load(&key, ready(ok))).unwrap(),
+            10 => {
+                *block_on(cache.entry_by_ref(&key).or_try_insert_with(ready(ok))).unwrap().value()
+            }
+            _ => {
+                let loading = cache.entry(key).or_optionally_insert_with(ready(Some(value)));
+                block_on(loading).unwrap().into_value()
+            }
         };
         assert_eq!(got, old.unwrap_or(value), "loader {way} of {key:?}");
         if old.is_none() {
@@ -292,14 +302,19 @@ impl World {
                 assert_eq!(reason, RemovalReason::Cleared, "a filler is removed");
             } else if let Some(expected) = self.expected.remove(&value) {
                 // A write under a weight limit may evict the value that it replaces.
-                let may_differ = self.is_limited && reason == RemovalReason::Evicted;
+                let is_replaced =
+                    matches!(expected, RemovalReason::Replaced | RemovalReason::Expired);
+                let may_evict = is_replaced && self.cache.max_weight().is_some();
+                let may_differ = may_evict && reason == RemovalReason::Evicted;
                 assert!(reason == expected || may_differ, "{key:?}: {reason:?}, not {expected:?}");
             } else {
                 let is_expired = self.fresh(key).is_none();
                 assert_eq!(self.held.remove(&key.number).map(|held| held.value), Some(value));
                 let has_cause = match reason {
                     RemovalReason::Expired => is_expired,
-                    RemovalReason::Evicted => self.is_limited,
+                    RemovalReason::Evicted => {
+                        self.cache.max_entries().is_some() || self.cache.max_weight().is_some()
+                    }
                     _ => false,
                 };
                 assert!(has_cause, "{key:?} is removed as {reason:?}");
@@ -320,6 +335,8 @@ impl World {
         assert_eq!(self.cache.entry_count() as u64, self.held.len() as u64 + self.fillers);
         let weight: u64 = self.held.values().map(|held| weight_of(held.value)).sum();
         assert_eq!(self.cache.weight(), weight);
+        assert!(self.cache.max_weight().is_none_or(|max| weight <= max));
+        assert!(self.cache.max_entries().is_none_or(|max| self.held.len() <= max));
     }
 
     /// Checks `iter`, and then `len`, which frees all expired entries.

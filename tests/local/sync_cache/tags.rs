@@ -1,10 +1,11 @@
 //! Calls that begin after a tag of a running load was invalidated.
 
+use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tidecache::sync::{Cache, Loaded};
+use tidecache::sync::{Cache, Loaded, Op};
 
 const CROWD: u64 = 4;
 
@@ -68,4 +69,27 @@ fn a_loader_that_begins_after_an_invalidation_does_not_store_the_old_value_of_an
     let row = || cache.get_or_load_entry(&1, || Loaded::new(1).tags(["rows"]));
     let values = join_after(&cache, "rows", CROWD + 1, || cache.get_or_load(&2, row));
     assert_eq!((values, cache.get(&2)), (vec![1; CROWD as usize], Some(1)));
+}
+
+/// A key whose hash is the same as that of all others.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Colliding(u32);
+
+impl Hash for Colliding {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+#[test]
+fn invalidate_tag_restarts_a_compute_although_a_key_with_an_equal_hash_stays() {
+    let cache = Cache::new(10);
+    cache.insert(Colliding(1), 1);
+    cache.insert_tagged(Colliding(2), 7, Duration::MAX, &["rights"]);
+    let result = cache.compute(Colliding(2), |old| {
+        if old.is_some() {
+            // Only a change by another thread restarts a compute.
+            thread::scope(|scope| _ = scope.spawn(|| cache.invalidate_tag("rights")));
+        }
+        Op::Put(old.unwrap_or(0) + 1)
+    });
+    assert_eq!((result, cache.get(&Colliding(1))), (Some(1), Some(1)));
 }
