@@ -206,10 +206,10 @@ fn vary_sorts_at_most_64_names_and_members() {
 #[test]
 fn a_further_language_is_another_variant() {
     let head = "cache-control: max-age=9|vary: accept-language";
-    for (held, asked) in [("en", "en, de"), ("en, de", "en"), ("en, de", "en, fr")] {
-        let [held, asked] = [held, asked].map(|list| format!("accept-language: {list}"));
-        let plan = planned_as(("GET", &asked), (200, &held, head), &shared(), 0);
-        assert_eq!(plan.reason, Reason::VaryMismatch, "{held} / {asked}");
+    for (first, asked) in [("en", "en, de"), ("en, de", "en"), ("en, de", "en, fr")] {
+        let [first, asked] = [first, asked].map(|list| format!("accept-language: {list}"));
+        let plan = planned_as(("GET", &asked), (200, &first, head), &shared(), 0);
+        assert_eq!(plan.reason, Reason::VaryMismatch, "{first} / {asked}");
     }
 }
 
