@@ -63,3 +63,14 @@ fn a_smaller_limit_evicts_what_is_too_much() {
         assert!(index.put(NO_SLOT, 99, 100).is_some(), "{kind:?}");
     }
 }
+
+#[test]
+fn touch_protects_an_entry_and_remove_frees_its_bytes() {
+    let mut index = index(PolicyKind::Lru, 30);
+    let slots = [1, 2, 3].map(|hash| index.put(NO_SLOT, hash, 10).unwrap());
+    index.touch(slots[0]);
+    index.put(NO_SLOT, 4, 10);
+    assert_eq!(index.victims().iter().map(|victim| victim.slot).collect::<Vec<_>>(), [slots[1]]);
+    index.remove(slots[2]);
+    assert_eq!(index.bytes(), 20);
+}
