@@ -15,14 +15,14 @@ mod client;
 mod clock;
 #[path = "wasm/cluster/mod.rs"]
 mod cluster;
-#[path = "wasm/door.rs"]
-mod door;
 #[path = "wasm/future.rs"]
 mod future;
+#[path = "wasm/local_exports.rs"]
+mod local_exports;
 #[path = "released/0.1.0/program.rs"]
 mod program;
 
-use door::{
+use local_exports::{
     Door, EVICTED, EXPIRED, FIFO, HIT_LOG, LFU, LRU, NEVER, NO_SLOT, SIEVE, Twin, UNLIMITED,
 };
 use wasm_bindgen_test::wasm_bindgen_test;
@@ -217,9 +217,9 @@ fn weights_are_kept_exactly_and_what_is_too_heavy_changes_nothing() {
 #[wasm_bindgen_test]
 fn records_stay_readable_while_memory_grows() {
     let mut door = Door::new(LRU, UNLIMITED, NEVER);
-    let pages = door::memory_bytes();
+    let pages = local_exports::memory_bytes();
     let slots: Vec<u32> = (0..200_000).map(|n| door.insert(0.0, f64::from(n) + 0.5, 0.0)).collect();
-    assert!(door::memory_bytes() > pages, "memory has grown on the way");
+    assert!(local_exports::memory_bytes() > pages, "memory has grown on the way");
     for (&slot, n) in slots.iter().zip(0_u32..) {
         let record = (door.deadline(slot).to_bits(), door.mark(slot));
         assert_eq!(record, ((f64::from(n) + 0.5).to_bits(), n));

@@ -4,16 +4,14 @@
 //! Time is virtual and nothing goes wrong but what the story says.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "coordinator/alone.rs"]
-mod alone;
+#[path = "coordinator/bursts.rs"]
+mod bursts;
 #[path = "coordinator/clocks.rs"]
 mod clocks;
-#[path = "coordinator/crowds.rs"]
-mod crowds;
-#[path = "coordinator/dials.rs"]
-mod dials;
 #[path = "coordinator/epochs.rs"]
 mod epochs;
+#[path = "coordinator/harness.rs"]
+mod harness;
 #[path = "coordinator/hints.rs"]
 mod hints;
 #[path = "coordinator/identities.rs"]
@@ -38,6 +36,8 @@ mod overload;
 mod queues;
 #[path = "coordinator/reads.rs"]
 mod reads;
+#[path = "coordinator/reconnects.rs"]
+mod reconnects;
 #[path = "coordinator/refusals.rs"]
 mod refusals;
 #[path = "coordinator/renewals.rs"]

@@ -7,8 +7,6 @@
 #![allow(dead_code)]
 #![allow(clippy::cast_possible_wrap, clippy::struct_excessive_bools)]
 
-#[path = "sim/dice.rs"]
-mod dice;
 #[path = "sim/history.rs"]
 mod history;
 #[path = "history/memory.rs"]
@@ -19,6 +17,8 @@ mod near;
 mod network;
 #[path = "sim/plan.rs"]
 mod plan;
+#[path = "sim/random.rs"]
+mod random;
 #[path = "history/record.rs"]
 mod record;
 

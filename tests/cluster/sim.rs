@@ -19,13 +19,13 @@ use std::time::Instant;
 
 use search::{amount, longer, seeds};
 use sim::cost::{Cost, Load, at_capacity};
-use sim::life::{Report, run};
 use sim::markers::{entries_without_markers, late_invalidation, markers_under_faults};
 use sim::mutants::scenario;
 use sim::network::MS;
 use sim::plan::Dating;
 use sim::plan::Plan;
 use sim::replace::{closest_races, races_at_an_old_entry};
+use sim::run::{Report, run};
 use sim::world::World;
 use tidecache::PolicyKind;
 use tidecache::cluster::{Action, Quorum, ReplicaConfig, Rule, Rules};

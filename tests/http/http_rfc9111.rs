@@ -6,7 +6,7 @@ mod http_rfc9111 {
     pub(crate) mod edges;
     pub(crate) mod fields;
     pub(crate) mod hostile;
-    pub(crate) mod neighbours;
+    pub(crate) mod related_rfcs;
     pub(crate) mod reuse;
     pub(crate) mod samples;
     pub(crate) mod storing;

@@ -1,9 +1,6 @@
 //! The cache that async tasks share: one load a key, whatever becomes of those who wait for it.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
-#[path = "../cluster/sim/dice.rs"]
-#[expect(dead_code, clippy::cast_possible_wrap, reason = "the simulator uses the rest")]
-mod dice;
 #[path = "future_cache/entry.rs"]
 mod entry;
 #[path = "../lib/hangs.rs"]
@@ -14,6 +11,9 @@ mod loads;
 mod model;
 #[path = "future_cache/observed.rs"]
 mod observed;
+#[path = "../cluster/sim/random.rs"]
+#[expect(dead_code, clippy::cast_possible_wrap, reason = "the simulator uses the rest")]
+mod random;
 #[path = "../lib/search.rs"]
 mod search;
 #[path = "future_cache/sizes.rs"]

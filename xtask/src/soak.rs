@@ -34,7 +34,10 @@ const SOAKS: &[Soak] = &[
         what: "http",
         length: ("--kills", "1000"),
         has_package: true,
-        files: &["tests/browser/http-kills.test.mjs", "tests/js/http/crashes.test.mjs"],
+        files: &[
+            "tests/browser/http-kill-at-random.test.mjs",
+            "tests/js/http/crash-at-random.test.mjs",
+        ],
     },
     // Kills a page in Chromium, and a process in Node, while they write. Writes files of 2 GiB.
     Soak {

@@ -7,7 +7,7 @@ use tidecache::cluster::{
 };
 use tidecache::wire::{Reply, Request as Message};
 
-use super::alone::{Alone, TIMEOUT, config, fill_of, held, put_of, version};
+use super::harness::{Alone, TIMEOUT, config, fill_of, held, put_of, version};
 
 #[test]
 fn a_new_epoch_begins_requests_anew_with_what_is_left_of_their_time() {

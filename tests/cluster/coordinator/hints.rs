@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Config, Input, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, config, put_of};
+use super::harness::{Alone, config, put_of};
 
 /// Returns a client whose `writes` have succeeded while node 2 was down.
 fn missed(hints: bool, writes: Vec<Action>) -> Alone {

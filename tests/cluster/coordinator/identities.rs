@@ -2,7 +2,7 @@
 
 use tidecache::cluster::{Consistency, Input, NodeState};
 
-use super::alone::{Alone, WALL_MS, hello};
+use super::harness::{Alone, WALL_MS, hello};
 
 /// Opens a link to `node`, where `identity` answers. Returns whether it may be used.
 fn connect(alone: &mut Alone, node: u32, aliases: u32, identity: u64) -> bool {

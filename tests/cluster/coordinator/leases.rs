@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Input, Outcome, Purpose};
 use tidecache::wire::{Reply, Version};
 
-use super::alone::{Alone, WALL_MS, held, version};
+use super::harness::{Alone, WALL_MS, held, version};
 
 fn loading() -> (Alone, [u32; 3]) {
     let (mut alone, replicas) = Alone::three();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Cause, Consistency, Error, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello_of};
+use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello_of};
 
 const DAY_MS: u64 = 86_400_000;
 

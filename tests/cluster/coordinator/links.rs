@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::{Reply, Version};
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello};
+use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello};
 
 #[test]
 fn a_request_waits_for_the_links_that_are_on_their_way_up() {

@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Consistency, Input, Outcome, Output};
 use tidecache::wire::{Push, Request as Message};
 
-use super::alone::{Alone, TIMEOUT, held, version};
+use super::harness::{Alone, TIMEOUT, held, version};
 
 #[test]
 fn pushes_are_asked_for_only_if_there_is_a_near_cache() {

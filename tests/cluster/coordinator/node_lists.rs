@@ -3,7 +3,7 @@
 use tidecache::cluster::{Cause, Config, Consistency, Input, NodeState, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, config, put_of};
+use super::harness::{Alone, config, put_of};
 
 /// Returns a client that node 0 has accepted, node 1 has refused, and that cannot reach node 2.
 fn apart() -> Alone {

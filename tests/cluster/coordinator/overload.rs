@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Cause, Consistency, Error, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello, version};
+use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello, version};
 use crate::search::amount;
 
 /// A client whose three nodes are behind lines that queue what they cannot carry.

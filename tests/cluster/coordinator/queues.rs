@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Purpose};
 use tidecache::wire::{Reply, Request as Message};
 
-use super::alone::{Alone, TIMEOUT, config, held, put_of, version};
+use super::harness::{Alone, TIMEOUT, config, held, put_of, version};
 
 fn put_of_bytes(key: &[u8], bytes: usize) -> Action {
     Action::Put { key: key.to_vec(), value: vec![0; bytes], flags: 0, ttl: TIMEOUT }

@@ -5,7 +5,7 @@ use tidecache::cluster::{
 };
 use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 
-use super::alone::{Alone, WALL_MS, config, held, hello, version};
+use super::harness::{Alone, WALL_MS, config, held, hello, version};
 
 const UNKNOWN: Reply = Reply::Forgot { floor: Version::ZERO };
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Cause, Consistency, Input, Outcome, Purpose, QuorumError};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, cold, held, hello};
+use super::harness::{Alone, TIMEOUT, WALL_MS, cold, held, hello};
 
 fn causes(error: &QuorumError) -> Vec<(u32, Cause)> {
     let mut causes: Vec<_> =

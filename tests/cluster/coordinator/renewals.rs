@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Input, Purpose};
 use tidecache::wire::{Reply, Request as Message};
 
-use super::alone::{Alone, MARKER, TIMEOUT, WALL_MS, cold, held, version};
+use super::harness::{Alone, MARKER, TIMEOUT, WALL_MS, cold, held, version};
 
 /// The longest timeout, its margin and the skew of the clocks. No removal succeeds any later.
 const SAFE_MS: u64 = 5_000 + 2_000 + 1_000;

@@ -7,7 +7,7 @@ use tidecache::cluster::{
 };
 use tidecache::wire::{Reply, Request as Message, Version};
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, config, held, hello, version};
+use super::harness::{Alone, TIMEOUT, WALL_MS, config, held, hello, version};
 
 fn put(alone: &mut Alone, id: u64) {
     alone.ask(id, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: TIMEOUT });

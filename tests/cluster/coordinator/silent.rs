@@ -8,7 +8,7 @@ use tidecache::cluster::{
 };
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, WALL_MS, held, hello, hello_of, version};
+use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello, hello_of, version};
 
 /// Returns the nodes that were last asked for a value.
 fn readers(alone: &Alone) -> Vec<u32> {

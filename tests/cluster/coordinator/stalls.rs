@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Consistency, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, MARKER, held, put_of, version};
+use super::harness::{Alone, MARKER, held, put_of, version};
 
 /// Returns a client of one node that has started `action`, and has not run for `ms` since.
 fn stalled(action: Action, ms: u64) -> Alone {

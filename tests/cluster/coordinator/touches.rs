@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Input, Outcome, Purpose};
 use tidecache::wire::{Reply, Version};
 
-use super::alone::{Alone, WALL_MS, held, version};
+use super::harness::{Alone, WALL_MS, held, version};
 use super::{B, C, KEY, ask, get, is_hit, is_stored, put, three};
 
 /// One of three replicas is down and another knows of a newer write by now: that is an answer, and

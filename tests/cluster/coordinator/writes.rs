@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Cause, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, WALL_MS, fill_of, hello_of, put_of, version};
+use super::harness::{Alone, WALL_MS, fill_of, hello_of, put_of, version};
 
 /// The refusal of a node whose clock is a minute behind the client's.
 const BEHIND: Reply = Reply::Clock { wall_ms: WALL_MS - 60_000 };

@@ -6,7 +6,7 @@
 use tidecache::wire::limits::DECODER_BYTES_MAX;
 use tidecache::wire::{Command, Decoder, Encoder, Frame, Protocol, Push, Reply, Request};
 
-use super::dice::Dice;
+use super::random::Dice;
 
 /// Returns the decoded request; `None` if it was corrupted.
 pub(crate) fn request(sent: &Request, breaks: Option<&mut Dice>) -> Option<Request> {

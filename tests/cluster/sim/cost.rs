@@ -5,10 +5,10 @@ use std::time::Duration;
 use tidecache::PolicyKind;
 use tidecache::cluster::{Action, Consistency, Outcome, Quorum, Rules, Stats};
 
-use super::dice::Dice;
 use super::history::value_of;
 use super::network::MS;
 use super::plan::Plan;
+use super::random::Dice;
 use super::world::World;
 
 /// The results of a run of reads, in which a write follows each miss.

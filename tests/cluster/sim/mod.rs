@@ -5,7 +5,7 @@
 //!
 //! - `plan` draws the configuration and the fault rates from the seed.
 //! - `world` holds the state and runs the events, which `network` defines.
-//! - `life` generates requests and faults. `peace` ends the faults and checks the recovery.
+//! - `run` generates requests and faults. `recovery` ends the faults and checks the recovery.
 //! - `transport` delivers messages, and `bytes` encodes them.
 //! - `nodes` starts and stops nodes, and `saved` simulates their state files.
 //! - `history` defines the guarantees G1 to G4, and checks G1 to G3. `trouble` checks G4.
@@ -23,9 +23,7 @@
 
 pub(crate) mod bytes;
 pub(crate) mod cost;
-pub(crate) mod dice;
 pub(crate) mod history;
-pub(crate) mod life;
 pub(crate) mod markers;
 pub(crate) mod memory;
 pub(crate) mod mutants;
@@ -33,9 +31,11 @@ pub(crate) mod near;
 pub(crate) mod network;
 pub(crate) mod nodes;
 pub(crate) mod overload;
-pub(crate) mod peace;
 pub(crate) mod plan;
+pub(crate) mod random;
+pub(crate) mod recovery;
 pub(crate) mod replace;
+pub(crate) mod run;
 pub(crate) mod saved;
 pub(crate) mod transport;
 pub(crate) mod trouble;

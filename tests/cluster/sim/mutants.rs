@@ -5,8 +5,8 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Consistency, Outcome, Quorum, Rule, Rules};
 
 use super::history::value_of;
-use super::life::run;
 use super::plan::{Faults, Plan};
+use super::run::run;
 use super::world::World;
 
 const THREE: Quorum = Quorum { replicas: 3, read: 2, write: 2 };

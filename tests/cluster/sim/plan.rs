@@ -3,7 +3,7 @@
 use tidecache::PolicyKind;
 use tidecache::cluster::{Quorum, ReadRepair, Rules};
 
-use super::dice::Dice;
+use super::random::Dice;
 
 /// The parameters of one run.
 #[derive(Debug, Clone)]

@@ -8,8 +8,8 @@ use std::fmt::Write;
 use tidecache::cluster::Rules;
 
 use crate::search::amount;
-use crate::sim::life::run;
 use crate::sim::plan::Plan;
+use crate::sim::run::run;
 
 /// One line for each run: the kind of plan, the seed and the trace.
 const GOLDEN: &str = include_str!("../../golden/traces.txt");

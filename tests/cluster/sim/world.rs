@@ -10,11 +10,11 @@ use tidecache::cluster::{
 };
 use tidecache::wire::Version;
 
-use super::dice::Dice;
 use super::history::History;
 use super::near::Shelf;
 use super::network::{Event, MS, Wall, Wire};
 use super::plan::Plan;
+use super::random::Dice;
 use super::saved::Saved;
 use super::trouble::Trouble;
 

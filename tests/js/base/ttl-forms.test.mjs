@@ -4,7 +4,7 @@ import test from 'node:test';
 
 import { load } from '../../lib/package.mjs';
 import { manualClock } from '../../lib/tools.mjs';
-import { KINDS } from '../options/lives.mjs';
+import { KINDS } from '../options/per-call.mjs';
 
 const { TTLCache, cached, withCache } = await load();
 

@@ -5,7 +5,7 @@ import { elapse } from '../../lib/time/virtual-time.mjs';
 import { manualClock } from '../../lib/tools.mjs';
 import { listenerOf } from '../lib/listener.mjs';
 import { asks, http, limits, looks, PAGE, stores, world } from './http.mjs';
-import { inFolder } from './lives.mjs';
+import { inFolder } from './per-call.mjs';
 
 const { CacheFirst, CacheOnly, CachePolicy, HttpSemantics } = http;
 const { NetworkFirst, NetworkOnly, StaleWhileRevalidate, UndiciStore } = http;

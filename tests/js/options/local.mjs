@@ -2,7 +2,7 @@
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { caches, ofBytes, policies } from './caches.mjs';
-import { IGNORED, KINDS, lives, loads, wraps } from './lives.mjs';
+import { IGNORED, KINDS, lives, loads, wraps } from './per-call.mjs';
 import { testStories } from './table.mjs';
 
 const { TTLCache, TTLFIFOCache, TTLLFUCache, TTLLRUCache, cached, withCache } = await load();

@@ -5,12 +5,12 @@
 //! thread; `tests/local/sync_cache/surface.rs` shows the order of concurrent listener calls.
 #![cfg(not(target_arch = "wasm32"))]
 
-#[path = "../../cluster/sim/dice.rs"]
-#[expect(dead_code, clippy::cast_possible_wrap, reason = "the simulator uses the rest")]
-mod dice;
 mod original;
 mod port;
 mod program;
+#[path = "../../cluster/sim/random.rs"]
+#[expect(dead_code, clippy::cast_possible_wrap, reason = "the simulator uses the rest")]
+mod random;
 #[path = "../../lib/search.rs"]
 mod search;
 mod timeline;

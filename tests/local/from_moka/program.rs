@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use moka::notification::RemovalCause;
 
-use crate::dice::Dice;
+use crate::random::Dice;
 
 pub(crate) type Key = u8;
 

@@ -19,7 +19,7 @@ use tidecache::future::{BoxFuture, Cache, Loaded};
 use tidecache::{Clock, Instant, ManualClock};
 
 use crate::Background;
-use crate::dice::Dice;
+use crate::random::Dice;
 use crate::search::{amount, longer, seeds};
 
 /// The tags that the values of each key can have.

@@ -4,9 +4,9 @@
 //! The driver around the client's door is TypeScript, and tested with real channels, sockets and
 //! servers in tests/js/cluster/quorum/driver.test.mjs and tests/js/cluster/quorum/links.test.mjs.
 
-mod doors;
+mod exports;
 
-use doors::{Cluster, DELETE, FALSE, GET, HIT, LEASE, LOAD, MISS, PUT, QUORUM, STORED, TIMEOUT};
+use exports::{Cluster, DELETE, FALSE, GET, HIT, LEASE, LOAD, MISS, PUT, QUORUM, STORED, TIMEOUT};
 use gloo_timers::future::TimeoutFuture;
 use wasm_bindgen_test::wasm_bindgen_test;
 

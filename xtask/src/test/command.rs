@@ -320,7 +320,7 @@ mod tests {
         assert_eq!(plain.len() + further.len(), files("{tests:tests/js}").len());
         let has = |files: &[String], name: &str| files.iter().any(|file| file.contains(name));
         assert!(has(&plain, "local/store/keys."));
-        for name in ["local/model/cache.", "http/crashes.", "-packed."] {
+        for name in ["local/model/cache.", "http/crash-at-random.", "-packed."] {
             assert!(has(&further, name) && !has(&plain, name), "{name}");
         }
     }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { packageFile } from '../../../lib/package.mjs';
-import { AROUND } from '../../options/around.mjs';
+import { AROUND } from '../../options/extensions.mjs';
 import { CLUSTER } from '../../options/cluster.mjs';
 import { declaredOptions } from '../../options/declared.mjs';
 import { ENGINES } from '../../options/engines.mjs';

@@ -1,6 +1,6 @@
 /** Each option of what works within one process makes a difference. */
 import '../../../lib/untracked.mjs';
-import { AROUND } from '../../options/around.mjs';
+import { AROUND } from '../../options/extensions.mjs';
 import { HTTP } from '../../options/http-table.mjs';
 import { testLocalStories } from '../../options/local.mjs';
 import { LRU } from '../../options/lru-table.mjs';

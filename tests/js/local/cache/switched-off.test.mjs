@@ -5,7 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { load } from '../../../lib/package.mjs';
-import { inFolder } from '../../options/lives.mjs';
+import { inFolder } from '../../options/per-call.mjs';
 
 const { TTLCache, withCache } = await load();
 const { bytes } = await load('tidecache/bytes');

@@ -16,7 +16,7 @@ const URLS = 24;
 const LIFE_MS = 2_000;
 
 const [seed] = seeds(1);
-const site = await startHttpSite('http-kills');
+const site = await startHttpSite('http-kill-at-random');
 const browser = await startChromium();
 after(async () => {
   await browser.close();

@@ -108,7 +108,10 @@ const STEPS = [
 ];
 
 let version = 1;
-const project = await makeProject('http-deaths', { 'index.html': PAGE, 'sw.mjs': WORKER });
+const project = await makeProject('http-kill-at-each-call', {
+  'index.html': PAGE,
+  'sw.mjs': WORKER,
+});
 const server = await serve(project, (pathname) => {
   if (!pathname.startsWith('/data/')) return undefined;
   const name = pathname.slice('/data/'.length);

@@ -6,7 +6,7 @@ import { load, loadFresh } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { manualClock } from '../../lib/tools.mjs';
 import { ScheduledChannel } from '../lib/scheduled-channel.mjs';
-import { inFolder } from './lives.mjs';
+import { inFolder } from './per-call.mjs';
 
 const { TTLCache } = await load();
 const { file, persistIn } = await load('tidecache/persist');

@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Cause, Consistency, Input, NodeState, Outcome, Purpose};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, held};
+use super::harness::{Alone, TIMEOUT, held};
 
 fn put(id: u64, alone: &mut Alone) {
     alone.ask(id, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: TIMEOUT });

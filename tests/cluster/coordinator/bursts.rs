@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Purpose, Quorum, Rules};
 use tidecache::wire::Reply;
 
-use super::alone::{Alone, TIMEOUT, held};
+use super::harness::{Alone, TIMEOUT, held};
 use super::sim::history::value_of;
 use super::sim::plan::Plan;
 use super::sim::world::World;

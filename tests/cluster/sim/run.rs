@@ -1,4 +1,4 @@
-//! A whole run: random requests and faults, followed by the recovery and the checks of `peace`.
+//! A whole run: random requests and faults, followed by the checks of `recovery`.
 
 use std::time::Duration;
 
