@@ -10,8 +10,12 @@ mod bursts;
 mod clocks;
 #[path = "coordinator/epochs.rs"]
 mod epochs;
+#[path = "coordinator/half_open.rs"]
+mod half_open;
 #[path = "coordinator/harness.rs"]
 mod harness;
+#[path = "coordinator/hedges.rs"]
+mod hedges;
 #[path = "coordinator/hints.rs"]
 mod hints;
 #[path = "coordinator/identities.rs"]
@@ -34,6 +38,8 @@ mod node_lists;
 mod overload;
 #[path = "coordinator/queues.rs"]
 mod queues;
+#[path = "coordinator/quorums.rs"]
+mod quorums;
 #[path = "coordinator/reads.rs"]
 mod reads;
 #[path = "coordinator/reconnects.rs"]

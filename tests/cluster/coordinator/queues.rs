@@ -93,3 +93,14 @@ fn a_release_or_a_renewal_that_waits_stays_what_it_is_in_a_new_epoch() {
         assert!(matches!(alone.last(0).1, Message::Lease { ttl_ms, .. } if ttl_ms == ttl));
     }
 }
+
+#[test]
+fn a_replica_that_falls_behind_gets_a_limited_number_of_messages() {
+    let mut alone = Alone::greeted(3, 0);
+    for id in 0..2_000 {
+        alone.ask(id, put_of_bytes(b"k", 0));
+        (0..2).for_each(|node| alone.answer_write(node, Reply::Applied));
+    }
+    let behind = alone.asked(Purpose::Write).into_iter().filter(|&node| node == 2).count();
+    assert_eq!((alone.done.len(), behind), (2_000, 4 * 192 + 256));
+}

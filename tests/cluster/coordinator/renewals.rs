@@ -146,3 +146,21 @@ fn a_renewal_that_has_failed_is_repeated_on_the_next_link() {
     alone.answer_last(0, cold(WALL_MS + alone.ms, WALL_MS + 100));
     assert_eq!(alone.count(Purpose::Read), 2);
 }
+
+#[test]
+fn a_late_answer_to_the_read_of_a_renewal_does_not_count_for_its_write() {
+    let mut alone = Alone::new(3, 0);
+    (0..3).for_each(|node| restart(&mut alone, node));
+    note(&mut alone, MARKER, 0);
+    alone.wait(SAFE_MS + 110);
+    let [first, late] = alone.asked(Purpose::Read)[..] else { unreachable!("R is 2") };
+    let (third, (late_read, _)) = (3 - first - late, alone.last(late));
+    alone.answer_last(first, held(0));
+    alone.wait(400);
+    alone.answer_last(third, held(0));
+    assert_eq!(alone.count(Purpose::Write), 3);
+    assert_eq!(alone.coordinator.load()[1], 3, "it waits only for the three writes");
+    alone.handle(Input::Reply { node: late, id: late_read, reply: held(0) });
+    [first, late].into_iter().for_each(|node| alone.answer_write(node, Reply::Applied));
+    assert_eq!(alone.coordinator.load()[1], 1);
+}

@@ -168,3 +168,18 @@ fn a_node_that_moves_to_another_address_does_not_count_twice_for_one_write() {
     alone.handle(Input::Down { node: 1 });
     assert!(greet(&mut alone, 1), "the write has ended");
 }
+
+#[test]
+fn only_failures_in_a_row_open_the_breaker() {
+    let mut alone = Alone::greeted(1, 0);
+    for id in 0..10 {
+        alone.get(id, Consistency::Quorum);
+        if id == 4 {
+            alone.answer_last(0, held(0));
+        } else {
+            alone.handle(Input::Failed { node: 0, id: alone.last(0).0 });
+        }
+        let state = if id < 9 { NodeState::Up } else { NodeState::Suspect };
+        assert_eq!(alone.states(), [state], "after call {id}");
+    }
+}

@@ -3,7 +3,7 @@
 use tidecache::cluster::{Action, Cause, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
 
-use super::harness::{Alone, WALL_MS, fill_of, hello_of, put_of, version};
+use super::harness::{Alone, MARKER, WALL_MS, fill_of, hello_of, put_of, version};
 
 /// The refusal of a node whose clock is a minute behind the client's.
 const BEHIND: Reply = Reply::Clock { wall_ms: WALL_MS - 60_000 };
@@ -190,4 +190,19 @@ fn a_waiting_write_fails_at_once_if_the_greeting_allows_only_shorter_ttls() {
     alone.handle(Input::Down { node: 1 });
     alone.answer_last(2, hello_of(WALL_MS, 1_000, 5_000));
     assert!(causes(&mut alone).contains(&Cause::Refused));
+}
+
+/// A renewal may have written the marker above that version meanwhile, and no round is left.
+#[test]
+fn the_delete_of_a_marker_fails_if_its_last_round_is_acknowledged_after_a_long_stall() {
+    let mut alone = Alone::greeted(1, 0);
+    alone.coordinator.excuse_stalls();
+    alone.ask(1, Action::Delete { key: MARKER.to_vec() });
+    for round in 1..8 {
+        alone.answer_write(0, Reply::Forgot { floor: version(round) });
+    }
+    alone.ms += 8_000;
+    alone.answer_write(0, Reply::Removed);
+    assert!(alone.only_failure().is_write);
+    assert_eq!(alone.count(Purpose::Write), 8);
 }

@@ -45,6 +45,37 @@ async function live(t, engine) {
   assert.deepEqual(await all(client, ['SELECT', 0], ['GET', 'page:298']), ['OK', 'v']);
 }
 
+/** Sends commands with more keys than the gateway passes to its engine in one batch. */
+async function exceedBatches(t, engine) {
+  const native = await gateway(t, engine, { env: { TIDECACHE_PREFIX: 'many:' } });
+  await reached(native);
+  const client = await open(t, native);
+  const keys = Array.from({ length: 1100 }, (_, at) => `k${at}`);
+  // Small and large values are read in batches of different sizes.
+  const values = keys.map((key, at) => (at < 100 ? key.repeat(500) : key));
+  assert.equal(await one(client, 'MSET', ...keys.flatMap((key, at) => [key, values[at]])), 'OK');
+  assert.deepEqual(await one(client, 'MGET', ...keys, 'none'), [...values, null]);
+  assert.equal(await one(client, 'EXISTS', ...keys, 'none'), keys.length);
+
+  const [cursor, page] = await one(client, 'SCAN', 0, 'COUNT', 1_000_000);
+  assert.ok(cursor !== '0' && page.length < keys.length, `one page has ${page.length} keys`);
+  assert.deepEqual(await scanned(client, ['COUNT', 1_000_000]), keys.toSorted());
+  assert.equal(await one(client, 'DEL', 'none', ...keys), keys.length);
+  assert.deepEqual(await scanned(client), []);
+}
+
+test('MSET, MGET, EXISTS, SCAN and DEL reach each of 1,100 keys in Redis', async (t) => {
+  const servers = await RedisServers.start(PROGRAMS.redis);
+  t.after(() => servers.stop());
+  await exceedBatches(t, `redis://127.0.0.1:${servers.port}`);
+});
+
+test('MSET, MGET, EXISTS, SCAN and DEL reach each of 1,100 keys in NATS', async (t) => {
+  const servers = await NatsServers.start();
+  t.after(() => servers.stop());
+  await exceedBatches(t, `nats://127.0.0.1:${servers.servers[0].port}/keys`);
+});
+
 test('one server of Redis', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   t.after(() => servers.stop());
