@@ -1,6 +1,6 @@
 /** The files of `tidecache/http` on a disk that is full or damaged, or when they are deleted. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -280,6 +280,35 @@ test('a purge reaches a relative directory after the working directory has chang
   }
   assert.deepEqual([await bodies(), readdirSync(root)], [[], ['dist']]);
 });
+
+// Windows cannot rename or delete a working directory.
+if (process.platform !== 'win32') {
+  for (const [what, deploy, left] of [
+    ['renames', (app) => renameSync(app, `${app}.old`), ['app.old']],
+    ['deletes', (app) => rmSync(app, { recursive: true }), []],
+  ]) {
+    test(`a relative directory does not bring back the app's folder if a deployment ${what} it`, async (t) => {
+      const root = await mkdtemp(path.join(tmpdir(), 'tidecache-disk-'));
+      const [before, app] = [process.cwd(), path.join(root, 'app')];
+      t.after(() => rm(root, { recursive: true }));
+      await mkdir(app);
+      try {
+        process.chdir(app);
+        const cache = createCache({ storage: { directory: 'dist/cache' }, on: () => undefined });
+        const fresh = { headers: { 'cache-control': 'max-age=600' } };
+        const fetched = cache.fetch(async () => new Response('old release', fresh));
+        await (await fetched(`${ORIGIN}a`)).text();
+        await cache.settled();
+        deploy(app);
+        assert.equal(await (await fetched(`${ORIGIN}b`)).text(), 'old release');
+        await cache.close();
+      } finally {
+        process.chdir(before);
+      }
+      assert.deepEqual(readdirSync(root), left);
+    });
+  }
+}
 
 test('a directory with .. after a symbolic link is where the system finds it', async (t) => {
   const root = await mkdtemp(path.join(tmpdir(), 'tidecache-disk-'));
