@@ -374,3 +374,7 @@ impl Awaited {
         }
     }
 }
+
+/// A link is not public, so `tests/cluster` cannot reach it.
+#[cfg(all(test, feature = "client"))]
+mod tests;
