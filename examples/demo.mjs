@@ -1,14 +1,14 @@
 /**
- * Shows what the package does, as a transcript.
+ * Demonstrates the package and prints a transcript.
  *
  *     node examples/demo.mjs                            a generated day of a web shop
  *     node examples/demo.mjs --trace FILE               your own request log
  *     node examples/demo.mjs --trace FILE --sizes 100,1000
- *     node examples/demo.mjs --trace FILE --key COLUMN  its number or name, where the likely one is wrong
+ *     node examples/demo.mjs --trace FILE --key COLUMN  the key column, by number or name
  *
- * A request log is what a server writes (nginx, Apache, CloudFront), CSV, JSON lines, a key a line, or
- * little-endian u32 ids (*.u32); packed by gzip or zstd, or not. `cargo xtask demo` builds the package
- * and runs this. Needs pkg/.
+ * Pass `--key` if the wrong column is detected. A request log is an access log (nginx, Apache,
+ * CloudFront), CSV, JSON Lines, one key per line, or little-endian u32 ids (*.u32). It may be
+ * compressed with gzip or zstd. `cargo xtask demo` builds the package and runs this. Needs pkg/.
  */
 import { parseArgs } from 'node:util';
 
@@ -19,7 +19,7 @@ import { readTrace } from './demo/trace.mjs';
 
 const USAGE = 'usage: node examples/demo.mjs [--trace FILE [--key COLUMN]] [--sizes N,N,...]';
 
-/** Returns the options of the command line; throws with the usage when they are not understood. */
+/** Parses the command line. If it is invalid, throws an error that includes the usage. */
 function readArguments(args) {
   try {
     const text = { type: 'string' };

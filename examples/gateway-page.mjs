@@ -1,4 +1,4 @@
-/** The page: reads what the program stores, stores what is typed, through a gateway. */
+/** A page that shares the example's cache through a gateway: it shows entries and stores a note. */
 import { DistributedCache } from 'tidecache/cluster';
 import { TTLCache } from 'tidecache';
 import { redisEngine } from 'tidecache/redis';
@@ -10,7 +10,10 @@ const show = (id, text) => {
   document.getElementById(id).textContent = text;
 };
 
-/** Near copies are dropped when anybody changes the entry, so this asks the gateway only then. */
+/**
+ * Updates the page. Entries stay in the near cache until a client changes them, so only then is the
+ * gateway queried.
+ */
 async function refresh() {
   const read = (key) => cache.get(key, undefined, { consistency: 'one' });
   const [clock, note] = [await read('clock'), await read('note')];

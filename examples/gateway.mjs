@@ -1,4 +1,4 @@
-/** A gateway to an engine: `tidecache-node` in a process of its own. */
+/** Runs `tidecache-node` in a child process, as a gateway to an engine. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url));
 
-/** The program: `TIDECACHE_NODE`, or built here. */
+/** Returns the path of the binary: `TIDECACHE_NODE` if it is set, or else a fresh cargo build. */
 function program() {
   if (process.env.TIDECACHE_NODE !== undefined) return process.env.TIDECACHE_NODE;
   const words = ['build', '--quiet', '--features', 'node', '--bin', 'tidecache-node'];
@@ -15,7 +15,7 @@ function program() {
   return path.resolve(ROOT, process.env.CARGO_TARGET_DIR ?? 'target', 'debug/tidecache-node');
 }
 
-/** A gateway that runs. */
+/** A running gateway process. */
 export class Gateway {
   #child;
   #exit;
@@ -27,7 +27,7 @@ export class Gateway {
     this.url = url;
   }
 
-  /** Starts one with these flags; it lets pages of `origins` in. */
+  /** Starts a gateway with the command-line flags `words`. It accepts pages from `origins`. */
   static async start(words, { origins } = {}) {
     const child = spawn(
       program(),
@@ -51,7 +51,7 @@ export class Gateway {
     throw new Error(`the gateway did not start${log}`);
   }
 
-  /** Ends it; what it has begun to answer, it answers. */
+  /** Stops the gateway gracefully: it first answers the requests in progress. */
   async end() {
     this.#child.kill('SIGTERM');
     await this.#exit;

@@ -1,7 +1,7 @@
-//! The hit ratio of the shared cache on a trace:
-//! `cargo run --release --example hit_ratio FILE SIZE...`
+//! Prints the hit ratio of the thread-safe cache on a trace: `cargo run --release --example
+//! hit_ratio FILE SIZE...`
 //!
-//! The file has the key of each request, as 32 bits in little-endian order.
+//! The file contains the key of each request as a little-endian `u32`.
 
 use std::env;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! A cache in virtual time, as a transcript: `cargo run --example native`.
+//! Demonstrates eviction and expiry on a manual clock: `cargo run --example native`.
 
 use std::time::Duration;
 

@@ -1,12 +1,15 @@
-/** Another process that makes calls on its own cache when it is asked to. */
+/** Controls a child process that runs calls on its own cache instance. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 
-/** Starts `script`; resolves with what asks it, once it is ready. Asking rejects if it has ended. */
+/**
+ * Forks `script`, and resolves with `{ ask, end }` once it is ready. `ask` rejects if the process
+ * has exited.
+ */
 export async function startOther(script, args) {
   const child = fork(script, args);
   const exit = once(child, 'exit');
-  // A message to a process that has ended fails; its exit code says more.
+  // Ignore the error of sending to a process that has exited. Its exit code is more useful.
   const send = (call) => child.send(call, () => {});
   const answer = async () => {
     const ended = exit.then(fail);

@@ -1,11 +1,11 @@
-/** Serves an example's page, bundled as your build would; loopback only. */
+/** Bundles an example's page as your build would, and serves it on loopback only. */
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-/** Starts the site of the page in `folder`, a URL; returns its address and what tells it settings. */
+/** Serves the page in `folder`, a file URL. Resolves with `{ url, tell, close }`. */
 export async function servePage(folder) {
   const { outputFiles } = await build({
     bundle: true,
@@ -25,7 +25,7 @@ export async function servePage(folder) {
   await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
   return {
     url: `http://127.0.0.1:${server.address().port}/`,
-    /** The page is told which servers to use. */
+    /** Publishes `/settings.json`, from which the page reads which server to use. */
     tell(settings) {
       files['/settings.json'] = ['application/json', JSON.stringify(settings)];
     },

@@ -1,4 +1,4 @@
-/** A page that asks for tides as any page would; its worker decides where they come from. */
+/** A page that fetches tide data as usual. Its service worker picks the cache or the network. */
 
 const HARBOURS = ['skerry', 'marsh', 'lantern', 'gullwing'];
 const WIDTH = 240;
@@ -14,7 +14,7 @@ function element(name, attributes = {}, ...children) {
   return made;
 }
 
-/** Starts the worker and waits until it answers for this page. */
+/** Registers the service worker and waits until it controls this page. */
 async function startWorker() {
   await navigator.serviceWorker.register('sw.mjs', { type: 'module' });
   await navigator.serviceWorker.ready;
@@ -25,7 +25,7 @@ async function startWorker() {
   }
 }
 
-/** Asks the worker by hand; resolves with its statistics. */
+/** Posts a command to the service worker, and resolves with the cache statistics. */
 function ask(what) {
   const { port1, port2 } = new MessageChannel();
   navigator.serviceWorker.controller.postMessage(what, [port2]);
@@ -34,7 +34,7 @@ function ask(what) {
   });
 }
 
-/** What the worker says of a response, in words. */
+/** Returns a label and a CSS class for the source of a response, based on its `Cache-Status`. */
 function sourceOf(response) {
   const said = response.headers.get('cache-status') ?? '';
   const [, ttl] = /ttl=(-?\d+)/.exec(said) ?? [];
@@ -44,7 +44,7 @@ function sourceOf(response) {
   return /fwd-status=304/.test(said) ? ['cache, confirmed', 'cache'] : ['network', 'network'];
 }
 
-/** Asks for one harbour. */
+/** Fetches the tides of one harbour, and records their source and how long the request took. */
 async function load(name) {
   const began = performance.now();
   const response = await fetch(`harbours/${name}.json`);
@@ -94,7 +94,7 @@ function card({ name, tides }) {
   );
 }
 
-/** Returns the line that says where a harbour's tides came from. */
+/** Returns the table row that shows where a harbour's tides came from. */
 function row({ tides, source: [words, kind], ms }) {
   return element(
     'tr',
@@ -105,7 +105,7 @@ function row({ tides, source: [words, kind], ms }) {
   );
 }
 
-/** Asks for everything and shows it. */
+/** Loads all harbours and the cache statistics, and renders them. */
 async function show() {
   try {
     const loaded = await Promise.all(HARBOURS.map(load));

@@ -1,10 +1,10 @@
-/** The worker of the almanac. */
+/** The service worker of the almanac example. */
 
 import { CacheFirst, createCache, HttpSemantics, route } from 'tidecache/http';
 
 const cache = createCache({ name: 'almanac', maxBytes: '5MB' });
 
-// The files that the page is made of. A build tool would write the revisions.
+// Precaches the page's own files. A build tool would generate the revisions.
 cache.precache([
   { url: 'index.html', revision: '1' },
   { url: 'main.mjs', revision: '1' },
@@ -14,14 +14,14 @@ cache.precache([
 const here = new URL('harbours/', location.href).pathname;
 cache.listen({
   routes: [
-    // Pictures never change; thirty of them at most.
+    // Pictures never change, so serve them from the cache. Keep at most 30.
     route(`${here}*.svg`, new CacheFirst({ cacheName: 'pictures', maxEntries: 30 })),
-    // Tides say themselves how long they hold, and old ones are better than none.
+    // Tide data follows its HTTP caching headers. If the request fails, stale data is served.
     route(`${here}*.json`, new HttpSemantics({ staleIfError: '7d' })),
   ],
 });
 
-// What the page asks of the worker by hand.
+// Handles the page's commands. Each reply contains the cache statistics.
 addEventListener('message', (event) => {
   const [port] = event.ports;
   const answer = async () => {

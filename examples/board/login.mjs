@@ -1,9 +1,9 @@
-/** Stands for the login of your application: here whoever presses the button gets a session. */
+/** A stand-in for your application's login. Here, anyone who presses the button gets a session. */
 import { randomUUID } from 'node:crypto';
 
 const sessions = new Set();
 
-/** Begins a session, and returns its `Set-Cookie` header. */
+/** Creates a session, and returns its `Set-Cookie` header. */
 export function logIn() {
   const cookie = `board=${randomUUID()}`;
   sessions.add(cookie);

@@ -28,7 +28,7 @@ const TYPES = {
 
 const site = createServer().listen(Number(process.argv[2] ?? 8080), '127.0.0.1');
 await once(site, 'listening').catch((error) => {
-  // The playground may have the default port.
+  // The playground may already be using the default port.
   if (error.code !== 'EADDRINUSE' || process.argv[2] !== undefined) throw error;
   return once(site.listen(0, '127.0.0.1'), 'listening');
 });
@@ -55,7 +55,7 @@ console.log(`the axum server answers curl ${serverUrl}/note`);
 async function answer(request, response) {
   const { pathname } = new URL(request.url, origin);
   if (`http://${request.headers.host}` !== origin) {
-    // The nodes know the page by one name only.
+    // The nodes allow only one origin, so redirect other host names to it.
     response.writeHead(307, { location: origin + pathname }).end();
   } else if (pathname === '/login' && request.method === 'POST') {
     response.writeHead(303, { location: '/', 'set-cookie': logIn() }).end();
@@ -71,7 +71,8 @@ async function answer(request, response) {
 }
 
 async function answerUser(pathname, request, response) {
-  // Only a known id selects a node. An address from the page would get the token sent to it.
+  // Select the node by a known id. If the page could pass an address, the token would be sent
+  // there.
   const [, kind, id] = pathname.split('/');
   const node = nodes.find((known) => known.id === id);
   if (kind === 'tickets' && node !== undefined && request.method === 'POST') {
@@ -102,7 +103,7 @@ async function sendFile(pathname, response) {
   response.writeHead(200, headers).end(content);
 }
 
-/** Returns the file at a path, which has no `..` once it is part of a URL. */
+/** Maps a URL path to a file. URL parsing has already removed any `..` segments. */
 function fileOf(pathname) {
   if (pathname.startsWith('/pkg/')) return path.join(here('../..'), pathname);
   return path.join(here('public'), pathname === '/' ? 'index.html' : pathname);

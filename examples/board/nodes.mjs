@@ -1,4 +1,4 @@
-/** Three processes of `tidecache-node`, and their tickets. */
+/** Runs three `tidecache-node` processes, and requests tickets from them. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import { reservePorts } from '../three-nodes/ports.mjs';
 
 const PROGRAM = fileURLToPath(new URL('../../target/debug/tidecache-node', import.meta.url));
 
-/** Opens the nodes. Only servers have it. */
+/** The access token of the nodes. It is never sent to a browser. */
 export const token = randomBytes(18).toString('base64url');
 
 class Node {
@@ -39,7 +39,7 @@ class Node {
     return (await response.json()).ticket;
   }
 
-  /** Resolves when it listens. It refuses pages of other origins than this. */
+  /** Starts the node and resolves when it listens. The node accepts only pages from `origin`. */
   async start(origin) {
     if (this.isRunning) return;
     const flags = ['--id', this.id, '--listen', 'off', '--ws', this.#host, '--origins', origin];
@@ -55,7 +55,7 @@ class Node {
     });
   }
 
-  /** Ends it as a power failure does. */
+  /** Kills the process with SIGKILL, which simulates a power failure. */
   async kill() {
     if (this.#child?.kill('SIGKILL')) await once(this.#child, 'exit');
   }

@@ -1,4 +1,4 @@
-/** Chance that comes out the same each time: a seeded generator, and Zipf's law. */
+/** Reproducible random numbers: a seeded generator and a Zipf distribution. */
 
 /** Returns a function that draws numbers from [0, 1): mulberry32 [1]. */
 export function seeded(seed) {
@@ -12,7 +12,10 @@ export function seeded(seed) {
   };
 }
 
-/** Returns a function that draws ranks from 0 to `count - 1`, rank r as often as 1 / (r + 1)^s. */
+/**
+ * Returns a function that draws ranks from 0 to `count - 1`. The probability of rank r is
+ * proportional to 1 / (r + 1)^s.
+ */
 export function zipf(count, s, random) {
   const sums = new Float64Array(count);
   let sum = 0;

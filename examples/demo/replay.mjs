@@ -1,15 +1,15 @@
-/** A request log against each policy at several sizes: hit ratios and requests a second. */
+/** Replays a request log with each policy at several sizes, and prints hit ratio and throughput. */
 import { TTLCache } from 'tidecache';
 
 import { seeded } from './random.mjs';
 
 const POLICIES = ['adaptive', 'lru', 'lfu', 'fifo'];
-/** The parts of all keys that a cache of the table holds. */
+/** The default cache sizes, as fractions of the number of distinct keys. */
 const PARTS = [0.01, 0.05, 0.1, 0.25, 0.5];
-/** Each cell is replayed this long, and at least twice: the first run warms the engine up. */
+/** Each policy and size runs this long, and at least twice, since the first run is a warm-up. */
 const CELL_MS = 150;
 
-/** Returns how many entries each cache of the table holds; halves go to the even neighbour. */
+/** Returns the cache sizes to compare, in entries. Halves are rounded to the even number. */
 export function sizesOf({ names }) {
   const sizes = PARTS.map((part) => Math.max(1, roundHalfToEven(part * names.length)));
   return [...new Set(sizes)];
@@ -20,9 +20,9 @@ function roundHalfToEven(number) {
   return Math.abs(number % 1) === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
 }
 
-/** Replays a log once and returns its hits. A miss is stored; nothing dies of age. */
+/** Replays a log once and returns the number of hits. Each miss is stored, and nothing expires. */
 export function replayOnce({ ids, names }, options) {
-  // `adaptive` uses chance; a fixed seed gives every replay the same hits.
+  // `adaptive` is randomized. A fixed seed gives every replay the same hits.
   const cache = new TTLCache({ defaultTtl: Infinity, random: seeded(1), ...options });
   const { sync } = cache;
   for (const id of ids) {
@@ -34,7 +34,7 @@ export function replayOnce({ ids, names }, options) {
   return hits;
 }
 
-/** Replays a log until there is a time to speak of; returns the hits and requests a second. */
+/** Replays a log for at least `CELL_MS`. Returns the hits and the median requests per second. */
 function replay(input, options) {
   const times = [];
   const hits = new Set();

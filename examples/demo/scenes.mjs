@@ -1,6 +1,6 @@
 /**
- * Small scenes, each on a clock that is moved by hand: nothing here waits, and every run prints the
- * same lines.
+ * The short scenarios of the demo. They use a manual clock, so nothing waits, and every run prints
+ * the same lines.
  */
 import { createCache } from 'tidecache/http';
 import { TTLCache, withCache } from 'tidecache';
@@ -17,14 +17,14 @@ class ManualClock {
     this.#now += ms;
   }
 
-  /** Returns the time of the day. */
+  /** Returns the time of day, as HH:MM:SS.mmm. */
   toString() {
     return new Date(this.#now).toISOString().slice(11, 23);
   }
 }
 
 const clock = new ManualClock();
-/** What `onEvicted` was told since the last line. */
+/** The keys and reasons passed to `onEvicted` since the last printed line. */
 let left = [];
 
 function begin(title, code) {
@@ -32,14 +32,14 @@ function begin(title, code) {
   console.log(`${code}\n`);
 }
 
-/** Prints one line: the time, what was called, what came back, and who left because of it. */
+/** Prints one line: the time, the call, its result, and the entries that it evicted. */
 function say(call, outcome) {
   const tail = left.length === 0 ? '' : `  onEvicted: ${left.join(', ')}`;
   left = [];
   console.log(`${clock}  ${call.padEnd(34)} ${outcome.padEnd(14)}${tail}`.trimEnd());
 }
 
-/** Returns a cache on the manual clock that notes who leaves. */
+/** Returns a cache that uses the manual clock and records its evictions in `left`. */
 function makeCache(options) {
   return new TTLCache({
     ...options,
@@ -50,7 +50,7 @@ function makeCache(options) {
 
 const shown = (value) => (value === undefined ? 'undefined' : JSON.stringify(value));
 
-/** Plays the scenes of `TTLCache`; the last one on some requests of `input`. */
+/** Runs the `TTLCache` scenarios. The last one replays a few requests from `input`. */
 export async function playLocalScenes(input) {
   await sharedLoads();
   await staleValues();
@@ -167,11 +167,11 @@ async function hitsAndMisses(input) {
   await pages.close();
 }
 
-/** Entries of the cache that shows evictions, and requests that it shows. */
+/** The capacity of the cache in the eviction scenario, and the number of requests shown. */
 const ROOM = 3;
 const SHOWN = 7;
 
-/** Returns the first requests in a row that hold the most hits, up to a third of them. */
+/** Returns the first run of `SHOWN` requests with the most hits, but at most a third hits. */
 function excerpt({ ids, names }) {
   let best = { from: 0, repeats: -1 };
   for (let from = 0; from + SHOWN <= Math.min(ids.length, 5_000); from++) {
@@ -186,7 +186,7 @@ function excerpt({ ids, names }) {
 
 const shorten = (key) => (key.length <= 28 ? key : `${key.slice(0, 12)}...${key.slice(-13)}`);
 
-/** Plays the scene of the response cache. The origin is a function, so nothing is sent. */
+/** Runs the HTTP cache scenario. The origin is a function, so the network is not used. */
 export async function playResponses() {
   begin(
     'An HTTP response with max-age=60 and an ETag: stored, hit, revalidated',

@@ -1,9 +1,10 @@
 /**
- * A generated day of a web shop: which product pages are asked for, and when.
+ * Generates one day of page requests to a web shop.
  *
- * Two thirds of the visits go to the catalogue, by Zipf's law. The others go to the offers, a row of
- * pages that moves on by one page every twenty seconds: what is wanted in the morning is forgotten
- * by the evening. Visits are rare at night. The seed is fixed, so every run shows the same day.
+ * Two thirds of the visits go to the catalogue, with a Zipf distribution. The rest go to the
+ * offers, a window of pages that slides by one page every twenty seconds, so the morning's popular
+ * offers are no longer requested in the evening. Visits are rare at night. The seed is fixed, so
+ * every run shows the same day.
  */
 import { seeded, zipf } from './random.mjs';
 import { number } from './trace.mjs';
@@ -13,7 +14,7 @@ const CATALOGUE = 12_000;
 const OFFERS = 400;
 const OFFER_MS = 20_000;
 const HOUR_MS = 3_600_000;
-/** How busy each hour is, from midnight on. */
+/** The relative traffic of each hour, starting at midnight. */
 const BUSY = [3, 2, 1, 1, 1, 2, 4, 7, 9, 10, 10, 11, 12, 11, 10, 10, 11, 13, 15, 17, 18, 15, 10, 6];
 
 /** Returns the day as `{ title, ids, names }`. */

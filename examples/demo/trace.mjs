@@ -1,13 +1,13 @@
 /**
- * Request logs. Whatever the file holds becomes `{ title, ids, names }`: `ids` has one number for
- * each request, `names[id]` is its key, a string, as the cache wants it.
+ * Reads request logs. Every format is converted to `{ title, ids, names }`: `ids` has one number
+ * for each request, and `names[id]` is its cache key, a string.
  */
 import { createReadStream } from 'node:fs';
 import path from 'node:path';
 
 import { readRequests } from '../../www/source/requests/read.mjs';
 
-/** Reads a request log, and says what it took for the key. */
+/** Reads a request log, and prints which field was used as the key. */
 export async function readTrace(file, column) {
   const title = path.basename(file);
   const chunks = createReadStream(file, { highWaterMark: 1 << 20 });

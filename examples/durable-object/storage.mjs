@@ -9,7 +9,7 @@ const SWEEP_ROWS = 10;
 /** Keys are stored as bytes, because they may contain U+0000. The prefix avoids an empty blob. */
 const bytesOf = (key) => new TextEncoder().encode(`k${key}`);
 
-/** The rows. No method awaits anything, so each is one atomic step. */
+/** Stores the cache rows in SQLite. No method awaits anything, so each call is atomic. */
 export class CacheRows extends DurableObject {
   #sql = this.ctx.storage.sql;
 
@@ -71,7 +71,7 @@ export function durableObjectDriver(binding, name) {
   return {
     name: 'durable-object',
     get: (keys) => rows().get(keys),
-    // A signal cannot be sent to the object.
+    // `signal` is left out, because it cannot be sent to a Durable Object.
     set: (key, value, { ttl, ifAbsent, ifVersion, deadline }) =>
       rows().set(key, value, { ttl, ifAbsent, ifVersion, deadline }),
     delete: (key) => rows().delete(key),

@@ -15,7 +15,7 @@ const cache = new DistributedCache({
 });
 const prices = cache.namespace('prices', { ttl: '5m' });
 
-/** Stands for a slow query. Each run has its own id, so that you can see which are shared. */
+/** Simulates a slow query. Each run has its own id, so that you can see which are shared. */
 async function findPrice(product) {
   await scheduler.wait(100);
   return { product, cents: 499, query: crypto.randomUUID() };

@@ -6,7 +6,7 @@ import { Miniflare } from 'miniflare';
 
 const NAMES = ['first', 'second'];
 
-/** Starts two isolates of the worker in `file`. The binding `CACHE` of both is the same. */
+/** Starts two isolates of the worker in `file`, which share the `CACHE` binding. */
 export async function startWorkers(file) {
   const { outputFiles } = await build({
     bundle: true,

@@ -1,13 +1,12 @@
 /**
- * A cache on a cluster of three NATS servers: two processes share it, one server is killed, nothing
- * that was written is lost. Who brings no client of NATS shares it through a gateway, and so does a
- * page.
+ * A cache on a cluster of three NATS servers. Two processes share it, and no write is lost when one
+ * server is killed. A web page and an application without a NATS client use it through a gateway.
  *
  *     node examples/nats/main.mjs            prints a transcript, then serves the page
- *     node examples/nats/main.mjs --once     ends after the transcript
+ *     node examples/nats/main.mjs --once     exits after the transcript
  *
- * Needs pkg/, nats-server and cargo: `cargo xtask demo --engine nats` brings the first two and runs
- * this.
+ * Needs pkg/, nats-server and cargo. `cargo xtask demo --engine nats` provides the first two and
+ * runs this.
  */
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -76,7 +75,7 @@ async function shareThrough(cache) {
   }
 }
 
-/** Calls that are under way through a dying server may fail, so these are repeated. */
+/** Kills one server. Calls in flight through that server may fail, so they are retried. */
 async function loseOne(cache, other) {
   begin('One server is killed: what was acknowledged is there', `kill -9 ${cache.nodes[0].id}`);
   const [{ id }] = cache.nodes;
@@ -92,7 +91,7 @@ async function loseOne(cache, other) {
   say('servers', cache.nodes.map((node) => `${node.id} ${node.state}`).join(', '));
 }
 
-/** Serves the page and a gateway that lets it in, until interrupted. */
+/** Serves the page and a gateway that allows its origin, until the process is interrupted. */
 async function showPage(cache) {
   const site = await servePage(new URL('./', import.meta.url));
   const gateway = await startGateway({ origins: new URL(site.url).origin });
@@ -116,7 +115,7 @@ async function main(args) {
     WebSocket,
     client,
   });
-  // Calls wait for a new leader, also on a busy machine.
+  // The long timeout lets calls wait for a new leader, even on a busy machine.
   const cache = new DistributedCache({ engine, timeout: '1m' });
   await cache.connect();
   const other = await startOther(OTHER, [cluster.urls.join(), BUCKET]);
@@ -134,6 +133,6 @@ try {
 } catch (error) {
   console.error(error);
   await cluster.stop();
-  // What is still open would wait for the servers to return.
+  // Exit explicitly, because open connections would wait for the servers to come back.
   process.exit(1);
 }

@@ -1,10 +1,10 @@
-/** Repeats what a dying server has swallowed the answer of. */
+/** Retries calls whose response was lost because a server died. */
 import { CacheConnectionError } from 'tidecache/cluster';
 
-/** How long it is worth to try. */
+/** How long to keep retrying. */
 const PATIENCE_MS = 120_000;
 
-/** Settles as `work` does, once the engine has answered. */
+/** Calls `work`, and retries after each `CacheConnectionError` for up to `PATIENCE_MS`. */
 export async function repeated(work) {
   const end = Date.now() + PATIENCE_MS;
   for (;;) {

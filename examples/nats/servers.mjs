@@ -1,4 +1,4 @@
-/** Three NATS servers on loopback that are one cluster. In production they run elsewhere. */
+/** A cluster of three NATS servers on loopback. In production, they run on other machines. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -10,30 +10,30 @@ import { fileURLToPath } from 'node:url';
 
 import { reservePorts } from '../three-nodes/ports.mjs';
 
-/** The program: `TIDECACHE_NATS_SERVER`, or what `cargo xtask setup` brought. */
+/** The server binary: `TIDECACHE_NATS_SERVER`, or the one that `cargo xtask setup` installed. */
 const PROGRAM =
   process.env.TIDECACHE_NATS_SERVER ??
   fileURLToPath(new URL('../../target/xtask/engines/nats/bin/nats-server', import.meta.url));
 
-/** How long servers may take until they answer. */
+/** How long to wait for a server to start. */
 const START_MS = 120_000;
 
-/** The servers, each a process with a folder of its own. */
+/** Manages the servers. Each is a child process with its own data folder. */
 export class NatsCluster {
   #folder = '';
   #servers = new Map();
 
-  /** Where clients connect to, by the servers' names. */
+  /** The WebSocket URLs of the servers. */
   get urls() {
     return [...this.#servers].map(([, { web }]) => `ws://127.0.0.1:${web}`);
   }
 
-  /** Where programs connect to that are no pages, as `HOST:PORT`. */
+  /** The TCP addresses of the servers, as `HOST:PORT`, for clients outside a browser. */
   get hosts() {
     return [...this.#servers].map(([, { own }]) => `127.0.0.1:${own}`);
   }
 
-  /** Starts servers of these names; resolves when each is well. */
+  /** Starts a server for each name, and resolves when all are healthy. */
   async start(names) {
     this.#folder = await mkdtemp(path.join(tmpdir(), 'tidecache-nats-'));
     for (const name of names) {
@@ -56,7 +56,7 @@ export class NatsCluster {
     await Promise.all(names.map((name) => this.ready(name)));
   }
 
-  /** Starts one, with what it held before. */
+  /** Starts or restarts one server, which keeps its stored data. */
   spawn(name) {
     const server = this.#servers.get(name);
     const config = path.join(this.#folder, `${name}.conf`);
@@ -69,7 +69,7 @@ export class NatsCluster {
     });
   }
 
-  /** Resolves when one is well. */
+  /** Resolves when the server passes its health check. */
   async ready(name) {
     const server = this.#servers.get(name);
     const end = Date.now() + START_MS;
@@ -84,7 +84,7 @@ export class NatsCluster {
     throw new Error(`${name} does not answer; its log ends with: ${server.lastLine}`);
   }
 
-  /** Ends one as a power failure does. */
+  /** Kills one server with SIGKILL, which simulates a power failure. */
   async kill(name) {
     const { child } = this.#servers.get(name);
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -93,7 +93,7 @@ export class NatsCluster {
     await exit;
   }
 
-  /** Ends all, and removes what they stored. */
+  /** Kills all servers and deletes their data. */
   async stop() {
     await Promise.all([...this.#servers.keys()].map((name) => this.kill(name)));
     await rm(this.#folder, { recursive: true, force: true });

@@ -1,13 +1,13 @@
 /**
- * Asks an origin and gives its answer as a `Response`, byte for byte: the platform's `fetch` would
- * undo `Content-Encoding` and follow redirects, which a proxy must not.
+ * Sends requests to an origin and returns each response unchanged, as a `Response`. The built-in
+ * `fetch` would decode `Content-Encoding` and follow redirects, which a proxy must not do.
  */
 import http from 'node:http';
 import https from 'node:https';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
-/** Fields that are between two neighbours only (RFC 9110, 7.6.1). */
+/** Hop-by-hop headers, which a proxy does not forward (RFC 9110, 7.6.1). */
 const HOP_BY_HOP = [
   'connection',
   'keep-alive',
@@ -21,10 +21,10 @@ const HOP_BY_HOP = [
   'upgrade',
 ];
 
-/** Answers that have no body. */
+/** Status codes whose responses have no body. */
 const WITHOUT_BODY = [204, 205, 304];
 
-/** Returns the fields that go on: all but those of the connection, and those that it names. */
+/** Returns the headers to forward: all but hop-by-hop headers and those listed in `Connection`. */
 export function forwarded(pairs) {
   const dropped = new Set(HOP_BY_HOP);
   for (const [name, value] of pairs) {
@@ -34,7 +34,7 @@ export function forwarded(pairs) {
   return pairs.filter(([name]) => !dropped.has(name.toLowerCase()));
 }
 
-/** Returns the fields of a message as Node received them, in pairs. */
+/** Returns the raw headers of a Node message as `[name, value]` pairs. */
 export function pairsOf({ rawHeaders }) {
   const pairs = [];
   for (let at = 0; at < rawHeaders.length; at += 2) {
@@ -44,9 +44,10 @@ export function pairsOf({ rawHeaders }) {
 }
 
 /**
- * Returns a function like `fetch` that asks over kept connections; `close` gives them up. It
- * rejects when the origin cannot be reached, is silent for `timeoutMs`, or sends nonsense.
- * `onInterim`, its third argument, is called with each 1xx response before the final one.
+ * Returns `ask`, a function like `fetch` that uses keep-alive connections, and `close`, which
+ * closes them. `ask` rejects if the origin is unreachable, is unresponsive for `timeoutMs`, or
+ * sends an invalid response. Its third argument, `onInterim`, is called with each 1xx response
+ * before the final one.
  */
 export function connectTo(protocol, { timeoutMs = 30_000 } = {}) {
   const { Agent, request: open } = protocol === 'https:' ? https : http;
@@ -69,13 +70,13 @@ export function connectTo(protocol, { timeoutMs = 30_000 } = {}) {
   return { ask, close: () => agent.destroy() };
 }
 
-/** Sends a request's body, if it has one; a failure reaches the answer's promise. */
+/** Sends the request with its body, if any. A failure rejects the promise of the response. */
 function send(request, outgoing) {
   if (request.body === null) outgoing.end();
   else pipeline(Readable.fromWeb(request.body), outgoing).catch((error) => outgoing.destroy(error));
 }
 
-/** Returns an answer as a `Response`; what no `Response` can be is an error. */
+/** Converts a Node response to a `Response`. Throws if a `Response` cannot represent it. */
 function toResponse(method, message) {
   const headers = new Headers(forwarded(pairsOf(message)));
   const init = { status: message.statusCode, statusText: message.statusMessage, headers };

@@ -1,17 +1,19 @@
 /**
- * A caching reverse proxy: what many ask for is fetched once, by the rules of RFC 9111 for shared
- * caches, with a limit in bytes.
+ * A caching reverse proxy with a size limit in bytes. It follows the rules of RFC 9111 for shared
+ * caches, and fetches a response only once for many clients.
  *
  *     node examples/proxy/proxy.mjs --origin http://localhost:3000 --listen 8080
- *         --max-bytes 100MB     what it may keep in memory
- *         --host 0.0.0.0        where it listens; 127.0.0.1 by default
- *         --stale-if-error 1h   how long old answers stand in for an origin that fails
- *         --policy NAME         which entries make room for others
- *         --permissive          keeps what sets cookies and users' pages, too, as the standard allows
+ *         --max-bytes 100MB     the size limit of the in-memory cache
+ *         --host 0.0.0.0        the address to listen on; 127.0.0.1 by default
+ *         --stale-if-error 1h   how long stale responses are served if the origin fails
+ *         --policy NAME         the eviction policy
+ *         --permissive          also stores responses that set cookies and users' pages,
+ *                               as the standard allows
  *
- * Each answer says in `Cache-Status` (RFC 9211) where it came from. An answer may tell this cache
- * apart from browsers by `CDN-Cache-Control` (RFC 9213). Interim responses (102, 103) are forwarded.
- * SIGINT and SIGTERM end it once the running requests are answered. Needs pkg/.
+ * The `Cache-Status` header (RFC 9211) shows where each response came from. With
+ * `CDN-Cache-Control` (RFC 9213), an origin can give this cache other rules than browsers. Interim
+ * responses (102, 103) are forwarded. On SIGINT or SIGTERM, the proxy finishes the requests in
+ * progress and exits. Needs pkg/.
  */
 import { createServer } from 'node:http';
 import { Readable } from 'node:stream';
@@ -22,10 +24,10 @@ import { createCache, HttpSemantics } from 'tidecache/http';
 
 import { connectTo, forwarded, pairsOf } from './origin.mjs';
 
-/** After a signal, requests get so long to end. */
+/** How long requests in progress may take to finish after SIGINT or SIGTERM. */
 const GRACE_MS = 10_000;
 
-/** Methods that no `Request` may have. */
+/** Methods that the `Request` constructor forbids. */
 const REFUSED = ['CONNECT', 'TRACE', 'TRACK'];
 
 function readArguments(args) {
@@ -52,7 +54,7 @@ function readArguments(args) {
   return { ...values, port, origin: new URL(values.origin) };
 }
 
-/** Returns the handler, and the cache for its figures. */
+/** Returns the cache (for its statistics), the request handler, and a function to disconnect. */
 function makeCache({ origin, permissive, policy, ...options }) {
   const upstream = connectTo(origin.protocol);
   const cache = createCache({
@@ -72,9 +74,9 @@ function makeCache({ origin, permissive, policy, ...options }) {
   return { cache, answer, close: upstream.close };
 }
 
-/** Returns the request as the cache sees it: its URL is the origin's. */
+/** Converts an incoming Node request to a `Request` for the origin's URL. */
 function toRequest(incoming, origin) {
-  // The path is put behind the origin, so that no `//other.example` leads elsewhere.
+  // Append the path instead of resolving it, so that `//other.example` cannot change the host.
   const url = `${origin.origin}${incoming.url}`;
   const headers = new Headers(forwarded(pairsOf(incoming)));
   headers.append('via', `${incoming.httpVersion} tidecache`);
@@ -89,7 +91,7 @@ function toRequest(incoming, origin) {
   return new Request(url, { method: incoming.method, headers, redirect: 'manual', ...body });
 }
 
-/** Answers one request; whatever fails is a 502, or a cut connection if the head is sent. */
+/** Handles one request. On failure, it sends a 502, or disconnects if the headers are sent. */
 async function serve(incoming, outgoing, { origin, answer }) {
   if (REFUSED.includes(incoming.method)) return refuse(outgoing, 501, 'Not Implemented');
   if (!incoming.url.startsWith('/')) return refuse(outgoing, 400, 'Bad Request');
@@ -113,7 +115,7 @@ function forwardInterim(interim, incoming, outgoing) {
   const { statusCode, statusMessage } = interim;
   // Node has sent 100 already, and HTTP/1.0 has no 1xx.
   if (statusCode === 100 || incoming.httpVersion !== '1.1') return;
-  // The client has its response; this is a revalidation in the background.
+  // The client already has its response, so this is a background revalidation.
   if (outgoing.headersSent) return;
   // Node's `writeEarlyHints` throws for some valid links, and `writeProcessing` takes no fields.
   const fields = forwarded(pairsOf(interim)).map(([name, value]) => `${name}: ${value}\r\n`);

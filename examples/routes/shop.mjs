@@ -40,7 +40,7 @@ function route(request, response) {
   else cached(request, response, () => show(request, response).catch(fail));
 }
 
-// It runs first, so that neither the shop nor the cache sees other cookies.
+// This middleware runs first, so that neither the shop nor the cache sees other cookies.
 const keepOwn = keepCookies(['session', 'cart']);
 const server = createServer((request, response) => {
   keepOwn(request, response, () => route(request, response));

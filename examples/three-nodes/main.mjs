@@ -1,6 +1,6 @@
 /**
- * Three nodes, each a process of its own, and a client: it writes, one node is killed, reads and
- * writes go on, the node returns empty and is repaired. Prints a transcript and ends by itself.
+ * A cluster of three node processes, and a client. One node is killed, reads and writes continue,
+ * and then the node restarts empty and is repaired. Prints a transcript and exits.
  *
  *     node examples/three-nodes/main.mjs
  *
@@ -15,28 +15,28 @@ import { reservePorts } from './ports.mjs';
 import { NodeProcesses } from './processes.mjs';
 import { begin, say, shown } from './transcript.mjs';
 
-/** No call waits for this: it is there for a machine that is very busy. The default is 1 s. */
+/** A long timeout for very busy machines. No call normally reaches it. The default is 1 s. */
 const TIMEOUT = '1m';
 
 const nodes = new NodeProcesses();
 
-/** Returns a client; `wrong` says where it looks for a node in vain. */
+/** Returns a client. `wrong` overrides addresses by node id, to make those nodes unreachable. */
 function connect(wrong = {}) {
   const addresses = { ...nodes.addresses, ...wrong };
   return new DistributedCache({
-    // The id is what keys are placed by: it stays when the address changes.
+    // Keys are assigned to nodes by id, so a node keeps its keys when its address changes.
     nodes: Object.entries(addresses).map(([id, address]) => ({ id, address })),
     token: nodes.token,
     defaultTtl: '10m',
     timeout: TIMEOUT,
-    // The defaults for three nodes: each entry on all of them; two answer a read, two a write.
+    // The defaults for three nodes: each entry is on all three, and reads and writes need two.
     replicationFactor: 3,
     readQuorum: 2,
     writeQuorum: 2,
   });
 }
 
-/** Returns who holds `key`: each node that runs is asked alone, as a cluster of one. */
+/** Returns the ids of the running nodes that hold `key`. Each is queried as a cluster of one. */
 async function holders(key) {
   const ask = async (id) => {
     const address = nodes.addresses[id];
@@ -55,20 +55,20 @@ async function holders(key) {
 
 const heldBy = (ids) => `held by ${ids.join(' ') || 'nobody'}`;
 
-/** Resolves when the client has a link to every node, which it tries again and again by itself. */
+/** Resolves when the client, which reconnects automatically, is connected to every node. */
 async function allUp(cache) {
   while (!cache.nodes.every(({ state }) => state === 'up')) await pause(50);
-  // A node that starts cannot know what it forgot: for half a second it lets no old write in.
+  // A restarted node cannot know which data it lost, so it rejects old writes for half a second.
   await cache.connect();
 }
 
-/** Reads and prints what came back and who holds it. */
+/** Reads a key, and prints the value and the nodes that hold it. */
 async function read(cache, key, { consistency = 'quorum' } = {}) {
   const value = await cache.get(key, undefined, { consistency });
   say(`get ${key} by ${consistency}`, shown(value), heldBy(await holders(key)));
 }
 
-/** Writes and prints what came back and who holds it. */
+/** Writes a key, and prints the result and the nodes that hold it. */
 async function write(cache, key, value) {
   const done = await cache.set(key, value);
   // Two nodes have it now; the third may get it a moment later, or turn out to be down.

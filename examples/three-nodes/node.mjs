@@ -1,5 +1,5 @@
 /**
- * One node of the cluster, a process of its own:
+ * Runs one node of the cluster as a separate process:
  *
  *     CACHE_TOKEN=secret node examples/three-nodes/node.mjs ID PORT [ORIGIN]...
  */
@@ -15,7 +15,7 @@ const { url } = await node.listen({ port: Number(port) });
 if (process.send === undefined) {
   console.log(`node ${id} listens at ${url}; Ctrl-C ends it`);
 } else {
-  // Started by main.mjs: says where it is, and ends with it.
+  // Forked by main.mjs: send the URL to the parent, and exit when the parent does.
   process.send(url);
   process.on('disconnect', () => process.exit());
 }

@@ -1,10 +1,10 @@
 /**
- * Ports for servers that have to be told theirs: those that name one another, or that are killed
- * and return. In production each server has a fixed port.
+ * Reserves ports for servers that need a fixed one, because they refer to each other, or are killed
+ * and restarted. In production, each server has a fixed port.
  *
- * A port that the system has given and taken back may be somebody else's a moment later. These lie
- * below the range that systems give from, and are reserved for this process as long as it lives: it
- * holds the UDP port of the same number, which no server here uses.
+ * Once an ephemeral port is released, another process may take it at any time. These ports are
+ * below the ephemeral range. Each stays reserved until this process exits, because the process
+ * binds the UDP port with the same number, which no server here uses.
  */
 import dgram from 'node:dgram';
 import { once } from 'node:events';
@@ -13,12 +13,12 @@ import process from 'node:process';
 
 const FIRST = 12_000;
 const COUNT = 10_000;
-/** The members of a Redis cluster speak with each other this far above their port. */
+/** The offset of the Redis cluster bus port from a server's client port. */
 const BUS = 10_000;
 
 let next = (process.pid * 31) % COUNT;
 
-/** Returns `count` ports on which, and 10,000 above which, nobody listens. */
+/** Reserves `count` free ports. For each one, the port 10,000 above it is also free. */
 export async function reservePorts(count) {
   const ports = [];
   for (let tries = 0; ports.length < count; tries++) {
@@ -30,7 +30,7 @@ export async function reservePorts(count) {
   return ports;
 }
 
-/** Returns whether no other process holds the port. */
+/** Tries to reserve a port by binding it for UDP. Returns false if another process has it. */
 async function hold(port) {
   const socket = dgram.createSocket({ type: 'udp4', reuseAddr: false });
   socket.bind({ port, address: '127.0.0.1', exclusive: true });
@@ -47,7 +47,7 @@ async function isFree(port) {
   return free;
 }
 
-/** Returns whether a socket listens; `once` rejects with what it emits as its error. */
+/** Resolves with whether the socket starts listening. `once` rejects on an `error` event. */
 function begins(socket) {
   return once(socket, 'listening').then(
     () => true,

@@ -1,4 +1,4 @@
-/** The processes of the nodes. */
+/** Starts and kills the node processes. */
 import { fork } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,20 +8,20 @@ import { reservePorts } from './ports.mjs';
 
 const SCRIPT = fileURLToPath(new URL('node.mjs', import.meta.url));
 
-/** Nodes that run as processes of this machine; with others it is the same. */
+/** Runs nodes as local processes. Nodes on other machines work the same way. */
 export class NodeProcesses {
-  /** Where the nodes are or were, by their ids. */
+  /** The URL of each node by id, including nodes that were killed. */
   addresses = {};
-  /** What opens the nodes. */
+  /** The access token of the nodes. */
   token = randomBytes(18).toString('base64url');
   #running = new Map();
 
-  /** The ids of those that run. */
+  /** The sorted ids of the running nodes. */
   get running() {
     return [...this.#running.keys()].sort();
   }
 
-  /** Starts a node, at the port that it had before if there was one. */
+  /** Starts a node. A restarted node gets its previous port. */
   async start(id) {
     const [port] =
       id in this.addresses ? [new URL(this.addresses[id]).port] : await reservePorts(1);
@@ -37,7 +37,7 @@ export class NodeProcesses {
     this.addresses = Object.fromEntries(all.sort());
   }
 
-  /** Ends a node as a power failure does: it has no time for anything. */
+  /** Kills a node with SIGKILL. As in a power failure, it cannot clean up. */
   async kill(id) {
     const child = this.#running.get(id);
     this.#running.delete(id);
@@ -46,7 +46,7 @@ export class NodeProcesses {
     await exit;
   }
 
-  /** Ends all that run. */
+  /** Kills all running nodes. */
   async killAll() {
     await Promise.all(this.running.map((id) => this.kill(id)));
   }

@@ -1,6 +1,6 @@
 /**
- * A cluster in one page: three nodes in workers, and a client of them. Nothing is asked of a
- * server but these files.
+ * A cluster in one page: three nodes in web workers, and a client. The server only serves the
+ * static files.
  */
 
 import { CacheQuorumError, DistributedCache } from 'tidecache/cluster';
@@ -13,34 +13,34 @@ const VISITORS = 8;
 const byId = (id) => document.getElementById(id);
 const form = byId('calls');
 
-/** The nodes by their ids: the worker of each, and a client that asks this node alone. */
+/** The nodes by id. Each has a worker, and a client that queries only this node. */
 const nodes = new Map();
 for (const id of ['a', 'b', 'c']) nodes.set(id, start(id));
 
-/** The client of all three; the defaults are two of three for reads and for writes. */
+/** The client of the whole cluster. By default, reads and writes need two of the three nodes. */
 const cache = new DistributedCache({ nodes: addresses(), epoch: EPOCH, defaultTtl: '10m' });
 
-/** Starts a node, which is empty. */
+/** Starts an empty node in a new worker. */
 function start(id) {
-  // Written like this, bundlers find the worker's file.
+  // Bundlers recognize this exact pattern, and so find the worker's file.
   const worker = new Worker(new URL('./node.mjs', import.meta.url), { type: 'module', name: id });
   const alone = new DistributedCache({ nodes: [{ id, address: openPort(worker) }] });
   return { worker, alone, port: openPort(worker) };
 }
 
-/** Returns one end of a channel whose other end the worker's node has. */
+/** Opens a `MessageChannel` to the worker's node, and returns the page's port. */
 function openPort(worker) {
   const { port1, port2 } = new MessageChannel();
   worker.postMessage('attach', [port2]);
   return port1;
 }
 
-/** Returns how the client reaches the nodes; the id is what keys are placed by. */
+/** Returns the ids and ports of the nodes. Keys are assigned to nodes by id. */
 function addresses() {
   return Array.from(nodes, ([id, { port }]) => ({ id, address: port }));
 }
 
-/** Ends a worker, and with it the memory of its node. Nobody is told. */
+/** Terminates a worker, which loses its node's data. The cluster's client is not notified. */
 function terminate(id) {
   const { worker, alone } = nodes.get(id);
   worker.terminate();
@@ -49,19 +49,20 @@ function terminate(id) {
   log(`node ${id} ended, and its memory with it`);
 }
 
-/** Starts a worker in the place of one that has ended. */
+/** Starts a new worker to replace a terminated one. */
 async function replace(id) {
   nodes.set(id, start(id));
-  // The same epoch and ids, one address is new: nothing moves, and nothing under way is disturbed.
+  // Only one address changes, not the epoch or the ids, so no keys move and calls in flight are not
+  // affected.
   await cache.reconfigure(addresses(), EPOCH);
   log(`node ${id} is back, empty; what is written from now on reaches it`);
 }
 
-// By hand.
+// Manual reads and writes from the form.
 
 const shown = (value) => (value === undefined ? 'nothing' : JSON.stringify(value));
 
-/** Runs one call, and logs what came of it. */
+/** Runs one call, and logs its result or error. */
 async function call(what, work) {
   const began = performance.now();
   const took = () => `${(performance.now() - began).toFixed(1)} ms`;
@@ -73,7 +74,7 @@ async function call(what, work) {
   await drawHeld();
 }
 
-/** Returns what an error says, in a line. */
+/** Returns a one-line description of an error. */
 function describe(error) {
   if (!(error instanceof CacheQuorumError)) return `${error.code ?? error.name}: ${error.message}`;
   const { code, received, required, causes } = error;
@@ -94,12 +95,12 @@ form.addEventListener('submit', (event) => {
   }
 });
 
-// Under load.
+// The load test.
 
 const counts = { done: 0, failed: 0, wrong: 0 };
 let isLoaded = false;
 
-/** One visitor: writes a number, reads it back, and again. Nobody else writes its key. */
+/** Simulates a visitor who repeatedly writes a number to a private key and reads it back. */
 async function visit(visitor) {
   const key = `visitor ${visitor}`;
   for (let number = 0; isLoaded; number++) {
@@ -107,12 +108,12 @@ async function visit(visitor) {
       await cache.set(key, number);
       const read = await cache.get(key);
       counts.done += 2;
-      // A miss may be; an old value never.
+      // A miss is allowed, but an old value is not.
       if (read !== undefined && read !== number) counts.wrong += 1;
     } catch {
       counts.failed += 1;
     }
-    // Lets the page breathe.
+    // Yield to the event loop, so that the page stays responsive.
     await new Promise((resolve) => setTimeout(resolve));
   }
 }
@@ -123,7 +124,7 @@ byId('load').addEventListener('click', () => {
   for (let visitor = 0; isLoaded && visitor < VISITORS; visitor++) void visit(visitor);
 });
 
-// What is seen.
+// Rendering.
 
 const [template] = byId('nodes').children;
 const cards = new Map();
@@ -139,7 +140,7 @@ for (const id of nodes.keys()) {
 }
 byId('nodes').replaceChildren(...cards.values());
 
-/** Writes a text where it is another one: what has not changed is not read out again. */
+/** Sets an element's text only if it has changed, so that screen readers do not repeat it. */
 function write(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
@@ -164,7 +165,7 @@ function draw() {
   byId('wrong').classList.toggle('trouble', counts.wrong > 0);
 }
 
-/** Asks each node alone what it holds under the key of the form. */
+/** Shows the value that each node holds for the key in the form. */
 async function drawHeld() {
   const key = form.elements.key.value;
   const ask = async ([id, { worker, alone }]) => {

@@ -1,13 +1,13 @@
 /**
- * A cache on a cluster of three Valkey masters: two processes share it, its keys lie on all three,
- * conditions hold, near copies are dropped when the other process writes, and one master is killed.
- * A process without a client of Valkey shares it through a gateway, and so does a page.
+ * A cache on a cluster of three Valkey masters, shared by two processes. It shows sharding across
+ * all three, conditional writes, near cache invalidation when the other process writes, and the
+ * loss of one master. A web page and a process without a Valkey client use it through a gateway.
  *
  *     node examples/valkey-cluster/main.mjs            prints a transcript, then serves the page
- *     node examples/valkey-cluster/main.mjs --once     ends after the transcript
+ *     node examples/valkey-cluster/main.mjs --once     exits after the transcript
  *
- * Needs pkg/, valkey-server and cargo: `cargo xtask demo --engine valkey` brings the first two and
- * runs this.
+ * Needs pkg/, valkey-server and cargo. `cargo xtask demo --engine valkey` provides the first two
+ * and runs this.
  */
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -32,7 +32,7 @@ function startGateway(options) {
   return Gateway.start(['--engine', `redis+cluster://${servers}`, '--prefix', 'example:'], options);
 }
 
-/** Reads every key, with a second for each; returns how many were found, missed and failed. */
+/** Reads every key with a timeout of one second, and counts the hits, misses and errors. */
 async function readAll(cache) {
   const counts = { hits: 0, misses: 0, errors: 0 };
   const read = async (key) => {
@@ -119,7 +119,7 @@ async function loseOne(cache) {
   say('it returns, empty', JSON.stringify(counts), 'with a replica, it would have taken over');
 }
 
-/** Serves the page and a gateway that lets it in, until interrupted. */
+/** Serves the page and a gateway that allows its origin, until the process is interrupted. */
 async function showPage(cache) {
   const site = await servePage(new URL('./', import.meta.url));
   const gateway = await startGateway({ origins: new URL(site.url).origin });
@@ -159,6 +159,6 @@ try {
 } catch (error) {
   console.error(error);
   await cluster.stop();
-  // What is still open would wait for the servers to return.
+  // Exit explicitly, because open connections would wait for the servers to come back.
   process.exit(1);
 }

@@ -1,17 +1,17 @@
-/** Opens the cache on the cluster: by a client of Valkey, or through a gateway. */
+/** Opens the cache on the cluster, either with a Valkey client or through a gateway. */
 import { createCluster } from 'redis';
 
 import { DistributedCache } from 'tidecache/cluster';
 import { TTLCache } from 'tidecache';
 import { redisEngine } from 'tidecache/redis';
 
-/** Resolves with the cache and its client, which the program closes by itself. */
+/** Resolves with the cache and its Valkey client. The caller has to close the client. */
 export async function openCache(ports) {
   const client = createCluster({
     rootNodes: ports.map((port) => ({ url: `redis://127.0.0.1:${port}` })),
   });
   client.on('error', () => {
-    // It connects again by itself; calls say what failed.
+    // The client reconnects automatically, and failed calls report their own errors.
   });
   await client.connect();
   const engine = redisEngine({ client, prefix: 'example:' });
@@ -19,7 +19,7 @@ export async function openCache(ports) {
   return { cache: new DistributedCache({ engine, near, timeout: '1m' }), client };
 }
 
-/** Resolves with the cache as a process sees it that cannot reach the servers: no client at all. */
+/** Opens the cache through a gateway, for a process with no Valkey client or access to Valkey. */
 export async function openThrough(url) {
   const engine = redisEngine({ url, prefix: '' });
   const cache = new DistributedCache({ engine, timeout: '1m' });

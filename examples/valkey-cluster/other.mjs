@@ -1,4 +1,4 @@
-/** Another process with the same cache: does what it is told, and says what came of it. */
+/** A second process on the same cache. It runs the calls that its parent sends, and replies. */
 import { openCache, openThrough } from './open.mjs';
 
 // The ports of the servers, or the address of a gateway.

@@ -1,4 +1,4 @@
-/** Three Valkey masters on loopback that are one cluster. In production they run elsewhere. */
+/** A cluster of three Valkey masters on loopback. In production, they run on other machines. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -11,16 +11,16 @@ import { createClient } from 'redis';
 
 import { reservePorts } from '../three-nodes/ports.mjs';
 
-/** The program: `TIDECACHE_VALKEY_SERVER`, or what `cargo xtask setup` brought. */
+/** The server binary: `TIDECACHE_VALKEY_SERVER`, or the one that `cargo xtask setup` installed. */
 const PROGRAM =
   process.env.TIDECACHE_VALKEY_SERVER ??
   fileURLToPath(new URL('../../target/xtask/engines/valkey/bin/valkey-server', import.meta.url));
 
-/** How long servers may take until they answer. */
+/** How long to wait for the servers to respond. */
 const START_MS = 120_000;
 const SLOTS = 16_384;
 
-/** Resolves once `ask` does not fail any more and says yes. */
+/** Polls `ask` until it resolves with a truthy value, ignoring errors. Throws after `START_MS`. */
 export async function until(what, ask) {
   const end = Date.now() + START_MS;
   for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 100)) {
@@ -30,17 +30,17 @@ export async function until(what, ask) {
   }
 }
 
-/** The servers, each a process. */
+/** Manages the servers, each of which is a child process. */
 export class ValkeyCluster {
   #folder = '';
   #children = new Map();
 
-  /** Where they listen. */
+  /** The ports of the servers. */
   get ports() {
     return [...this.#children.keys()];
   }
 
-  /** Starts as many and joins them, each with its part of the slots. */
+  /** Starts `count` servers, divides the hash slots among them, and joins them into a cluster. */
   async start(count) {
     this.#folder = await mkdtemp(path.join(tmpdir(), 'tidecache-valkey-'));
     for (const port of await reservePorts(count)) await this.spawn(port);
@@ -61,7 +61,7 @@ export class ValkeyCluster {
     }
   }
 
-  /** Starts one. */
+  /** Starts a server on `port`, and waits until it answers `PING`. */
   async spawn(port) {
     const args = {
       port,
@@ -71,7 +71,7 @@ export class ValkeyCluster {
       appendonly: 'no',
       'cluster-enabled': 'yes',
       'cluster-config-file': `${port}.nodes`,
-      // While one is away the others go on with theirs.
+      // While one master is down, the others keep serving their slots.
       'cluster-require-full-coverage': 'no',
     };
     const words = Object.entries(args).flatMap(([name, value]) => [`--${name}`, String(value)]);
@@ -83,7 +83,7 @@ export class ValkeyCluster {
     await until(`valkey-server ${port}`, async () => (await this.ask(port, 'PING')) === 'PONG');
   }
 
-  /** Asks one. */
+  /** Sends one command to the server on `port`, and returns the reply. */
   async ask(port, ...words) {
     const socket = { host: '127.0.0.1', port, reconnectStrategy: false };
     const client = createClient({ socket }).on('error', () => {});
@@ -95,7 +95,7 @@ export class ValkeyCluster {
     }
   }
 
-  /** Ends one as a power failure does. */
+  /** Kills one server with SIGKILL, which simulates a power failure. */
   async kill(port) {
     const child = this.#children.get(port);
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -104,7 +104,7 @@ export class ValkeyCluster {
     await exit;
   }
 
-  /** Ends all. */
+  /** Kills all servers and deletes their data. */
   async stop() {
     await Promise.all(this.ports.map((port) => this.kill(port)));
     await rm(this.#folder, { recursive: true, force: true });

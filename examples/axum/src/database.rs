@@ -1,4 +1,4 @@
-//! Stands for your database: each call takes 100 ms.
+//! A stand-in for your database. Each call takes 100 ms.
 
 use std::collections::HashMap;
 use std::io;

@@ -26,10 +26,10 @@ use tokio::net::TcpListener;
 
 use database::Database;
 
-/// What all handlers share; clones are handles of the same cache.
+/// The state that all handlers share. Its clones refer to the same cache.
 #[derive(Clone)]
 struct App {
-    /// `None` for articles that do not exist: the database is not asked for them again either.
+    /// A missing article is cached as `None`, so the database is not queried for it again either.
     articles: Cache<u32, Option<String>>,
     database: Arc<Database>,
 }
@@ -48,12 +48,12 @@ async fn write(
     Path(id): Path<u32>,
     text: String,
 ) -> Result<StatusCode, (StatusCode, String)> {
-    // A task of its own: axum drops this handler when its client leaves, and the old text must go
-    // all the same.
+    // Spawn a task, because axum drops this handler when the client disconnects, and the old text
+    // must still be removed from the cache.
     let write = tokio::spawn(async move {
         let written = app.database.write(id, text).await;
-        // Also after an error, which does not say whether the text was written. A load that began
-        // before the write does not store what it read.
+        // Remove the entry even after an error, because the write may have succeeded. A load that
+        // started before the write does not store its result.
         app.articles.remove(&id);
         written.map_err(|error| error.to_string())
     });
@@ -79,7 +79,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let articles = Cache::builder()
         .max_entries(10_000)
         .default_ttl(Duration::from_secs(60))
-        // For ten minutes more readers get the old text at once, while it is loaded anew.
+        // For ten more minutes, readers get the stale text immediately while it is reloaded.
         .stale_while_revalidate(Duration::from_secs(600))
         .spawner(|load| drop(tokio::spawn(load)))
         .build()?;

@@ -1,4 +1,4 @@
-//! The service that docs/rust.md prints, and its test.
+//! The service shown in docs/rust.md, and its test.
 
 use std::{error::Error, io, time::Duration};
 

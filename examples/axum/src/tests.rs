@@ -1,4 +1,4 @@
-//! The server on a port of its own, and clients that speak HTTP to it.
+//! Tests of the axum example over HTTP. Each test starts the server on a free port.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ async fn start() -> (SocketAddr, App) {
     (address, app)
 }
 
-/// Returns the status and the body of the answer.
+/// Sends a request, and returns the status and the body of the response.
 async fn ask(server: SocketAddr, method: &str, path: &str, body: &str) -> (u16, String) {
     let length = body.len();
     let request = format!(
@@ -37,7 +37,7 @@ async fn ask(server: SocketAddr, method: &str, path: &str, body: &str) -> (u16, 
 #[tokio::test]
 async fn hundred_requests_at_once_read_the_database_once() {
     let (server, app) = start().await;
-    // No read ends before all requests have come.
+    // Holding the lock blocks the database read until all requests have arrived.
     let articles = app.database.articles.lock().await;
     let requests: Vec<_> = (0..100)
         .map(|_| tokio::spawn(async move { ask(server, "GET", "/articles/1", "").await }))

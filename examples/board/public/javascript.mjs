@@ -1,4 +1,4 @@
-/** The page in JavaScript. It talks to the nodes itself, by WebSocket. */
+/** The JavaScript page. It connects directly to the nodes over WebSocket. */
 
 import { DistributedCache } from 'tidecache/cluster';
 

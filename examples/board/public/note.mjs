@@ -1,4 +1,4 @@
-/** Shows the note that `read` returns, and gives what is typed to `write`. */
+/** Shows the note that `read` returns, and passes the submitted text to `write`. */
 export function showNote({ read, write }) {
   let writeError;
 
@@ -29,7 +29,7 @@ export function showNote({ read, write }) {
 function show(texts) {
   for (const [id, text] of Object.entries(texts)) {
     const element = document.getElementById(id);
-    // A screen reader reads every change aloud.
+    // Skip unchanged text, because a screen reader announces every update.
     if (element.textContent !== text) element.textContent = text;
   }
 }

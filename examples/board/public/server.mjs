@@ -1,4 +1,4 @@
-/** Shows what the server of src/server.rs answers. This page knows no node. */
+/** Reads and writes the note through the axum server (src/server.rs), not through the nodes. */
 import { showNote } from './note.mjs';
 
 async function ask(options) {

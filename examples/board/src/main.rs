@@ -18,7 +18,7 @@ use server::main;
 /// The key of the note.
 const NOTE: &str = "note";
 
-/// In JavaScript it is the object `{ text, author }`.
+/// In JavaScript, a note is the object `{ text, author }`.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct Note {
     text: String,

@@ -1,4 +1,4 @@
-//! The page, in Yew. It talks to the nodes itself, by WebSocket.
+//! The Rust page, written with Yew. It connects directly to the nodes over WebSocket.
 
 use std::error::Error;
 use std::sync::OnceLock;
@@ -37,13 +37,13 @@ async fn build_client() -> Result<Client, Box<dyn Error>> {
     Ok(Client::builder().nodes(nodes).token_for(ticket).build()?)
 }
 
-/// Asks the site for a ticket to one node. The browser adds the cookie of the login.
+/// Requests a ticket for one node from the site. The browser adds the session cookie.
 async fn ticket(node: TokenTarget) -> Result<String, Box<dyn Error>> {
     let response = Request::post(&format!("/tickets/{}", node.id)).send().await?;
     if response.ok() { Ok(response.json().await?) } else { Err(response.text().await?.into()) }
 }
 
-/// Shows the note, and a form that writes another.
+/// Shows the note, and a form to replace it.
 #[component]
 fn Board() -> Html {
     let client = CLIENT.get().expect("it is built before the page is rendered");

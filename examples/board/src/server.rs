@@ -17,7 +17,7 @@ type Failure = (StatusCode, String);
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     let (nodes, token) = (env::var("CACHE_NODES")?, env::var("CACHE_TOKEN")?);
-    // Each is `ID=URL`: all clients of a cluster need the same ids.
+    // Each node is listed as `ID=URL`, because all clients of a cluster must use the same ids.
     let nodes = nodes.split(',').filter_map(|node| node.split_once('='));
     let nodes = nodes.map(|(id, url)| NodeAddress::new(url).id(id));
     let client = Client::builder().nodes(nodes).token(token).build()?;

@@ -16,8 +16,7 @@ const LIFETIME: Duration = Duration::from_secs(4);
 
 static CLOCK: LazyLock<SystemClock> = LazyLock::new(SystemClock::new);
 
-/// One cache for all components. Those who ask for old tides get them at once, while new ones are
-/// loaded.
+/// One cache for all components. Stale tides are returned immediately, while new ones are loaded.
 static TIDES: LazyLock<Cache<&str, Tides>> = LazyLock::new(|| {
     Cache::builder()
         .max_entries(100)
@@ -42,7 +41,7 @@ struct Harbour {
 }
 
 async fn load(url: &str) -> Result<Tides, String> {
-    // Your own machine answers as slowly as a server far away.
+    // Simulates the latency of a distant server.
     sleep(Duration::from_millis(600)).await;
     let answer = Request::get(url).send().await;
     let answer = answer.map_err(|_| "The server cannot be reached.".to_string())?;
@@ -73,7 +72,7 @@ pub(crate) fn TidesPanel(&TidesProps { url }: &TidesProps) -> Html {
         let mounted = Rc::new(());
         let watch = Rc::downgrade(&mounted);
         spawn_local(async move {
-            // The cache is asked each second. It asks the server once in a lifetime.
+            // Poll the cache every second. It fetches from the server only once per `LIFETIME`.
             while watch.strong_count() > 0 {
                 let tides = TIDES.try_get_with(url, load(url)).await;
                 let failed = tides.is_err();

@@ -1,4 +1,4 @@
-//! The smallest test of a cache in a page, as the manual of the crate prints it.
+//! A minimal browser test of a cache, as shown in the crate's documentation.
 
 use tidecache::future::Cache;
 use wasm_bindgen_test::{wasm_bindgen_test, wasm_bindgen_test_configure};

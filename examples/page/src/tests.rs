@@ -1,4 +1,4 @@
-//! The component in a page, as a visitor sees it, and the browser's timers below a cache.
+//! Browser tests of the text that `TidesPanel` shows, and of a cache that uses browser timers.
 
 use std::future::pending;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::harbour::{TidesPanel, TidesProps};
 
 wasm_bindgen_test_configure!(run_in_browser);
 
-/// A visit to a harbour, whose tides the page shows until it ends.
+/// A mounted `TidesPanel` for one harbour. Dropping it removes the panel from the page.
 struct Visit {
     panel: Option<AppHandle<TidesPanel>>,
     root: web_sys::Element,
