@@ -95,12 +95,14 @@ async function emptyLoad(site) {
   await hitsFollow(site, route);
 }
 
-/** Browsers that have the page ask whether it has changed, and nobody else comes. */
+/** Scenario: all requests are conditional, from browsers that already have the page. */
 async function returningBrowsers(site) {
   await hitsFollow(site, site.newRoute(), true);
 }
 
-/** The client of a load leaves. Those who have waited for it do not wait for another. */
+/**
+ * The client that started a load disconnects. The waiting requests do not wait for another load.
+ */
 async function disconnect(site) {
   const route = site.newRoute();
   const leavesAfterMs = MESSAGES_MS + site.random.below(500);
@@ -138,8 +140,8 @@ async function slowHandler(site) {
 }
 
 /**
- * Requests wait for a handler in another language, and then for one in theirs. The first of them
- * runs out of time. Later ones keep waiting, since nobody overtakes that second handler.
+ * Requests wait for a handler in another language, and then for one in theirs. The first of these
+ * requests time out. Later ones keep waiting, since nothing invalidates that second handler's load.
  */
 async function secondWait(site) {
   for (const handlerMs of [7_000, 25_000]) {

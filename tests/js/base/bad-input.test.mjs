@@ -1,4 +1,7 @@
-/** What is refused: with which class and code, with advice, and nothing has changed. */
+/**
+ * Invalid arguments to `TTLCache`: each error has the right class, code and advice, and the cache
+ * stays unchanged.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -16,7 +19,7 @@ const {
   withCache,
 } = await load();
 
-/** Asserts that `error` is of the class and tells what to do. */
+/** Asserts that `error` has this class and its code, and that its message matches `advice`. */
 function isRefusal(error, Class, advice) {
   assert.ok(error instanceof Class, `${error.stack} should be a ${Class.name}`);
   const code = Class === CacheKeyError ? 'ERR_CACHE_INVALID_KEY' : 'ERR_CACHE_INVALID_ARGUMENT';
@@ -29,7 +32,7 @@ const DURATION = /'30s'/;
 const FUNCTION = /pass a function/;
 const FLAG = /pass true or false/;
 
-/** Option, wrong value, class, advice. */
+/** Each row has an option, an invalid value, the error class and the advice in the message. */
 const OPTIONS = [
   ['defaultTtl', 0, RangeError, /more than 0/],
   ['defaultTtl', -1, RangeError, DURATION],
@@ -164,7 +167,7 @@ test('a named cache without a limit, or with a policy, is a TypeError', () => {
 
 const KEYS = [undefined, null, 5, 5n, true, {}, ['a'], Symbol('s'), new String('a')];
 
-/** Calls with a key, each as a user would write it. */
+/** The calls that take a key, each as a user would write it. */
 const KEYED = {
   get: (cache, key) => cache.get(key),
   'get with a default': (cache, key) => cache.get(key, 1),
@@ -197,7 +200,7 @@ const KEYED = {
   'a wrapped function': (cache, key) => withCache(cache, () => 1, { key: () => key })(),
 };
 
-/** Runs `work` on a cache that holds a, and asserts that it has changed nothing. */
+/** Runs `work` on a cache that holds the key `a`, and asserts that the cache is unchanged. */
 async function unchanged(options, work) {
   const { told, onEvicted } = recorder();
   const cache = new TTLCache({ maxSize: 4, onEvicted, notifyOn: REASONS, ...options });
@@ -223,7 +226,7 @@ for (const [name, call] of Object.entries(KEYED)) {
   });
 }
 
-/** Name, call, class, advice. */
+/** Each row has a name, an invalid call, the error class and the advice in the message. */
 const CALLS = [
   ['set of undefined', (cache) => cache.set('a', undefined), TypeError, /use null/],
   ['set without a value', (cache) => cache.set('a'), TypeError, /use null/],

@@ -1,4 +1,4 @@
-/** The collections that move to a new `Map` now and then, against the built-in ones. */
+/** Compares `BusyMap` and `BusySet`, which periodically move to a new `Map`, with the built-ins. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

@@ -1,6 +1,6 @@
 /**
- * Bytes that come from outside, in each form they have there: what a view means is copied, and
- * nothing else of its buffer.
+ * Binary input as a `Buffer`, typed array or `ArrayBuffer`: only the bytes of a view are copied,
+ * never the rest of its buffer.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
@@ -25,14 +25,14 @@ const { unwrapValue } = await loadSource('cluster/engines/store.ts');
 
 const SECRET = 'of another user';
 
-/** Returns bytes in the middle of others. */
+/** Returns a view of `bytes` in the middle of a larger, padded buffer. */
 function inside(bytes, buffer) {
   const all = new Uint8Array(buffer).fill(0x2a);
   all.set(bytes, 40);
   return all.subarray(40, 40 + bytes.length);
 }
 
-/** What the same bytes may come as. */
+/** Functions that convert the same bytes to each form of binary input. */
 const FORMS = {
   'a Buffer': (bytes) => Buffer.from(inside(bytes, bytes.length + 99).buffer, 40, bytes.length),
   'a view': (bytes) => inside(bytes, bytes.length + 99),
@@ -40,7 +40,7 @@ const FORMS = {
   'a shared view': (bytes) => inside(bytes, new SharedArrayBuffer(bytes.length + 99)),
 };
 
-/** Values whose bytes are as they are in memory. */
+/** Binary values, which are serialized as their raw bytes. */
 const VALUES = {
   f32: Float32Array.of(0.5),
   i8: Int8Array.of(-1),
@@ -51,14 +51,14 @@ const VALUES = {
   inside: { list: [Uint16Array.of(7)] },
 };
 
-/** Returns a cache with the values, and a text before and behind them. */
+/** Returns a cache that holds `VALUES`, with a secret string before and after them. */
 async function filled() {
   const cache = new TTLCache();
   await cache.setMany({ secret: SECRET, ...VALUES, last: SECRET });
   return cache;
 }
 
-/** Compares what a cache has; no value may have more than its bytes. */
+/** Asserts that a cache holds `VALUES`, and that no value's buffer has extra bytes. */
 async function check(cache) {
   for (const [key, value] of Object.entries(VALUES)) {
     const found = await cache.get(key);
@@ -158,7 +158,7 @@ test('clone copies what a view shows, and keeps its kind', async () => {
 });
 
 test('clone copies typed arrays of every class, as plain ones', async () => {
-  /** Can be made of two numbers only, as a point is. */
+  /** A subclass whose constructor accepts only two numbers. */
   class Point extends Float32Array {
     constructor(x, y) {
       if (y === undefined) throw new TypeError('a point has two numbers');

@@ -1,4 +1,4 @@
-/** The platform's clock, which is not asked for every hit, and still lets nothing live longer. */
+/** The coarse clock: the system clock is not read on every hit, yet entries expire on time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -6,16 +6,16 @@ import { load, loadFresh } from '../../lib/package.mjs';
 import { turn } from '../../lib/tools.mjs';
 
 let now = 1_700_000_000_000;
-// The package takes it for the platform's own clock: bound functions look native.
+// A bound function looks native, so the package treats this fake as the real `Date.now`.
 Date.now = (() => Math.floor(now)).bind(undefined);
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');
 const { LRUCache } = await load('tidecache/lru');
 
-/** Lets time pass within this turn. */
+/** Advances the clock without ending this turn of the event loop. */
 const wait = (ms) => void (now += ms);
 
-/** Asks until `isThere` says no, 64 times a millisecond; an entry has 15 ms to live. */
+/** Polls `isThere` 64 times per millisecond, and asserts that the entry expires after 15 ms. */
 function assertDiesInTime(isThere) {
   const end = Date.now() + 15;
   while (isThere()) {
@@ -25,7 +25,7 @@ function assertDiesInTime(isThere) {
   assert.ok(now >= end, `it died ${end - now} ms too early`);
 }
 
-/** Ways to ask, in a loop that never ends its turn. */
+/** Synchronous checks of whether the key `a` is still there. */
 const QUESTIONS = {
   get: (cache) => cache.sync.get('a') !== undefined,
   has: (cache) => cache.sync.has('a'),
@@ -41,7 +41,7 @@ const QUESTIONS = {
 for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
   for (const [name, isThere] of Object.entries(QUESTIONS)) {
     test(`a long synchronous loop sees entries die: ${evictionPolicy}, ${name}`, async () => {
-      // In a new turn nothing is kept: the entry's life begins now.
+      // A new turn of the event loop has no cached timestamp, so the entry's TTL starts now.
       await turn();
       const cache = new TTLCache({ evictionPolicy, cleanupInterval: false });
       cache.sync.set('a', 1, 15);
@@ -109,7 +109,7 @@ test('a read after a busy wait is at most a few readings behind', async () => {
   assert.ok(late <= 32, `${late} reads too late`);
 });
 
-/** Reads a dead entry, with writes in between, and returns how often it was served. */
+/** Reads an expired entry, with writes in between, and returns how often it was served. */
 async function readLate(phase, options, write) {
   await turn();
   const { sync } = new TTLCache({ cleanupInterval: false, ...options });

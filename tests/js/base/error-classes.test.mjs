@@ -1,4 +1,4 @@
-/** `instanceof` holds between all entries of the package and both ways of loading it. */
+/** `instanceof` works for errors across all entry points, with `import` and `require`. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import test from 'node:test';
@@ -20,7 +20,7 @@ const CLUSTER_ERRORS = [
   'CacheSerializationError',
 ];
 
-/** Returns the error that a cache of each copy of the package rejects with for a wrong key. */
+/** Resolves with the error for an invalid key from each copy of the package. */
 async function wrongKeys() {
   const errors = [];
   for (const { TTLCache, DistributedCache } of copies) {

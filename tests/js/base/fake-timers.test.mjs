@@ -1,4 +1,6 @@
-/** Fake timers that come after a cache, go before it, or leave the clock alone. */
+/**
+ * Fake timers that are installed after a cache exists, removed before it closes, or omit `Date`.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -11,10 +13,10 @@ const { TTLCache } = await load();
 const { LRUCache } = await load('tidecache/lru');
 
 const TIMERS = ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'];
-/** All of time but what the test runner goes on by. */
+/** The timers and clocks to fake. Those that the test runner needs stay real. */
 const TIME = [...TIMERS, 'Date', 'performance'];
 
-/** Does something while these are fakes. */
+/** Runs `work` while sinon fakes the globals in `toFake`. */
 async function faked(toFake, work) {
   const clock = sinon.useFakeTimers({ toFake });
   try {
@@ -69,7 +71,7 @@ test('an LRUCache notices a fake clock that comes without fake timers', async ()
   await faked(['Date', 'performance'], async (clock) => {
     clock.tick(5_000);
     cache.set('b', 1);
-    // Timers fire in order, so the cache's reading of the real clock has ended after this one.
+    // Timers fire in order, so the cache's saved real timestamp has expired after this timer.
     await new Promise((resolve) => setTimeout(resolve, cache.ttlResolution));
     assert.deepEqual([cache.get('a'), cache.get('b')], [undefined, 1]);
   });

@@ -1,4 +1,4 @@
-/** What comes from another realm (a frame, a `vm`, Node under Jest) is taken for what it is. */
+/** Objects from another realm (a frame, a `vm`, Node under Jest) are recognized by their type. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { runInNewContext } from 'node:vm';
@@ -66,7 +66,7 @@ test('bytes of another realm go out and come back as what they are', async () =>
   }
 });
 
-/** Values by `tidecache/persist`, which writes them as the cluster does. */
+/** Returns a codec built on `tidecache/persist`, which serializes values as the cluster does. */
 async function codec() {
   const { dump, load: loadDump } = await load('tidecache/persist');
   return {

@@ -1,4 +1,6 @@
-/** An error names the remedy for the mistake that was made, and none that would be another one. */
+/**
+ * Error messages suggest the fix for the actual mistake, and no fix that would be a new mistake.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,6 @@
-/** No timer keeps the request that caused it. `tests/package` has other runtimes. */
+/**
+ * No timer retains the context of the request that started it. `tests/package` has other runtimes.
+ */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import test from 'node:test';

@@ -1,4 +1,6 @@
-/** No error shows a secret, however it was given, and a token works with the line end of its file. */
+/**
+ * Secrets: no error shows one, however it was passed, and a token may end with its file's newline.
+ */
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import test from 'node:test';
@@ -15,7 +17,7 @@ const { natsEngine } = await load('tidecache/nats');
 const { redisEngine } = await loadFresh('redis.js');
 const { redisNode } = await load('tidecache/redis-node');
 
-/** Parts of passwords that people have; each address below has one of them. */
+/** Every password below contains this word, and each address has one of the passwords. */
 const HUSH = 'hush';
 const SECRETS = ['hush', 'hush@hush', 'hush/hush#hush%', 'hush?hush', 'hush hush'];
 const addresses = (scheme) =>
@@ -26,7 +28,7 @@ const addresses = (scheme) =>
     `${scheme}://a.example?token=${secret}`,
   ]);
 
-/** Fails unless `work` throws an error that says nothing of the secret, wherever one looks. */
+/** Asserts that `work` throws an error that shows the secret nowhere, even in hidden properties. */
 function hides(work, how) {
   assert.throws(work, (error) => {
     const all = inspect(error, { depth: 9, showHidden: true }).replace(error.stack, error.message);

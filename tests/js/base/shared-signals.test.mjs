@@ -1,4 +1,4 @@
-/** One signal for many calls, as a request has it. */
+/** One `AbortSignal` that many calls share, like the signal of a request. */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 
@@ -12,7 +12,7 @@ const { DistributedCache } = await load('tidecache/cluster');
 const KEYS = Array.from({ length: 50 }, (_, at) => `key ${at}`);
 const nodes = ['http://127.0.0.1:1'];
 
-/** Ways to wait for a key with a signal until `loaded` settles. */
+/** The APIs that wait for a key with a signal. Their loaders settle when `loaded` does. */
 const WAYS = {
   'TTLCache.getOrSet'(loaded) {
     const cache = new TTLCache();

@@ -1,4 +1,4 @@
-/** Short texts that are written as UTF-8 without `TextEncoder`, against that class. */
+/** Compares the UTF-8 encoder for short strings with `TextEncoder`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

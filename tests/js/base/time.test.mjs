@@ -1,4 +1,6 @@
-/** Fake timers, whoever fakes them and whenever, and the timer of the sweep. */
+/**
+ * Fake timers from any library, installed at any time, and the timer that sweeps expired entries.
+ */
 import assert from 'node:assert/strict';
 import test, { mock } from 'node:test';
 
@@ -14,8 +16,8 @@ const DAY = 86_400_000;
 const TIMER_MAX = 2 ** 31 - 1;
 
 /**
- * Runs `work` with sinon's timers, and takes them away whatever happens. Ticks and microtasks stay
- * real: the test runner and the loader of modules need theirs.
+ * Runs `work` with sinon's fake timers, and always restores the real ones. `nextTick` and
+ * microtasks stay real, because the test runner and the module loader need them.
  */
 async function withSinon(work, now = Date.now()) {
   const clock = sinon.useFakeTimers({ now, toNotFake: ['nextTick', 'queueMicrotask'] });
@@ -26,7 +28,7 @@ async function withSinon(work, now = Date.now()) {
   }
 }
 
-/** The same with those of node:test. */
+/** Runs `work` with the mock timers of node:test, and always restores the real ones. */
 async function withMock(work, apis = ['setTimeout', 'Date']) {
   mock.timers.enable({ apis, now: Date.now() });
   try {
@@ -36,7 +38,7 @@ async function withMock(work, apis = ['setTimeout', 'Date']) {
   }
 }
 
-/** Uses the cache on a clock that `tick` moves, through every way of reading. */
+/** Checks with each read method that entries expire on time while `tick` advances the clock. */
 async function lives(cache, tick) {
   for (let round = 0; round < 3; round++) {
     cache.sync.set('a', round, 1_000);

@@ -1,4 +1,4 @@
-/** What may stand for a TTL: a duration or options at every method, a `Date`, a function of the value. */
+/** The forms of a TTL: a duration or options in every method, a `Date`, a function of the value. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -8,7 +8,7 @@ import { KINDS } from '../options/per-call.mjs';
 
 const { TTLCache, cached, withCache } = await load();
 
-/** What sets the key `a`, or starts its life anew, by what says how long it lives. */
+/** The calls that set the key `a` or restart its TTL. `how` is the TTL in any form. */
 const CALLS = {
   set: (cache, how) => cache.set('a', '1', how),
   setMany: (cache, how) => cache.setMany({ a: '1' }, how),
@@ -37,7 +37,7 @@ const CALLS = {
   },
 };
 
-/** What says ten seconds when the clock says 1,000. */
+/** Each form of a TTL of ten seconds, when the clock is at 1,000 ms. */
 const FORMS = {
   'a number': 10_000,
   'a string': '10s',

@@ -1,4 +1,4 @@
-/** What is accepted and can hardly be meant is warned of, once. */
+/** Warnings: a call that is valid but probably a mistake causes one warning. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -6,7 +6,7 @@ import { load, loadFresh } from '../../lib/package.mjs';
 
 const { bytes } = await load('tidecache/bytes');
 
-/** Resolves with what a new copy of the package warns of while `work` uses it. */
+/** Resolves with the warnings that a new copy of the package logs while `work` uses it. */
 async function warningsOf(work) {
   const warnings = [];
   const { warn } = console;
@@ -19,7 +19,7 @@ async function warningsOf(work) {
   return warnings;
 }
 
-/** Steps that end in a warning, by what it says. */
+/** Code that causes a warning, keyed by a pattern of the warning's text. */
 const WARNINGS = {
   'as a default of a namespace': async ({ TTLCache }) => {
     const cache = new TTLCache();

@@ -1,4 +1,4 @@
-/** A node that listens in whatever runtime this is, with the module whose URL is given. */
+/** Starts a listening node in any runtime. The argument is the URL of the cluster module. */
 import process from 'node:process';
 
 const { CacheNode } = await import(process.argv[2]);

@@ -1,4 +1,4 @@
-/** A node in a thread: talks through the thread's own port. */
+/** A node in a worker thread, which communicates through the thread's own port. */
 import { parentPort, workerData } from 'node:worker_threads';
 
 import { load } from '../../lib/package.mjs';

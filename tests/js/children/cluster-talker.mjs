@@ -1,4 +1,4 @@
-/** A client in a worker thread: asks the node on its parent port, and says what it heard. */
+/** A client in a worker thread. It calls the node on its parent port, and reports the results. */
 import { parentPort, workerData } from 'node:worker_threads';
 
 import { commands, replies } from '../../lib/cluster/resp.mjs';

@@ -1,4 +1,4 @@
-/** A node in a worker thread: what its parent port says, it answers. */
+/** A node in a worker thread, which answers the commands from its parent port. */
 import { parentPort } from 'node:worker_threads';
 
 import { load } from '../../lib/package.mjs';

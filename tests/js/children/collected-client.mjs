@@ -1,4 +1,4 @@
-/** Drops clients of a node without closing them, and says whether the node lost them all. */
+/** Drops clients without closing them, and prints the node's connections before and after a GC. */
 import { patientClient } from '../../lib/cluster/in-process.mjs';
 import { load } from '../../lib/package.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
@@ -16,7 +16,7 @@ async function use() {
     decode: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
   };
   const cache = patientClient({ nodes: [url], near, codec });
-  // As that of a class that has both.
+  // A reference cycle, as in a class that is a codec and also holds the cache.
   codec.cache = cache;
   cache.on('node', () => undefined);
   await cache.set('k', 1);

@@ -1,4 +1,4 @@
-/** Makes many caches, drops or closes them, and says how large the wasm memory has become. */
+/** Creates many caches, drops or closes them, and prints the size of the wasm memory. */
 import { load } from '../../lib/package.mjs';
 import { turn } from '../../lib/tools.mjs';
 

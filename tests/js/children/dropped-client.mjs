@@ -1,4 +1,6 @@
-/** Has clients of nodes that are not there, comes to its end, and says which timers held it. */
+/**
+ * Uses clients of unreachable nodes, and prints the longest timer that delayed the process's exit.
+ */
 import { load } from '../../lib/package.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
@@ -16,7 +18,7 @@ globalThis.setTimeout = (callback, ms, ...words) => {
 
 async function fail(address) {
   const cache = new DistributedCache({ nodes: [address], timeout: '100ms' });
-  // Long enough for the pauses between two attempts to be seconds.
+  // Enough failures for the reconnect backoff to reach seconds.
   for (let at = 0; at < 30; at++) await cache.get('k').catch(() => undefined);
 }
 

@@ -8,11 +8,11 @@ const { createCache } = await load('tidecache/http');
 const [, , directory, seed] = process.argv;
 const chance = new Random(Number(seed));
 
-/** A body that says by its hash that it is whole, and of which URL. */
+/** A fake origin. Each body has its URL and a hash, which shows whether it is complete. */
 const network = async (request) => {
   const text = `${request.url} ${'.'.repeat(chance.below(60_000))}`;
   const body = `${createHash('sha256').update(text).digest('hex')} ${text}`;
-  // Most are replaced as soon as they are asked for again.
+  // With `max-age=0`, a response is replaced at its next request.
   const age = chance.happens(0.5) ? 600 : 0;
   return new Response(body, {
     headers: { 'cache-control': `max-age=${age}`, date: new Date().toUTCString() },

@@ -1,4 +1,4 @@
-/** Has caches with all that could hold a process, and comes to its end. */
+/** Uses every feature of a cache that could keep a process alive, and then should exit. */
 import { load } from '../../lib/package.mjs';
 
 const { TTLCache, withCache } = await load();

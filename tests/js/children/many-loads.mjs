@@ -22,7 +22,7 @@ const down = () => {
   throw new Error('down');
 };
 
-/** One of each kind, on a key of many. */
+/** One call for each kind of load, on a key that varies. */
 const KINDS = [
   (key) => cache.getOrSet(key, make, { timeout: '1h', signal }),
   (key) => cache.getOrSet(key, make, windows),
@@ -42,7 +42,7 @@ const KINDS = [
   },
 ];
 
-/** What is held: the heap after a collection, and WebAssembly. */
+/** Returns the memory in use: the heap after a garbage collection, and the WebAssembly memory. */
 function measure() {
   globalThis.gc();
   return { heap: process.memoryUsage().heapUsed, wasm: cache.getStats().wasmBytes };
@@ -58,7 +58,7 @@ for (let sample = 0; sample < SAMPLES; sample++) {
     }
     if (made % 7 === 0) await cache.invalidateTags('t', 'space');
   }
-  // What nobody waits for ends first.
+  // Lets background loads finish before measuring.
   await nextTurn();
   samples.push(measure());
 }

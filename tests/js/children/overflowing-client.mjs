@@ -1,4 +1,4 @@
-/** Starts reads of a cluster with too little stack, and prints what became of them. */
+/** Starts reads of a cluster close to a stack overflow, and prints their outcomes. */
 import { nearTheEnd, withRoom } from '../../lib/caches/overflows.mjs';
 import { load } from '../../lib/package.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';

@@ -1,4 +1,4 @@
-/** Owes removals to a node that never answers, and comes to its end without a `close`. */
+/** Queues deletes for a node that never answers, and should exit without a `close`. */
 import { load } from '../../lib/package.mjs';
 import { letTimePass } from '../../lib/wait.mjs';
 
@@ -14,7 +14,7 @@ const cache = new DistributedCache({
 });
 await cache.deleteMany(['a', 'b', 'c']);
 await letTimePass(100);
-// Its probe is under way when the first payments begin.
+// The probe of this read is still running when the first retries of the deletes begin.
 await cache.get('a');
 process.on('exit', () => {
   console.log(JSON.stringify({ debts: cache.getStats().debts }));

@@ -1,6 +1,6 @@
 /**
- * Counts up in a file until it is killed: `node persist-writer.mjs FILE [once]`. Prints what it has
- * found, and then each count whose removal has resolved.
+ * Increments a persisted counter until it is killed: `node persist-writer.mjs FILE [once]`. Prints
+ * the restored count, and then each count whose removal has resolved.
  */
 import { load } from '../../lib/package.mjs';
 
@@ -13,7 +13,7 @@ const cache = new TTLCache({ persist, defaultTtl: '1d' });
 cache.on('error', ({ error }) => errors.push(String(error)));
 const start = (await cache.get('count')) ?? 0;
 process.stdout.write(`${JSON.stringify({ start, errors })}\n`);
-// About ten writes fit into the journal before it is folded in.
+// With this snapshot size, about ten writes fit into the journal before it is compacted.
 await cache.set('ballast', 'x'.repeat(200_000));
 if (mode === 'once') {
   await cache.flush();

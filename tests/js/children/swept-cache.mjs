@@ -1,4 +1,6 @@
-/** Fills a cache with many entries that die soon, reads none again, and says what is left. */
+/**
+ * Fills a cache with many short-lived entries, never reads them, and prints what the sweep leaves.
+ */
 import { load } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
 

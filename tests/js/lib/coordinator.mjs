@@ -1,4 +1,4 @@
-/** The coordinator of a client without the cache above it: its failures are plain objects. */
+/** A client's coordinator without `DistributedCache` around it. Its failures are plain objects. */
 import { loadSource } from '../../lib/source.mjs';
 
 const kinds = ['PUT', 'DELETE', 'TOUCH', 'CLEAR', 'CLAIM', 'FILL'];
@@ -8,7 +8,7 @@ await source.clientModule().compileAsync();
 
 /** A coordinator with a method for each kind of request. */
 export class TestClient extends source.Coordinator {
-  /** `links` lead to `nodes`, in their order. */
+  /** `links` has the endpoint of each of the `nodes`, in the same order. */
   constructor({ nodes, epoch, replicas, read, write, ...config }, links, token) {
     const members = nodes.map((node, at) => ({ ...node, endpoint: links[at] }));
     const membership = { nodes: members, epoch, replicas, read, write };

@@ -9,7 +9,7 @@ import { elapse } from '../../lib/time/virtual-time.mjs';
 
 const FILE_CALLS = 'appendFile mkdir open readFile readdir rename rm stat writeFile'.split(' ');
 
-/** What may happen before a call takes effect. */
+/** The faults that can occur before a storage call takes effect. */
 export const FATES = {
   fails: () => Promise.reject(Object.assign(new Error('the storage fails'), { code: 'EIO' })),
   hangs: () => new Promise(() => {}),

@@ -1,8 +1,8 @@
-/** WebAssembly instances whose memory a test lets grow. */
+/** Lets a test grow the memory of WebAssembly instances. */
 
 /**
- * Makes every instance call `before(memory)` before each call of a function of it, until the
- * returned function is called. To grow by nothing detaches views as well.
+ * Makes every new instance call `before(memory)` before each call of an export, until the returned
+ * function is called. Growing by zero pages also detaches views.
  */
 export function watchInstances(before) {
   const { Instance } = WebAssembly;

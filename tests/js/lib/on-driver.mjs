@@ -24,7 +24,7 @@ export function test(name, work, options = () => ({})) {
   });
 }
 
-/** Returns a fate that only the call with this number meets. */
+/** Returns a fault that applies only to the call with this number. */
 export function only(number, fate) {
   let calls = 0;
   return () => ++calls === number && fate();

@@ -1,4 +1,4 @@
-/** Exchanges at random for tests/js/http/policy.test.mjs. */
+/** Generates random requests and responses for tests/js/http/policy.test.mjs. */
 
 /** Sun, 06 Nov 1994 08:49:37 GMT. */
 export const START = 784_111_777_000;
@@ -41,7 +41,7 @@ const ASKED = [
   'max-stale=10',
 ];
 
-/** Returns a stored exchange, a later request, and what the origin answers to that. */
+/** Returns a stored request and response, a later request, and the origin's response to that. */
 export function drawCase(random) {
   const below = (limit) => Math.floor(random.next() * limit);
   const oneIn = (chances) => below(chances) === 0;

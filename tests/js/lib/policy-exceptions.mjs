@@ -1,11 +1,15 @@
 /**
- * Where `CachePolicy` and `http-cache-semantics` part, each by name, with the section that decides.
- * `answers` are those that may differ; `applies` looks at the headers only.
+ * The known differences between `CachePolicy` and `http-cache-semantics`, each with a name and the
+ * section of the standard that decides it. `answers` lists the results that may differ, and
+ * `applies` checks only the headers.
  */
 
 const DECISIONS = ['satisfies', 'isServed', 'isSynchronous', 'useStaleWhileRevalidate'];
 const LIFETIMES = ['maxAge', 'stale', 'timeToLive'];
-/** Whether an error may be survived follows from the lifetime. */
+/**
+ * The results of a revalidation. Whether a response may stand in for an error depends on its
+ * lifetime.
+ */
 const RENEWAL = ['modified', 'matches', 'renewedHeaders', 'renewedStatus'];
 const ALL = [...DECISIONS, ...LIFETIMES, ...RENEWAL, 'storable', 'revalidationHeaders'];
 

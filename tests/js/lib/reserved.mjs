@@ -1,7 +1,7 @@
 /** The entries that a distributed cache keeps for itself, such as markers and notes. */
 import { loadReleased } from '../../lib/releases/releases.mjs';
 
-// Later clients refuse their keys.
+// Later versions of the client reject reserved keys.
 const { DistributedCache } = await loadReleased('0.2.0', 'cluster');
 
 /** Resolves with the entry of a reserved name on the nodes of a test's `Cluster`. */

@@ -1,14 +1,14 @@
 /** A channel whose messages are delivered when the test says so, in any order or not at all. */
 
-/** Joins ends that send to all others; the test delivers. */
+/** A broadcast channel: each endpoint sends to all others, and the test delivers the messages. */
 export class ScheduledChannel {
   #ends = [];
-  /** The deliveries that wait. */
+  /** The pending deliveries. */
   waiting = [];
   /** How many messages have been posted. */
   posted = 0;
 
-  /** Returns one more end. */
+  /** Adds an endpoint, and returns it. */
   join() {
     const end = { listener: () => {} };
     this.#ends.push(end);
@@ -28,7 +28,7 @@ export class ScheduledChannel {
     };
   }
 
-  /** Delivers the one at `at`; again later, if it is to come `twice`. */
+  /** Delivers the pending message at index `at`. With `twice`, it also queues a duplicate. */
   deliver(at, twice = false) {
     const [[end, message]] = this.waiting.splice(at, 1);
     if (twice) this.waiting.push([end, message]);

@@ -1,4 +1,4 @@
-/** A cache of `tidecache/http` in virtual time, to which each call brings the origin's answer. */
+/** A cache of `tidecache/http` in virtual time, where each call passes the origin's response. */
 import { Browser } from '../../lib/caches/fake-browser.mjs';
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';

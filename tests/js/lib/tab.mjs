@@ -88,7 +88,7 @@ export class Tab {
   }
 }
 
-/** Gives the next call of each of these names a fate. */
+/** Injects a fault into the next call of each of these names. */
 export function breakOnce(device, fates) {
   const left = new Map(Object.entries(fates));
   device.decide = (name) => {

@@ -1,16 +1,16 @@
 /**
- * The platform's clock and timers in virtual time.
+ * Replaces the global clock and timers with virtual time.
  *
- * It has to be installed before the package is loaded, which then takes it for the platform's own:
- * bound functions look native. So the shortest way of a hit, with its coarse clock, runs in virtual
- * time too, which no `clock` option and no fake timers could make it do.
+ * Install it before the package is loaded. Bound functions look native, so the package treats them
+ * as the real ones. The fast path of a hit, with its coarse clock, then runs in virtual time too,
+ * which neither the `clock` option nor fake timers can achieve.
  */
 export class VirtualPlatform {
   now = 1_700_000_000_000;
   #timers = new Set();
   #immediates = [];
 
-  /** Takes the place of the platform's own, for the rest of the process. */
+  /** Replaces the global clock and timers for the rest of the process. */
   install() {
     Date.now = (() => this.now).bind(undefined);
     globalThis.setTimeout = this.#set.bind(this);
@@ -24,7 +24,7 @@ export class VirtualPlatform {
     return this.#timers.size;
   }
 
-  /** Ends this turn, moves time on, and wakes whoever wants to be woken meanwhile. */
+  /** Ends this turn, advances the time, and fires the timers that become due. */
   advance(ms) {
     const end = this.now + ms;
     this.#endTurn();
@@ -54,7 +54,7 @@ export class VirtualPlatform {
   }
 
   #set(callback, delayMs = 0) {
-    // As platforms do: what is too long, or not positive, is one millisecond.
+    // As in real runtimes, a delay that is too long or not positive becomes one millisecond.
     const delay = delayMs >= 1 && delayMs < 2 ** 31 ? Math.trunc(delayMs) : 1;
     const timer = { callback, at: this.now + delay, unref: () => timer };
     this.#timers.add(timer);

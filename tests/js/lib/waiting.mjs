@@ -1,6 +1,6 @@
-/** Waiting for what other ends of sockets and threads do. */
+/** Polling for events from other sockets and threads. */
 
-/** Resolves when `holds`; the test's own timeout is the limit. */
+/** Resolves when `holds()` is true. Only the test's own timeout limits the wait. */
 export async function until(holds) {
   while (!holds()) {
     await new Promise((resolve) => setTimeout(resolve, 5));

@@ -1,6 +1,6 @@
 /**
- * Work that is counted instead of timed: how often the blocks of the package's code run. V8 counts
- * only in code that it compiled since it was asked to, and none that it has optimized: import this
+ * Measures work by counting how often the blocks of the package's code run, instead of timing it.
+ * V8 counts only in unoptimized code that was compiled after coverage started, so import this file
  * before the package.
  */
 import { Session } from 'node:inspector';
@@ -31,8 +31,8 @@ function takeCount() {
 }
 
 /**
- * Resolves with by how much the work of `call` grows if there is ten times as much of `size`; it is
- * given what `make` has made, and how much of it.
+ * Resolves with the factor by which the work of `call` grows if `size` grows tenfold. `call` gets
+ * the result of `make`, and the size.
  */
 export async function growth(size, make, call) {
   const counts = [];

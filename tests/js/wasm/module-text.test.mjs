@@ -1,4 +1,4 @@
-/** The text that carries a module in an entry: what is written is what is read. */
+/** The text encoding that embeds a WebAssembly module in an entry point: round trips. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';

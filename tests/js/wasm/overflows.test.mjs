@@ -13,7 +13,7 @@ import { amount } from '../../lib/random.mjs';
 const { TTLCache } = await load();
 const { CachePolicy } = await load('tidecache/http');
 
-/** In words. The smallest frame of WebAssembly has four. */
+/** The step between tested stack depths, in words. The smallest WebAssembly frame has four. */
 const stride = amount(4, 2);
 Error.stackTraceLimit = 0;
 

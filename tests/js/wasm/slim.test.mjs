@@ -1,4 +1,6 @@
-/** `tidecache/slim`: the module is brought by `init`, from anywhere, and wrong ones do no harm. */
+/**
+ * `tidecache/slim`: `init` loads the module from any source, and an invalid module does no harm.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -7,7 +9,7 @@ import test, { after, before } from 'node:test';
 import { loadFresh, packageFile } from '../../lib/package.mjs';
 
 const bytes = new Uint8Array(readFileSync(packageFile('core.wasm')));
-/** The shortest valid module there is: it exports nothing. */
+/** The shortest valid WebAssembly module, which exports nothing. */
 const empty = new Uint8Array([0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]);
 
 const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -39,7 +41,7 @@ after(() => {
   server.close();
 });
 
-/** What the module can be made of, each as a user would write it. */
+/** The sources that `init` accepts, each as a user would write it. */
 const SOURCES = {
   bytes: () => bytes,
   'bytes of a larger buffer': () => {
@@ -97,7 +99,7 @@ for (const [name, source] of Object.entries(SOURCES)) {
   });
 }
 
-/** What no module can be made of, and what the message says of it. */
+/** Invalid sources, each with a pattern of its error message. */
 const WRONG = {
   'an address that answers 404': [() => `${origin}/absent.wasm`, /404/],
   'an address that answers a page': [() => `${origin}/page`, /does not compile/],
@@ -114,7 +116,7 @@ const WRONG = {
   'a Response that was read': [readResponse, /./],
 };
 
-/** Returns the module as another version has it: its stamp stands at the end. */
+/** Returns the module with a different version stamp, which is at its end. */
 function ofAnotherVersion() {
   const other = bytes.slice();
   other[other.length - 1] ^= 1;

@@ -1,4 +1,6 @@
-/** Engines that refuse WebAssembly, always or at once only, and what is left afterwards. */
+/**
+ * Runtimes that forbid WebAssembly, or only its synchronous compilation, and recovery afterwards.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -16,7 +18,7 @@ const refusing = (constructor) =>
     },
   });
 
-/** Refuses what is large, as Chromium long did on a page's own thread: 4 kB were the most. */
+/** Rejects modules above 4 kB, as Chromium long did on a page's main thread. */
 const refusingLarge = (constructor) =>
   new Proxy(constructor, {
     construct(target, [bytes]) {
@@ -25,7 +27,7 @@ const refusingLarge = (constructor) =>
     },
   });
 
-/** Runs `work` while the engine refuses what `refused` names. */
+/** Runs `work` while the WebAssembly APIs that are listed in `refused` fail. */
 async function whileRefused(refused, work) {
   const { WebAssembly: platform } = globalThis;
   if (refused.includes('Module')) {
@@ -57,7 +59,7 @@ const ALL = {
   'has no WebAssembly': ['WebAssembly'],
 };
 
-/** Calls that need the module, each as the first one. */
+/** Calls that need the module. Each is tested as the first call of a cache. */
 const FIRST_CALLS = {
   get: (cache) => cache.get('a'),
   set: (cache) => cache.set('a', 1),
@@ -184,7 +186,7 @@ test('the module is compiled on first use and not before, once for all caches', 
       cache.sync.set('a', 1);
       await cache.get('a');
     }
-    // The second reads the text that the entry carries the first one as.
+    // The second module is the decoder for the embedded text of the first.
     assert.equal(compiles, 2);
   } finally {
     WebAssembly.Module = Module;
