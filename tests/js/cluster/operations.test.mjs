@@ -201,8 +201,8 @@ test(
 test(
   'many keys at once, more than a node takes at once',
   withCluster({}, async (cluster) => {
-    // A node that began a millisecond after the others lacks what is written until it is warm, and
-    // a read of all is a miss there.
+    // A node that started a millisecond after the others misses writes until it is warm, and a read
+    // of all replicas would miss there.
     await cluster.warm();
     const cache = cluster.client();
     const keys = Array.from({ length: 1000 }, (_, at) => `key:${at}`);
@@ -316,7 +316,7 @@ test(
       for (const key of keys) assert.equal(found.get(key), key);
       await cache.clear();
       assert.equal(await cache.has(keys[0]), false);
-      // Clients of other nodes are refused as long as it is there.
+      // While this client is open, the nodes reject clients with a different node list.
       await cache.close();
     }
   }),
@@ -339,7 +339,7 @@ test(
       assert.deepEqual(await bob.replicas(key), replicas);
       assert.equal(new Set(replicas).size, 3);
       await ada.set(key, at);
-      // A third replica may have it a moment later than the other two.
+      // The third replica may get the write slightly later than the other two.
       for (const id of replicas) await until(`${id} has ${key}`, () => alone.get(id).has(key));
       for (const [id, client] of alone) {
         assert.equal(await client.has(key), replicas.includes(id), `${key} on ${id}`);

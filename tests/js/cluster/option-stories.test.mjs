@@ -1,4 +1,4 @@
-/** Each option of nodes, of their clients and of engines makes a difference. */
+/** Each option of nodes, their clients and engines has an observable effect. */
 import '../../lib/untracked.mjs';
 import { CLUSTER } from '../options/cluster.mjs';
 import { ENGINES } from '../options/engines.mjs';

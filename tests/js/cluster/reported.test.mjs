@@ -1,4 +1,4 @@
-/** What was reported of clusters, each so that it fails if it comes back. */
+/** Regression tests for reported bugs of the cluster. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -16,7 +16,7 @@ const { TTLCache } = await load();
 const ALL = { consistency: 'all' };
 const MEGABYTE = 2 ** 20;
 
-/** Serves HTTP by `answer` and returns the address. */
+/** Starts an HTTP server with the handler `answer`, and resolves with its URL. */
 async function serve(t, answer) {
   const server = createServer(answer);
   server.listen(0, '127.0.0.1');
@@ -28,14 +28,14 @@ async function serve(t, answer) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
-/** Returns a client that is closed with the test. */
+/** Returns a client that is closed after the test. */
 function connect(t, options) {
   const client = new DistributedCache(options);
   t.after(() => client.close());
   return client;
 }
 
-/** A transport to a node of this process, whose pushes the test makes. */
+/** Returns a transport to an in-process node. The test sends pushes by calling its `listeners`. */
 function transportTo(t, node) {
   const listeners = [];
   t.after(() => node[Symbol.asyncDispose]());
@@ -138,7 +138,7 @@ test('pushes of a transport that was left are not counted for another node', asy
   await cache.connect();
   assert.equal(old.listeners.length, 1);
   await cache.reconfigure([{ address: next, id: 'next' }], 2);
-  // Its number among the nodes is the one that the old one had; what it says is of the future.
+  // The new node has the old node's index. The old transport pushes a sequence number far ahead.
   const far = `>4\r\n+invalidate\r\n$1\r\nx\r\n$16\r\n${'\0'.repeat(16)}\r\n:99\r\n`;
   old.listeners[0](new TextEncoder().encode(far));
   await cache.connect();
@@ -174,7 +174,7 @@ test(
       controller.abort(new Error('enough'));
       for (const caller of callers) await assert.rejects(caller, { message: 'enough' });
       const next = async () => assert.equal(await other.getOrSet(key, () => 'loaded'), 'loaded');
-      // A lease that nobody gives back lasts two seconds.
+      // A lease that is not released would last two seconds.
       assert.ok((await timeOf(next)) < 1_000, key);
       assert.equal(isLoading, !isEarly);
     }
@@ -194,7 +194,8 @@ test(
     await warmTwo(cluster);
     const clients = Array.from({ length: 20 }, () => cluster.client());
     await Promise.all(clients.map((client) => client.get('k', 'miss', ALL)));
-    // The floor of the third is the highest, and a write passes the two that answer first.
+    // The third node has the highest floor (minimum version), but a write only has to exceed the
+    // floors of the two nodes that answer first.
     assert.ok(clients.every(({ nodes }) => nodes.every(({ state }) => state === 'up')));
     await Promise.all(clients.map((client) => client.connect()));
     await Promise.all(clients.map((client, at) => client.set(`k${at}`, at)));

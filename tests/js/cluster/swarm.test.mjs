@@ -115,7 +115,7 @@ const WITHOUT_NODES = {
     })),
 };
 
-/** Each replaces a text of operations.ts. */
+/** Mutations that the swarm test must detect. Each replaces a piece of code in operations.ts. */
 const MISTAKES = {
   'touch extends a stale entry': ['!this.#mayChange(previous, ttl)', 'false'],
   'a delete leaves the result of a function': ['[...scope.namespace.keyPrefixes]', '[]'],
@@ -148,7 +148,7 @@ for (const [mistake, [right, wrong]] of Object.entries(MISTAKES)) {
   });
 }
 
-/** What every plan uses, and `reconfigure`, by which a client of nodes reconnects. */
+/** The methods that every plan uses, and `reconfigure`, with which a client of nodes reconnects. */
 const OF_RUNS = [
   ...['namespace', 'on', 'getStats', 'close', 'reconfigure'],
   ...['new: defaultTtl', 'new: timeout', 'new: waitUntil'],

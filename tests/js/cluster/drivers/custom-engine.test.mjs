@@ -1,4 +1,4 @@
-/** What `customEngine` builds above a driver, and how it treats one that misbehaves. */
+/** The features that `customEngine` adds to a driver, and how it handles a faulty driver. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -32,7 +32,7 @@ function delayNextSet(driver, ms) {
   };
 }
 
-/** The same, but its connection breaks immediately, so that its answer never comes. */
+/** Like `delayNextSet`, but the connection breaks immediately, so the answer never arrives. */
 function loseNextSet(driver, ms) {
   driver.set = (...words) => {
     delete driver.set;

@@ -162,7 +162,7 @@ virtualTest('checkDriver accepts a listKeys with repeated, removed and other key
   assert.equal(passed.at(-1), 'a listing has every key with its prefix');
 });
 
-/** Each gets the keys that have a row, and the arguments of `listKeys`. */
+/** Faulty `listKeys` functions. Each gets all stored keys, and the arguments of `listKeys`. */
 const MISTAKES = {
   'takes the prefix for a pattern': (all, prefix) => ({
     keys: all.filter((key) => key.startsWith(prefix.replace(/\[(.)\]/, '$1'))),

@@ -1,4 +1,6 @@
-/** Near copies: used by reads of consistency `one` alone, and dropped when they are outdated. */
+/**
+ * Near cache: only reads with consistency `one` use its copies, and outdated copies are dropped.
+ */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
@@ -57,7 +59,7 @@ test(
   withCluster({}, async (cluster) => {
     const { cache, near } = await withCopy(cluster);
     await near.delete('k');
-    // Without a copy that counts, both ask the nodes.
+    // There is no valid near copy, so both reads go to the nodes.
     await until('a copy is kept', async () => {
       await near.delete('k');
       const aborted = cache.get('k', undefined, { ...ONE, signal: AbortSignal.abort() });
@@ -209,7 +211,7 @@ test('a client that is closed keeps nothing in a near cache that another has tak
   assert.equal(await store.get('k'), 'of the second');
 });
 
-/** Sockets may tell of all that came in one piece before any Promise goes on. */
+/** A socket may emit all messages of one chunk before any Promise callback runs. */
 test(
   'a copy that a push outdates in the turn of its answer is not kept',
   withCluster({ ids: ['a'] }, async (cluster) => {
@@ -233,7 +235,7 @@ test(
   }),
 );
 
-/** A port that can hold back what comes, and then let all of it through at once. */
+/** A port that can hold back incoming messages, and then deliver them all synchronously. */
 class Gate {
   isShut = false;
   held = [];
@@ -272,7 +274,7 @@ class Gate {
   }
 }
 
-/** Returns a way to a node that could push, and never does. */
+/** Returns a transport to a node that supports pushes, but never delivers one. */
 function mute(cluster, id) {
   const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
   return {

@@ -1,4 +1,6 @@
-/** Values on the wire: what goes in comes out, and bytes of strangers do nothing but fail. */
+/**
+ * The default codec: values survive a round trip, and invalid untrusted bytes only cause an error.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';
@@ -14,13 +16,13 @@ const { decode, encode } = await loadSource('base/codec.ts');
 const KEY = 'the key';
 const FAILS = { code: 'ERR_CACHE_SERIALIZATION', name: 'CacheSerializationError', key: KEY };
 
-/** Returns what comes out of the codec, and how it went. */
+/** Encodes and decodes a value. Returns the bytes, the flags and the decoded value. */
 function roundTrip(value) {
   const encoded = encode(KEY, value, undefined);
   return { ...encoded, value: decode(KEY, encoded, undefined) };
 }
 
-/** Returns the bytes of a structured value, as a stranger may write them. */
+/** Returns a structured value with this raw text, as an attacker might store it. */
 const text = (written) => ({ bytes: new TextEncoder().encode(written), flags: 2 });
 
 test('bytes and text go as they are, so that other clients of RESP read and write them', () => {
@@ -100,7 +102,7 @@ test('the codec keeps values that JSON loses, such as NaN, Date and Map', () => 
   for (const value of values) {
     assert.deepEqual(roundTrip(value).value, value);
   }
-  // Two of these are not equal to each other.
+  // Two invalid dates are not deep-equal, so this compares the string.
   assert.equal(String(roundTrip([new Date(NaN)]).value[0]), 'Invalid Date');
 });
 
@@ -174,7 +176,7 @@ test('decode rejects input that would run code, pollute prototypes or use up mem
   assert.equal({}.polluted, undefined);
 });
 
-// To write and to read decimals costs the square of their length.
+// Converting a BigInt to or from decimal digits takes quadratic time.
 test('a number of a megabyte is neither written nor read as decimals', (t) => {
   const asked = t.mock.method(globalThis, 'BigInt');
   const longest = (texts) => Math.max(0, ...texts.map((text) => text.length));
@@ -228,7 +230,7 @@ test('a custom codec replaces the default one, and its failures are typed errors
   assert.throws(() => decode(KEY, encoded, { ...own, decode: () => undefined }), FAILS);
 });
 
-/** Everything that the codec carries, nested. */
+/** Generates nested values of all types that the codec supports. */
 const anything = fc.anything({
   withBigInt: true,
   withDate: true,
@@ -279,7 +281,7 @@ test('a value of which bytes were changed gives a value or the typed error', () 
   );
 });
 
-/** Reads bytes, which may fail in one way only, and touches everything that came. */
+/** Decodes bytes, and asserts that the result is harmless or a `CacheSerializationError`. */
 function reads(bytes, flags) {
   let value;
   try {

@@ -1,4 +1,4 @@
-/** `jsonCodec`: JSON goes in and comes out, and what JSON would change is refused. */
+/** `jsonCodec`: JSON values survive a round trip, and a value that JSON would change throws. */
 import assert from 'node:assert/strict';
 import vm from 'node:vm';
 

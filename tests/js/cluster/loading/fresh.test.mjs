@@ -246,7 +246,7 @@ for (const fate of ['fails', 'hangs']) {
     };
     await b.set('k', 'old');
     await assert.rejects(reload(cache, loader), { code: 'ERR_CACHE_CONNECTION' });
-    // The first of these begins in the outage.
+    // The first of these reloads begins during the outage.
     for (const timeout of [Infinity, Infinity, 5000]) {
       cache.resetStats();
       await b.set('k', 'old');

@@ -21,7 +21,7 @@ virtualTest('getOrSet: a lease that is not renewed keeps others waiting for 2 s'
   const first = a.getOrSet('k', () => pause(5_000).then(() => 'first'));
   await elapse(1);
   const waitedMs = await timeOf(() => b.getOrSet('k', () => 'second'));
-  // It began a millisecond late, and notices the end with its next attempt.
+  // The waiting call began a millisecond late, and notices the lease's end at its next attempt.
   assert.equal(Math.floor((waitedMs + 1) / 500) * 500, 2_000, `${waitedMs} ms`);
   assert.deepEqual([await first, await a.get('k')], ['first', 'second']);
 });

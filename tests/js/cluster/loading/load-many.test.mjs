@@ -1,4 +1,4 @@
-/** `getOrSetMany`: one load of each key in the whole cluster, and no client blocks another. */
+/** `getOrSetMany`: each key is loaded once in the whole cluster, and no client blocks another. */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
@@ -11,7 +11,7 @@ const upper = (keys) => keys.map((key) => [key, key.toUpperCase()]);
 const valuesOf = async (call) => [...(await call).values()];
 const keysOf = (length) => Array.from({ length }, (_, at) => `k${at}`);
 
-/** Declares a test with warm nodes, and a loader that takes 100 ms and notes its keys. */
+/** Declares a test with warm nodes, and a loader that takes 100 ms and records its keys. */
 function test(name, work) {
   const warmed = async (cluster) => {
     const asked = [];

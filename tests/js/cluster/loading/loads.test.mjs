@@ -1,4 +1,4 @@
-/** `getOrSet`: one load in the whole cluster, and what becomes of it. */
+/** `getOrSet` on a cluster: all clients share one load, which may be stored, fail or be aborted. */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
@@ -7,7 +7,7 @@ import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs'
 import { deferred, turn } from '../../../lib/tools.mjs';
 import { until } from '../../../lib/wait.mjs';
 
-/** Declares a test with warm nodes of its own. */
+/** Declares a test that has its own warm nodes. */
 function test(name, work) {
   const warmed = async (cluster) => {
     await cluster.warm();
@@ -113,7 +113,7 @@ test('a set, delete or clear by another client wins over a running load', async 
     [() => other.clear(), undefined],
   ]) {
     const value = await cache.getOrSet('others', async () => {
-      // Longer than the clocks of two clients differ, whose versions decide.
+      // Waits longer than the clock skew of two clients, since their versions decide the order.
       await elapse(20);
       await write();
       return 'loaded';
@@ -263,7 +263,7 @@ test('a key can be loaded at once when the load before has failed or was deleted
     await cache.getOrSet(`lease:${name}`, loader).catch(() => undefined);
     await cache.delete(`lease:${name}`);
     const next = async () => assert.equal(await other.getOrSet(`lease:${name}`, () => 2), 2);
-    // A lease that nobody gives back lasts two seconds.
+    // A lease that is not released would last two seconds.
     assert.ok((await timeOf(next)) < 1_000, name);
   }
 });
@@ -277,7 +277,7 @@ test("close rejects the callers of a load and aborts the loader's signal", async
   waits.push(cache.getOrSet('closing', never));
   const ends = Promise.all(waits.map((wait) => assert.rejects(wait, { code: 'ERR_CACHE_CLOSED' })));
   await turn();
-  // Whoever loads is joined by nobody any more, and is told all the same.
+  // After this write no call joins the load, but `close` must still abort its loader.
   await cache.set('closing', 1);
   await cache.close();
   await ends;

@@ -1,4 +1,6 @@
-/** One run of a loader: who shares it, when it is given up, and what it leaves behind. */
+/**
+ * One run of a loader: which calls share it, when it is abandoned, and what it stores or retains.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 

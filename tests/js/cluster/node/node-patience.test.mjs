@@ -1,4 +1,4 @@
-/** How long a node waits for its clients: in virtual time. */
+/** The timeouts of a node for logins and idle clients, in virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -14,7 +14,7 @@ import { until } from '../../../lib/wait.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
-/** Returns a node that listens, and its URL; both end with the test. */
+/** Returns a listening node and its URL. The node is closed after the test. */
 async function listening(t, options) {
   const node = new CacheNode(options);
   t.after(() => node[Symbol.asyncDispose]());
@@ -42,7 +42,7 @@ virtualTest('a client that reads nothing for ten seconds is disconnected', async
   slow.socket.terminate();
 });
 
-/** Returns a connection without a node, and what its socket was told, in virtual time. */
+/** Returns a connection without a node, in virtual time. `told` records pings and close codes. */
 async function linkInVirtualTime(t, isRemote) {
   const { ClientConnection } = await loadSource('cluster/node/host.ts');
   const clock = sinon.useFakeTimers();

@@ -1,4 +1,4 @@
-/** A node behind ports and workers. */
+/** `CacheNode` over message ports and in worker threads. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import realTest from 'node:test';
@@ -13,14 +13,14 @@ const { CacheNode } = await load('tidecache/cluster');
 
 const GREETING = ['TC.HELLO', '1', '1'];
 
-/** Returns a node that is closed with its test. */
+/** Returns a node that is closed after the test. */
 function opened(t, options) {
   const node = new CacheNode(options);
   t.after(() => node[Symbol.asyncDispose]());
   return node;
 }
 
-/** The other end of a port that is attached to a node. */
+/** A raw client on the other end of a port that is attached to a node. */
 class Talker {
   heard = [];
   isClosed = false;
@@ -39,13 +39,13 @@ class Talker {
     t.after(() => (port.terminate ?? port.close).call(port));
   }
 
-  /** Sends commands and resolves with as many values as they are. */
+  /** Sends commands, and resolves with one reply for each. */
   async ask(...list) {
     this.port.postMessage({ tidecache: commands(...list) });
     return this.take(list.length);
   }
 
-  /** Resolves with the next values. */
+  /** Resolves with the next `count` replies. */
   async take(count) {
     await until('the answers are there', () => this.heard.length >= count);
     return this.heard.splice(0, count);

@@ -26,7 +26,7 @@ const RUNTIMES = [
   ['Bun', bin('bun'), ['run', listener]],
 ];
 
-/** Starts a node in another runtime and resolves with its URL; it ends with the test. */
+/** Starts a node in another runtime, and resolves with its URL. It is killed after the test. */
 async function listening(t, program, args) {
   const child = spawn(program, [...args, pathToFileURL(packageFile('cluster.js')).href], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -38,7 +38,7 @@ async function listening(t, program, args) {
   return url;
 }
 
-/** Returns how many commands a node has answered, by its own account. */
+/** Resolves with the number of commands that a node has processed, according to `INFO`. */
 async function answered(client) {
   const [info] = await client.ask(['INFO', 'stats']);
   return Number(/total_commands_processed:(\d+)/.exec(info)[1]);
@@ -82,7 +82,7 @@ for (const [name, program, args] of RUNTIMES) {
     const before = await answered(client);
     slow.socket.pause();
     slow.socket.send(commands(...Array.from({ length: 60 }, () => ['GET', 'a'])));
-    // Each question is a command, too.
+    // Each `INFO` counts as a command too, so these are subtracted.
     let questions = 0;
     const gets = async () => (await answered(client)) - before - ++questions;
     await until('it has begun to answer', async () => (await gets()) > 0);

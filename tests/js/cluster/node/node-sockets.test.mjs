@@ -1,4 +1,4 @@
-/** A node's WebSockets: real ones, from clients that behave and from others. */
+/** A node's WebSocket server, with real sockets and both correct and misbehaving clients. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -29,7 +29,7 @@ const NO_AUTH = new Refused('NOAUTH Authentication required.');
 const WRONG = new Refused('WRONGPASS invalid username-password pair or user is disabled.');
 const GREETING = ['TC.HELLO', '1', '1'];
 
-/** Returns a node that listens, and its URL; both end with the test. */
+/** Returns a listening node and its URL. The node is closed after the test. */
 async function listening(t, options) {
   const node = new CacheNode(options);
   t.after(() => node[Symbol.asyncDispose]());
@@ -38,7 +38,7 @@ async function listening(t, options) {
   return { node, url };
 }
 
-/** Returns the words of a write of `key`, of the present and a counter. */
+/** Returns a `TC.PUT` command for `key`, versioned with the current time and `counter`. */
 function put(key, counter = 0, value = 'value') {
   const now = Date.now();
   return ['TC.PUT', key, version(now + 500, counter), String(now + 60_000), '7', value];
@@ -222,7 +222,7 @@ test('a slow subscriber misses pushes, and sees a gap in their numbers', async (
   await until('the last push is there', () => slow.heard.at(-1).values[1] === 'last');
   const numbers = slow.heard.map(({ values }) => values[3]);
   const { pushes, pushesSkipped } = node.getStats();
-  // One more says nothing but its number, so that the gap is known before the next write.
+  // One extra push has only a sequence number, so the client sees the gap before the next write.
   assert.deepEqual([numbers.length, numbers.at(-1)], [pushes + 1, pushes + 1 + pushesSkipped]);
   const gaps = numbers.filter((number, at) => at > 0 && number !== numbers[at - 1] + 1);
   assert.equal(gaps.length, 1, 'all that is missing is missing in one place');

@@ -1,4 +1,4 @@
-/** A node's options and what it answers to HTTP. */
+/** The options and the HTTP API of `CacheNode`. */
 import assert from 'node:assert/strict';
 import net from 'node:net';
 
@@ -18,7 +18,7 @@ import { until } from '../../../lib/wait.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
 
-/** Returns a node that is closed with its test. */
+/** Returns a node that is closed after the test. */
 function opened(t, options) {
   const node = new CacheNode(options);
   t.after(() => node[Symbol.asyncDispose]());
@@ -94,8 +94,8 @@ test('commands in a body are answered in their order', async (t) => {
   assert.equal(node.getStats().connections, 0);
 });
 
-// Frequencies are estimated: two keys of one count may be taken for one another. `adaptive` counts
-// no reuse within a few requests, and finds its victims by sampling.
+// Frequencies are estimates, so two keys with the same count may be confused. `adaptive` ignores
+// reuse within a few requests, and finds its victims by sampling.
 for (const [evictionPolicy, least, most] of [
   ['lru', 0, 0],
   ['fifo', 0, 0],
@@ -215,7 +215,7 @@ test('pages of an allowed origin may ask, others may not even before they ask', 
   assert.equal((await node.fetch(frames('PING\r\n'))).headers.get('vary'), 'origin');
 });
 
-/** Returns a node that holds a value of a megabyte as `a`. */
+/** Returns a node that holds a value of one megabyte under the key `a`. */
 async function nodeWithMegabyte(t, options) {
   const node = opened(t, options);
   assert.deepEqual(await ask(node, ['SET', 'a', 'x'.repeat(1 << 20)]), ['OK']);

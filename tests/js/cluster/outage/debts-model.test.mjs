@@ -28,7 +28,7 @@ const PATHS = [[], ['a'], ['a', 'b']];
 const KEYS = ['x', 'y'];
 const viewOf = (cache, path) => path.reduce((outer, name) => outer.namespace(name), cache);
 
-/** The rows, and for each the newest whose change has ended. */
+/** The database rows. For each row, it tracks the newest value whose change has finished. */
 class Model {
   constructor(random, seed) {
     this.random = random;
@@ -37,7 +37,7 @@ class Model {
     );
   }
 
-  /** Reads a row in one of all ways; rejects if the answer is outdated. */
+  /** Reads a row with a random method, and rejects if the result is outdated. */
   async read(cache, row, isLoading = this.random.happens(0.7)) {
     const { random } = this;
     const { key, floor } = row;

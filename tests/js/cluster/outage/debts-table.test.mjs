@@ -12,7 +12,7 @@ const { Debts, DEBTS_MAX, debtName } = await loadSource('cluster/client/outage/d
 
 const range = (length) => Array.from({ length }, (_, at) => `k${at}`);
 
-/** Returns a table whose payments succeed, and the names that it has sent. */
+/** Returns a table whose retries succeed, and the names that it has sent. */
 function open(onSend = () => {}) {
   const [debts, sent] = [new Debts(true, () => {}), []];
   debts.send = async (name) => onSend(sent.push(name));

@@ -1,4 +1,4 @@
-/** The removals that a client owes after an outage. */
+/** Pending deletes: the removals that a client queues during an outage and retries afterwards. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 
@@ -18,7 +18,7 @@ const TAGGED = { tags: ['t'], staleIfError: '1h' };
 const partOf = (cache) => cache.namespace('outer').namespace('inner');
 const range = (length) => Array.from({ length }, (_, at) => `${at}`);
 
-/** Calls that leave a removal of the key `k` owed, which has the tag `t`. */
+/** Calls that queue a pending delete for the key `k`, which has the tag `t`. */
 const CHANGES = {
   set: (part) => part.set('k', 'late'),
   setMany: (part) => part.setMany({ k: 'late' }),

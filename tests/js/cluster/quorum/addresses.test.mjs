@@ -1,4 +1,4 @@
-/** Where nodes are, as callers write it, and what a client makes of it. */
+/** Parsing of node addresses, in every form that callers can pass. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
@@ -11,7 +11,7 @@ class Socket {}
 const withSocket = () => Socket;
 const withoutSocket = () => undefined;
 
-/** Returns the one node that an address means. */
+/** Parses an address, and returns its single node. */
 function read(address, findSocket = withSocket) {
   const [node, ...others] = readNodes([address], findSocket);
   assert.equal(others.length, 0);

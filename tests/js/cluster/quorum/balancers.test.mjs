@@ -1,4 +1,4 @@
-/** What may be between a client and its nodes: networks that go silent, and load balancers. */
+/** Unresponsive (half-open) connections and load balancers between a client and its nodes. */
 import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
@@ -50,7 +50,7 @@ for (const protocol of ['ws', 'http']) {
         const relay = await startRelay(t, port);
         await withClient({ nodes: [relay.url(protocol)], timeout }, async (cache) => {
           await cache.connect();
-          // `fetch` keeps the connections of these requests.
+          // These requests fill the keep-alive pool of `fetch`.
           const ask = async () => (await fetch(`${relay.url('http')}/v1/frames`, PING)).text();
           await Promise.all([ask(), ask(), ask(), ask()]);
           await elapse(1);

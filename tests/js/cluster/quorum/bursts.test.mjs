@@ -1,4 +1,4 @@
-/** Many calls at once: real nodes, and sockets that count what is under way. */
+/** Bursts of concurrent calls to real nodes, over sockets that count the bytes in flight. */
 import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
@@ -11,7 +11,7 @@ import { virtualTest as test } from '../../../lib/time/virtual-time.mjs';
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const KIB = 1024;
 
-/** A WebSocket that notes how many bytes it has sent since the last answer. */
+/** A WebSocket that records the most bytes that it has sent between two answers. */
 class Counting extends ws.WebSocket {
   static most = 0;
   #sent = 0;
@@ -47,7 +47,7 @@ async function withCache(work) {
   }
 }
 
-/** Returns pairs whose values are `kib` long. */
+/** Returns `count` key-value pairs with values of `kib` KiB. */
 const pairs = (count, kib) =>
   Array.from({ length: count }, (_, at) => [`k${at}`, new Uint8Array(kib * KIB).fill(at)]);
 

@@ -1,4 +1,4 @@
-/** The driver of a client against three nodes in the same thread, by ports and by transports. */
+/** A client's coordinator with three nodes in the same thread, over ports and custom transports. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
@@ -21,7 +21,7 @@ const bytes = (text) => new TextEncoder().encode(text);
 const text = (data) => new TextDecoder().decode(data);
 const WAYS = ['port', 'transport'];
 
-/** A node: a real one, and moods that break it. */
+/** A real node whose `mood` injects a fault, such as silence or invalid replies. */
 class Node {
   mood = 'answers';
   frames = 0;
@@ -58,7 +58,7 @@ class Node {
       : { kind, transport: { request: (...args) => this.#request(...args) } };
   }
 
-  /** Changes the mood; one that speaks again says first what it owes. */
+  /** Sets the fault mode. A node that is no longer silent first answers the frames that it held. */
   change(mood) {
     this.mood = mood;
     for (const frame of this.#held.splice(0)) this.#take(frame);
@@ -150,7 +150,7 @@ async function withCluster(way, work, { offset = 0 } = {}) {
   }
 }
 
-/** Defines a test for each way. */
+/** Declares a test for each kind of link: port and transport. */
 function byEachWay(name, work) {
   for (const way of WAYS) {
     test(`${name} (${way})`, () => withCluster(way, (cluster) => work({ ...cluster, way })));
@@ -221,7 +221,7 @@ byEachWay('calls survive one unresponsive node, and fail with two', async (clust
   await assert.rejects(get('k'), { kind: 'quorum', operation: 'read' });
   nodes[0].change('answers');
   nodes[1].change('answers');
-  // What a transport has not answered is given up when nobody waits for it any more.
+  // A transport's unanswered requests are abandoned once all their calls have timed out.
   await elapse(TIMEOUT + 100);
   await put('k', 'again');
   assert.equal(await get('k'), 'again');
@@ -247,7 +247,7 @@ for (const mood of ['garbage', 'half', 'talkative']) {
       await put('k', String(n));
       assert.equal(await get('k'), String(n));
     }
-    // What a frame of its own is answered says nothing of the next one.
+    // A transport's requests are independent, so one invalid reply need not mark the node as down.
     if (way === 'port') assert.equal(states()[2], 'down');
   });
 }
@@ -256,7 +256,7 @@ byEachWay("nodes that reject the login have the cause 'auth'", async (cluster) =
   const { client, nodes, put } = cluster;
   nodes[0].change('refuses');
   nodes[1].change('refuses');
-  // Two refusals are enough: the third node need not have been heard by then.
+  // Two rejections fail the call, so the third node may not have answered yet.
   const isRefused = (failure) => {
     assert.deepEqual(
       causes(failure).filter((cause) => !cause.endsWith('pending')),

@@ -1,4 +1,4 @@
-/** What a client says when nodes do not do what it asks: typed errors that say why. */
+/** The typed errors of a client whose nodes fail, and the causes that they report. */
 import assert from 'node:assert/strict';
 
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
@@ -10,7 +10,7 @@ const { CacheConnectionError, CacheError, CacheQuorumError } = await load('tidec
 
 const BRIEF = { timeout: '400ms' };
 
-/** Returns a client of the nodes named, and of so many that never answer. */
+/** Returns a client of the nodes in `ids`, and of `silent` more nodes that never answer. */
 function partly(cluster, ids, silent, options = {}) {
   const nodes = ids.map((id) => cluster.address(id));
   for (let at = 0; at < silent; at++) nodes.push(cluster.silent(`silent${at}`).node);
@@ -36,7 +36,8 @@ test(
 test(
   'two silent nodes of three are a quorum error with a cause for each, and never a miss',
   withCluster({}, async (cluster) => {
-    // What has just started answers a write by itself that it may have forgotten something newer.
+    // A node that has just started would answer a write with a notice that it may have lost newer
+    // data.
     await cluster.warm();
     const cache = partly(cluster, ['a'], 2, BRIEF);
     const calls = {

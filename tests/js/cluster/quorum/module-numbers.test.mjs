@@ -1,4 +1,4 @@
-/** The client's module traps at a number that it does not know, rather than guess its meaning. */
+/** The client's WebAssembly module traps on an unknown enum value instead of guessing. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';

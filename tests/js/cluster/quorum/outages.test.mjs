@@ -1,4 +1,4 @@
-/** Nodes that are away and come back: real nodes, whose ports stay theirs. */
+/** Outages and restarts of real nodes, which keep their ports. */
 import assert from 'node:assert/strict';
 
 import * as ws from 'ws';
@@ -12,7 +12,7 @@ import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-t
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { WebSocket } = ws;
 
-/** Runs `work` with three nodes that can be ended and begun anew at the same address. */
+/** Runs `work` with three nodes that can be stopped and restarted at the same address. */
 async function withNodes(work) {
   const nodes = [];
   const ports = await reservePorts(3);
@@ -37,7 +37,7 @@ async function withNodes(work) {
   }
 }
 
-/** Returns a WebSocket that counts how often it is made. */
+/** Returns a WebSocket class that counts its instances. */
 function counting() {
   return class Counting extends ws.WebSocket {
     static made = 0;
@@ -64,7 +64,7 @@ for (const protocol of ['ws', 'http']) {
       })();
       for (const at of [0, 1, 2]) {
         await end(at);
-        // Long enough that the client tries ever more seldom.
+        // Long enough for the client's reconnect backoff to grow.
         await elapse(1500);
         await again(at);
       }

@@ -1,4 +1,4 @@
-/** What is said of a node that has refused a client. */
+/** The errors that a client reports for a node that has rejected it. */
 import assert from 'node:assert/strict';
 
 import { load as loadPackage } from '../../../lib/package.mjs';
@@ -12,7 +12,9 @@ const WORDS = 'NOPROTO this node speaks version 2, the client 1; upgrade the cli
 test('a node that has refused a client, and is down now, is said to be down', async () => {
   let isUp = true;
   let attempts = 0;
-  /** Refuses the greeting while the node is up, and has no connection later. */
+  /**
+   * A fake WebSocket that rejects the handshake while the node is up, and later fails to connect.
+   */
   class Socket {
     bufferedAmount = 0;
     constructor() {

@@ -65,7 +65,7 @@ function startCold(t, isPool) {
   return { cluster, open };
 }
 
-/** Stores an entry, and returns two such backends. */
+/** Stores an entry, and returns two backends that have not contacted the nodes yet. */
 async function start(t, isPool) {
   const { open } = startCold(t, isPool);
   await open().put(entryOf(1), { ttl: HOUR, timeout: 1000 });

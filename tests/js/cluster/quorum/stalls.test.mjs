@@ -1,4 +1,4 @@
-/** An event loop that was blocked, and nodes that hang. */
+/** A client with a blocked event loop, or with nodes that hang. */
 import assert from 'node:assert/strict';
 
 import { withCluster } from '../../../lib/cluster/in-process.mjs';
@@ -8,7 +8,7 @@ import { until } from '../../../lib/wait.mjs';
 
 const { startTimeout } = await loadSource('cluster/links/timeout.ts');
 
-/** Declares a test with warm nodes of its own. */
+/** Declares a test that has its own warm nodes. */
 function test(name, work) {
   const warmed = async (cluster) => {
     await cluster.warm();
@@ -17,14 +17,14 @@ function test(name, work) {
   virtualTest(name, withCluster({}, warmed));
 }
 
-/** Lets virtual time pass in which no timer runs and no message is read. */
+/** Simulates a blocked event loop: virtual time passes, but no timer or message is handled. */
 function block(ms) {
   const [now, wall] = [performance.now, Date.now];
   performance.now = () => now() + ms;
   Date.now = () => wall() + ms;
 }
 
-/** Returns a client of all nodes, and a switch for whether they hear it. */
+/** Returns a client of all nodes, and `setSilent`, which holds back or releases its messages. */
 function withSwitch(cluster, options) {
   const network = { isSilent: false, held: [] };
   const nodes = [...cluster.nodes.keys()].map((id) => {

@@ -1,4 +1,4 @@
-/** The ways to a node: WebSocket, HTTP, threads and what callers bring, with real sockets. */
+/** The transports to a node, with real sockets: WebSocket, HTTP, threads and custom transports. */
 import assert from 'node:assert/strict';
 import realTest from 'node:test';
 import { Worker } from 'node:worker_threads';
@@ -17,7 +17,7 @@ const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const { TTLCache } = await load();
 const { findWebSocket, optionalPackage } = await loadSource('base/platform.ts');
 
-/** Runs `work` with three nodes that listen, and ends them and the clients that it made. */
+/** Runs `work` with three listening nodes, and then closes them and the clients that it created. */
 function withServers(options, work) {
   return async () => {
     const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id, ...options }));
@@ -40,7 +40,7 @@ function withServers(options, work) {
   };
 }
 
-/** Uses a cache a little, so that its way to the nodes is known to work. */
+/** Makes a few calls, to check that the cache's transport works. */
 async function use(cache) {
   await cache.set('k', new Map([['a', 1n]]));
   assert.deepEqual(await cache.get('k'), new Map([['a', 1n]]));
@@ -51,7 +51,7 @@ async function use(cache) {
   assert.equal(await cache.get('k'), undefined);
 }
 
-/** Returns a WebSocket that counts how often it is made. */
+/** Returns a WebSocket class that counts its instances. */
 function counting() {
   return class Counting extends ws.WebSocket {
     static made = 0;
@@ -190,7 +190,8 @@ test(
     try {
       await again.listen({ port: Number(new URL(urls[0]).port), ws });
       await until('a is up', async () => (await cache.get('k'), cache.nodes[0].state === 'up'));
-      // Until the largest drift of clocks has passed it may have forgotten something newer.
+      // A restarted node misses writes until the maximum clock drift has passed, because it may
+      // have lost newer ones.
       await until('all nodes hold a write', async () => {
         await cache.set('l', 2);
         return (await cache.get('l', 0, { consistency: 'all' })) === 2;
@@ -354,7 +355,7 @@ test('the same epoch again gives a node another address, and disturbs nothing', 
       }
     };
     const under = ['x', 'y', 'z'].map(load);
-    // The order is the caller's own affair; the two that stay keep their links.
+    // The order of the list does not matter. The two unchanged nodes keep their links.
     const moved = [{ id: 'c', address: port1 }, links[1], links[0]];
     await cache.reconfigure(moved, 1);
     await warm(cache);
