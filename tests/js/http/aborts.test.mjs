@@ -1,4 +1,4 @@
-/** What a caller's abort ends: its own request and body, but not the work after it was served. */
+/** A caller's abort ends its own request and body, but no background work after it was served. */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { Readable } from 'node:stream';

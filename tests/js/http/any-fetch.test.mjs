@@ -1,4 +1,4 @@
-/** The cache takes any function like `fetch`, and returns responses as that does. */
+/** `cache.fetch` wraps any function like `fetch`, and returns responses as that function does. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { Agent } from 'node:http';
@@ -19,7 +19,7 @@ const FRESH = { 'cache-control': 'max-age=60' };
 const look = ({ url, redirected, type, status, statusText }) =>
   [url, redirected, type, status, statusText].join(' ');
 
-/** An origin that repeats the request, and confirms what it has said. */
+/** Starts an origin that echoes the request, and answers a matching `If-None-Match` with 304. */
 const echo = (t) =>
   startOrigin(t, async (request, response) => {
     const { method, headers } = request;

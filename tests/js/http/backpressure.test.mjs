@@ -1,4 +1,4 @@
-/** Who sets the pace of a download that is being stored, and who ends it. */
+/** Backpressure and cancellation of a download that is being stored. */
 import assert from 'node:assert/strict';
 
 import { load } from '../../lib/package.mjs';

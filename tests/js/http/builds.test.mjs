@@ -1,4 +1,6 @@
-/** What one build of `tidecache/http` has written, the next one reads: names in storage stay. */
+/**
+ * Stored records of `tidecache/http` keep their field names, so each build reads those of others.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +12,7 @@ import { load } from '../../lib/package.mjs';
 const { CacheOnly, createCache } = await load('tidecache/http');
 
 const URL_A = 'http://origin.test/a';
-/** As a build before the names were shortened has written it. */
+/** A record as written by a build from before property names were minified. */
 const RECORD = {
   id: '1gxsd3v-mxt66fgf-2bjfn4d21e',
   key: `ann\n${URL_A}`,

@@ -1,4 +1,6 @@
-/** What a generated worker leaves to the browser when it installs. */
+/**
+ * The static routes with which a generated service worker lets the browser serve files directly.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

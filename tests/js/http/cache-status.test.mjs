@@ -6,7 +6,7 @@ import { virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 const { createCache, CacheOnly } = await load('tidecache/http');
 
-/** What a response says of a hit and of a miss, in a cache of that name. */
+/** Resolves with the `Cache-Status` headers of a miss and a hit, for this `cacheStatus` option. */
 async function said(cacheStatus) {
   const cache = createCache({ cacheStatus, storage: 'memory' });
   const get = cache.fetch(

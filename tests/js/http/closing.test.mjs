@@ -1,4 +1,4 @@
-/** What a closed cache of `tidecache/http` does: nothing to its storage, and no harm to requests. */
+/** A closed cache of `tidecache/http` leaves its storage unchanged, and requests still work. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ const { createCache, NetworkOnly } = await load('tidecache/http');
 const URL_A = 'http://origin.test/a';
 const FRESH = { headers: { 'cache-control': 'max-age=60' } };
 
-/** Returns a cache in a folder that goes with its test, and what tells that folder's state. */
+/** Returns a cache in a temporary folder, and `state`, which reads its file names and journals. */
 async function start(t, options) {
   const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-http-'));
   t.after(() => rm(directory, { recursive: true, force: true }));

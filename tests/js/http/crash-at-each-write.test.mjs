@@ -1,6 +1,6 @@
 /**
- * The files of `tidecache/http`, when their process dies at any of its calls to the disk: before
- * each one, and in the middle of each that writes. Not by chance: every call of every step.
+ * Crash safety of the files of `tidecache/http`. The process dies before each disk call, and in the
+ * middle of each write. The test is exhaustive: it covers every call of every step.
  */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
@@ -17,10 +17,10 @@ const { CacheOnly, createCache } = await load('tidecache/http');
 
 const ORIGIN = 'http://origin.test/';
 const WRITING = ['appendFile', 'handle.write', 'writeFile'];
-/** Long enough for a body that is half there to be told from a whole one. */
+/** Returns a body that is long enough to tell a half-written one from a complete one. */
 const bodyOf = (name, version) => `${name}${version}`.padEnd(3_000, `${version}`);
 
-/** What a cache holds: for each URL the version of its body and of its head, or nothing. */
+/** The workload. After each step, `after` has the body and header versions of each stored URL. */
 const STEPS = [
   { does: 'stores', run: (get) => get('a', 1), after: { a: 'a1 1' } },
   { does: 'stores another', run: (get) => get('b', 1), after: { a: 'a1 1', b: 'b1 1' } },
@@ -34,7 +34,7 @@ const STEPS = [
     run: (get) => get('b', 304, { cache: 'no-cache' }),
     after: { a: 'a2 2', b: 'b1 304' },
   },
-  // Two fit: which one goes is the policy's; after a death it may be another.
+  // Only two responses fit. The policy picks the victim, and may pick another after a crash.
   {
     does: 'evicts',
     run: (get) => get('c', 1),
@@ -45,7 +45,9 @@ const STEPS = [
   { does: 'clears', run: (_, cache) => cache.clear(), after: {} },
 ];
 
-/** Opens the cache over a folder; `get` asks for a URL and is answered with that version. */
+/**
+ * Opens a cache in a folder. `get` requests a URL, and the origin answers with the given version.
+ */
 function open(directory) {
   const errors = [];
   const cache = createCache({
@@ -70,7 +72,7 @@ function open(directory) {
   return { cache, get, errors };
 }
 
-/** Resolves with what a process that starts now serves, after checking that nothing else is there. */
+/** Resolves with the responses that a restarted cache serves, and checks for orphaned files. */
 async function look(directory) {
   const { cache, errors } = open(directory);
   const get = cache.fetch(() => assert.fail('the network is not asked'), new CacheOnly());
@@ -89,7 +91,7 @@ async function look(directory) {
   return held;
 }
 
-/** Whether what is held is the state before a step or the one after it, URL by URL. */
+/** Asserts that each URL has its state from either before or after a step. */
 function assertOldOrNew(held, before, { after, mayLack = [] }, where) {
   for (const name of ['a', 'b', 'c']) {
     const allowed = [before[name], after[name], ...(mayLack.includes(name) ? [undefined] : [])];
@@ -97,7 +99,7 @@ function assertOldOrNew(held, before, { after, mayLack = [] }, where) {
   }
 }
 
-/** Runs the steps until the disk dies or they are done; resolves with the step it died in. */
+/** Runs the steps until the crash. Resolves with that step's index, or the number of steps. */
 async function live(directory, disk) {
   const { cache, get } = open(directory);
   for (const [at, step] of STEPS.entries()) {
@@ -138,12 +140,12 @@ for (const way of ['die', 'half']) {
       deaths += 1;
       diedIn.add(STEPS[at].does);
       const where = `call ${fatal}, ${disk.calls.at(-1).name}, while it ${STEPS[at].does}`;
-      // The dead process may still hold the folder: its successor has a copy.
+      // The crashed cache may still hold the folder, so the restart uses a copy.
       const copy = `${directory}-copy`;
       await cp(directory, copy, { recursive: true, force: true }).catch(() => undefined);
       const held = await look(copy);
       assertOldOrNew(held, STEPS[at - 1]?.after ?? {}, STEPS[at], where);
-      // The same once more: the restart itself has changed nothing.
+      // A second restart finds the same, so the first one has changed nothing.
       assert.deepEqual(await look(copy), held, where);
       const next = open(copy);
       await next.get('a', 7, { cache: 'reload' });

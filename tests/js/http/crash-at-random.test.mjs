@@ -37,7 +37,7 @@ test(`after ${KILLS} kills every body that is served is whole`, async (t) => {
   const [seed] = seeds(1);
   const chance = new Random(seed);
   let held = 0;
-  // On a busy machine nothing is stored within a tenth of a second: there they live longer.
+  // A busy machine stores nothing within 100 ms. `pace` then lets the child processes run longer.
   let pace = 1;
   for (let kill = 0; kill < KILLS || held <= KILLS; kill++) {
     await fillAndKill(directory, seed + kill, chance.below(120) * pace);
@@ -58,7 +58,7 @@ test(`after ${KILLS} kills every body that is served is whole`, async (t) => {
     }
     await cache.close();
     assert.deepEqual(errors, []);
-    // No bytes are left that nobody knows of.
+    // No orphaned body files are left.
     const bodies = path.join(directory, encodeURIComponent('tidecache/default'), 'bodies');
     const names = await readdir(bodies);
     const sizes = await Promise.all(names.map((name) => stat(path.join(bodies, name))));

@@ -47,7 +47,7 @@ test('a record that no Response can be made of is a miss', async (t) => {
   };
   const withField = (field) => ({ headers: `${put.headers}${field}\n` });
   assert.equal(await bodyWith(withField('a:\xfc\t\x01"')), 'body');
-  // The response of a custom `fetch` may have none.
+  // The response of a custom `fetch` may have no `statusText`.
   assert.equal(await bodyWith({ statusText: undefined }), 'body');
   for (const change of [
     ...['a b:c', ':c', 'a:€', 'a:b\0c', 'a:b\rc'].map(withField),

@@ -18,7 +18,7 @@ const ORIGIN = 'http://origin.test/';
 const bodyOf = (name) => name.padEnd(name === 'large' ? 300_000 : 5_000, name);
 const failure = (code) => ({ code });
 
-/** A cache over a disk of which `decide` says what becomes of a call. */
+/** Starts a cache on a disk with fault injection. `decide` returns the fault of each call. */
 async function start(t, decide, options = {}) {
   const root = await mkdtemp(path.join(tmpdir(), 'tidecache-disk-'));
   t.after(() => rm(root, { recursive: true, force: true }));
@@ -43,7 +43,7 @@ async function start(t, decide, options = {}) {
   };
   const bodies = () =>
     readdir(path.join(directory, encodeURIComponent('tidecache/default'), 'bodies'));
-  /** Resolves with what a process that starts now finds of these. */
+  /** Resolves with those of the names that a restarted cache finds. */
   const found = async (...names) => {
     const read = open().fetch(() => assert.fail('not asked'), new CacheOnly());
     const all = await Promise.all(names.map((name) => read(ORIGIN + name)));
@@ -170,7 +170,7 @@ test('a burst of more than there is room for leaves no body without its record',
 test('each record of a failed journal batch is retried', async (t) => {
   let writes = NaN;
   const decide = ({ name }) =>
-    // The first record lands alone, and the others together.
+    // The first record is written alone, and the others in one batch.
     name === 'appendFile' && writes++ === 1 ? failure('EIO') : undefined;
   const { bodies, cache, found, get, told } = await start(t, decide);
   const names = Array.from({ length: 40 }, (_, at) => `n${at}`);

@@ -1,4 +1,4 @@
-/** Who makes room in `tidecache/http`, by each policy. */
+/** The eviction policies of `tidecache/http`. */
 import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 import test from 'node:test';
@@ -7,10 +7,10 @@ import '../../lib/untracked.mjs';
 import { load, packageFile } from '../../lib/package.mjs';
 
 const servers = await load('tidecache/http');
-// What bundles for browsers are made from.
+// The entry point that bundlers use for browsers.
 const browsers = await import(pathToFileURL(packageFile('http-browser.js')).href);
 
-/** A cache of ten entries; `ask` asks for names in order, `held` says which of some are there. */
+/** Starts a cache of ten entries. `ask` requests names in order; `held` checks which are stored. */
 function start(http, options) {
   const network = async ({ url }) =>
     new Response('x'.repeat(Number(new URL(url).searchParams.get('bytes') ?? 1)));

@@ -1,4 +1,4 @@
-/** Failing storage costs a miss and nothing more, whichever call fails, is late or never answers. */
+/** A storage failure only causes a miss, whichever call fails, is late or never answers. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** Ten times as many responses are about ten times the work, counted and not timed. */
+/** The HTTP cache scales linearly with the number of responses. Work is counted, not timed. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';

@@ -1,4 +1,4 @@
-/** What a worker does at a pause: it stores the uses of responses, and removes expired ones. */
+/** Housekeeping of an idle worker: it saves usage hints, and removes expired responses. */
 import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 

@@ -1,4 +1,4 @@
-/** `tidecache/http/lite` decides as the WebAssembly module does. */
+/** `tidecache/http/lite` makes the same caching decisions as the WebAssembly module. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -15,7 +15,7 @@ const URL_A = 'https://a.example/a';
 const START = Date.UTC(2026, 0, 1);
 const [BEFORE, AFTER] = [-60_000, 60_000].map((ms) => new Date(START + ms).toUTCString());
 
-/** Some of these fields, each with one of its values. */
+/** Returns a generator of random subsets of these headers, each with one of its values. */
 const fields = (values) => {
   const model = Object.entries(values).map(([name, all]) => [name, fc.constantFrom(...all)]);
   return fc.record(Object.fromEntries(model), { requiredKeys: [] });
@@ -53,7 +53,7 @@ const REQUEST = fc.record({
   ),
 });
 
-/** Resolves with all that a caller sees of these requests. */
+/** Resolves with the status, headers and body of the response to each request. */
 async function transcript({ createCache, CacheFirst }, headers, requests) {
   const clock = manualClock(START);
   const cache = createCache({ clock });

@@ -1,4 +1,4 @@
-/** What `tidecache/http` refuses, and what it then says. */
+/** Invalid options and arguments of `tidecache/http`, and their errors. */
 import assert from 'node:assert/strict';
 
 import { load, loadFresh } from '../../lib/package.mjs';
@@ -105,7 +105,7 @@ test('two strategies of one cache name may not give it different limits', () => 
 });
 
 test('handler() throws if registered strategies have conflicting limits', async () => {
-  // What is registered stays, so in a module of its own.
+  // Routes cannot be unregistered, so this test uses its own copy of the module.
   const http = await loadFresh('http.js');
   for (const maxEntries of [10, 20]) {
     http.registerRoute(`/${maxEntries}/*`, new http.CacheFirst({ maxEntries }));

@@ -1,4 +1,4 @@
-/** What is purged, or made invalid, while its body is on its way into the store, is not stored. */
+/** A response that is purged or invalidated while its body is downloading is not stored. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -26,7 +26,7 @@ function slowCache() {
   return { cache, ask: cache.fetch(network), asked: () => asked, finish: () => finish() };
 }
 
-/** Begins a fetch, does `meanwhile`, ends the body; resolves with how often the origin was asked. */
+/** Runs `meanwhile` during a download. Resolves with how often the next call reaches the origin. */
 async function interrupted(meanwhile) {
   const { cache, ask, asked, finish } = slowCache();
   const response = await ask(URL_A);

@@ -1,6 +1,7 @@
 /**
- * `CachePolicy` of tidecache/http against npm's `http-cache-semantics`: the same headers to both,
- * every answer compared. A difference must have a name in tests/js/lib/policy-exceptions.mjs.
+ * Differential test of `CachePolicy` against npm's `http-cache-semantics`: both get the same
+ * headers, and all results are compared. Each difference must be listed in
+ * tests/js/lib/policy-exceptions.mjs.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -27,17 +28,18 @@ class Theirs extends TheirPolicy {
   }
 }
 
-/** So many cases find each exception at work; `CASES=60000` takes two minutes. */
+/** Enough cases to trigger every exception. `CASES=60000` takes two minutes. */
 const ENOUGH = 12_000;
 const CASES = Number(process.env.CASES ?? amount(1_000, longer(3_000, ENOUGH)));
 
-/** Returns what a policy answers to everything that can be asked. */
+/** Returns the results of all query methods of a policy for one case. */
 function answers(Policy, { request, response, options, later, update, afterMs }) {
   clock = START;
   const policy = new Policy(request, response, options);
   clock = START + afterMs;
   const evaluation = policy.evaluateRequest(later);
-  // Theirs says the present moment; Date is when the message was made (RFC 9110, 6.6.1).
+  // `Date` is ignored: the npm package sets it to now, though it is the time at which the message
+  // was created (RFC 9110, 6.6.1).
   const responseHeaders = { ...policy.responseHeaders(), date: undefined };
   const renewed = policy.revalidatedPolicy(later, update);
   return {
@@ -62,7 +64,10 @@ function answers(Policy, { request, response, options, later, update, afterMs })
   };
 }
 
-/** Returns the names of the answers that differ. Assertions would describe each, 100 times as long. */
+/**
+ * Returns the names of the results that differ. Assertions would take 100 times as long, because
+ * they describe each difference.
+ */
 function differences(ours, theirs) {
   return Object.keys(ours).filter((name) => !isDeepStrictEqual(ours[name], theirs[name]));
 }
@@ -71,7 +76,7 @@ test('every difference from http-cache-semantics has a name and a section', () =
   const seed = Number(process.env.SEED ?? 1);
   const random = new Random(seed);
   const alone = new Map(EXCEPTIONS.map(({ name }) => [name, 0]));
-  /** One case for each answer that differs without a name. */
+  /** One sample case for each result that differs without a listed exception. */
   const unexplained = new Map();
   let equal = 0;
   for (let number = 0; number < CASES; number++) {
@@ -92,7 +97,7 @@ test('every difference from http-cache-semantics has a name and a section', () =
   const samples = [...unexplained].map((sample) => JSON.stringify(sample)).join('\n');
   assert.equal(samples, '', `SEED=${seed}`);
   console.log(`${CASES} cases, ${equal} equal in every answer`);
-  // An exception that explains no answer by itself would be a hole.
+  // Each exception must be the only explanation of some difference, or it could only hide bugs.
   const idle = [...alone].filter(([, count]) => count === 0).map(([name]) => name);
   if (CASES >= ENOUGH) assert.deepEqual(idle, []);
 });
@@ -125,7 +130,7 @@ test('a policy survives JSON, and reads what http-cache-semantics has written', 
 const COOKIES = ['a=1; Expires=Wed, 21 Oct 2037 07:28:00 GMT', 'b=2'];
 const REQUEST = { url: '/', headers: { host: 'a.example' } };
 
-/** Returns the private policy of a response with these fields, after a way through JSON. */
+/** Returns the private policy of a response with these headers, after a round trip through JSON. */
 function storedPolicy(fields, request = REQUEST) {
   const headers = { 'cache-control': 'max-age=60', etag: '"1"', ...fields };
   const policy = new Ours(request, { headers }, { shared: false });

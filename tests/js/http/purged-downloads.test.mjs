@@ -1,4 +1,4 @@
-/** What the requests do that wait for a download, if a purge or a write keeps it from the cache. */
+/** Requests that wait for a shared download, when a purge or a write keeps it from being stored. */
 import assert from 'node:assert/strict';
 
 import '../../lib/untracked.mjs';

@@ -1,4 +1,4 @@
-/** What the caches of one name do when the browser has little room, or a route allows few. */
+/** The HTTP cache with a small browser storage quota, or a route with a low limit. */
 import assert from 'node:assert/strict';
 
 import '../../lib/untracked.mjs';
@@ -13,7 +13,7 @@ const ORIGIN = 'http://origin.test';
 const network = async ({ url }) =>
   new Response('x'.repeat(Number(new URL(url).searchParams.get('bytes') ?? 10_000)));
 
-/** A cache in a browser with that quota; `fill` fetches by a strategy of that cache name. */
+/** Starts a cache in a browser with this quota. `fill` stores responses under a `cacheName`. */
 function start(quota, options = {}) {
   const browser = new Browser(quota).install();
   const events = [];
@@ -33,7 +33,7 @@ test('all caches together keep to half of what the browser allows', async () => 
   const { browser, cache, fill } = start(1_000_000);
   for (const name of ['a', 'b', 'c']) {
     await fill(name, 60);
-    // The room is divided a moment after a cache was opened.
+    // The quota is divided among the caches shortly after one of them is opened.
     await until('the room is divided', () => browser.bytes() <= 500_000);
     assert.ok(browser.count(`tidecache/app/${name}`) > 5, `${name} has room`);
   }
@@ -45,7 +45,7 @@ test('all caches together keep to half of what the browser allows', async () => 
 test('a response that can never fit the quota evicts nothing', async () => {
   const { browser, cache, events, fill } = start(500_000);
   await fill('a', 10);
-  // Another part of the app takes what is left.
+  // Another part of the app uses up the rest of the quota.
   browser.quota = browser.bytes();
   for (let attempt = 0; attempt < 3; attempt++) await fill('a', 1, 200_000);
   assert.equal(browser.count('tidecache/app/a'), 10);
@@ -99,7 +99,7 @@ test('a worker that asks the cache nothing opens no storage, at its start or lat
   };
   const cache = createCache({ name: 'app' });
   cache.handler({ routes: [route('/a/*', new CacheFirst({ cacheName: 'a' }))], fallback: network });
-  // The room is divided a tenth of a second after whatever asks for it.
+  // The quota is divided 100 ms after whatever triggers that.
   await elapse(300);
   assert.equal(opened, 0);
   await cache.purge({ tag: 'x' });

@@ -11,7 +11,7 @@ const { CacheFirst, createCache, NetworkOnly, route, StaleWhileRevalidate } =
 
 const SITE = 'https://a.example';
 
-/** Returns a cache whose network is `answer`; `ask` resolves with a body when all is stored. */
+/** Returns a cache with the fake network `answer`. `ask` resolves with a body after all writes. */
 function start(answer, options = () => ({})) {
   const [asked, events] = [[], []];
   const fetch = async (request) => {

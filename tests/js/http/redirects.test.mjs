@@ -1,4 +1,6 @@
-/** What `fetch` was sent on to: its head is another URL's, and says nothing of the way there. */
+/**
+ * Redirected responses. Their headers describe the final URL, and say nothing about the redirect.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,7 +16,7 @@ const { CacheFirst, CacheOnly, createCache, HttpSemantics, NetworkFirst } = full
 
 const FOR_EVER = { 'cache-control': 'max-age=31536000, immutable', etag: '"same"' };
 
-/** A cached fetch of `/latest`, which leads to what `site.version` says. */
+/** Starts a cached fetch of `/latest`, which redirects to `site.version`. */
 async function start(t, strategy) {
   const site = { version: '/1.0' };
   const origin = await startOrigin(t, (request, response, { pathname }) => {
@@ -44,7 +46,7 @@ test('a redirected response is not fresh for the URL that redirected to it', asy
   const { ask, origin, site } = await start(t, new HttpSemantics());
   assert.deepEqual(await ask(), found('/1.0'));
   site.version = '/2.0';
-  // Nor does the tag of one URL tell anything of the other.
+  // The `ETag` of one URL must not validate the other URL either.
   assert.deepEqual(await ask(), found('/2.0'));
   await origin.stop();
   assert.deepEqual(await ask(), found('/2.0'), 'it stands in when the origin is gone');

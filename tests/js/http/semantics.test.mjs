@@ -1,4 +1,4 @@
-/** `tidecache/http` in Node: the standard's rules as a caller meets them, against a real origin. */
+/** The standard HTTP caching rules of `tidecache/http`, end to end in Node with a real origin. */
 import assert from 'node:assert/strict';
 
 import '../../lib/untracked.mjs';
@@ -10,7 +10,7 @@ import { until } from '../../lib/wait.mjs';
 
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 
-/** Returns a cached fetch on a clock of its own. */
+/** Returns a cached fetch with a manual clock. */
 function cached(strategy = new HttpSemantics(), options = {}) {
   let now = Date.now();
   const cache = createCache({ storage: 'memory', clock: { now: () => now }, ...options });

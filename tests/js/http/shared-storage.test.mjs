@@ -14,7 +14,7 @@ const { CacheFirst, createCache } = await load('tidecache/http');
 const MAX_BYTES = 200_000;
 const network = async () => new Response('x'.repeat(10_000));
 
-/** Resolves when all that these caches do and tell one another has been done. */
+/** Resolves when these caches have finished their work and handled each other's messages. */
 async function quiet(caches) {
   for (let round = 0; round < 8; round++) {
     await Promise.all(caches.map((cache) => cache.settled()));
@@ -32,7 +32,7 @@ for (const evictionPolicy of ['lru', 'adaptive']) {
     const fetches = caches.map((cache) => cache.fetch(network, new CacheFirst()));
     for (let at = 0; at < amount(100, 300); at++) {
       const who = at % 2;
-      // Each writes what is new, and reads what the other one does not.
+      // Each context writes new URLs, and rereads URLs that the other one does not use.
       for (const url of [`new/${at}`, `old/${who}/${chance.below(8)}`]) {
         await (await fetches[who](`http://origin.test/${url}`)).text();
       }
@@ -104,7 +104,7 @@ for (const [what, remove] of Object.entries(REMOVALS)) {
     const browser = new Browser().install();
     const open = () => createCache({ name: 'app', partition: () => 'ann' });
     const [storing, other] = [open(), open()];
-    // Nothing has come of the first, half a body of the second.
+    // The removal comes first before the response's headers, and then in the middle of its body.
     for (const isBegun of [false, true]) {
       let finish;
       const body = new ReadableStream({
@@ -126,7 +126,7 @@ for (const [what, remove] of Object.entries(REMOVALS)) {
       assert.equal(browser.count('tidecache/app/default'), 0);
       assert.deepEqual([storing.stats().entries, other.stats().entries], [0, 0]);
     }
-    // What is asked for from now on is stored.
+    // A request that starts after the removal is stored.
     await (await storing.fetch(network, new CacheFirst())('http://origin.test/me')).text();
     await quiet([storing, other]);
     assert.deepEqual([storing.stats().entries, other.stats().entries], [1, 1]);

@@ -1,4 +1,4 @@
-/** What a cache that several users share keeps from each of them for the others. */
+/** A shared HTTP cache never serves one user's cookies or private responses to another user. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,12 +14,12 @@ const { CacheFirst, CachePolicy, createCache, HttpSemantics, StaleWhileRevalidat
 const strategies = { CacheFirst, HttpSemantics, StaleWhileRevalidate };
 const MODIFIED = { 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' };
 
-/** A cache before an origin whose responses each set a cookie of their own. */
+/** Starts a cache and an origin that sets a different cookie in each response. */
 async function setUp(t, headers, { strategy = new HttpSemantics(), ...options } = {}) {
   let visits = 0;
   const origin = await startOrigin(t, (request, response) => {
     visits += 1;
-    // The caches have clocks of their own.
+    // The caches have their own clocks, so the origin sends no `Date`.
     response.sendDate = false;
     const own = { 'set-cookie': `session=${visits}`, etag: '"1"', ...headers };
     response.writeHead(request.headers['if-none-match'] === '"1"' ? 304 : 200, own);
@@ -144,7 +144,7 @@ test('a cookie that a store has already is not given to the next user', async (t
 test('visitors without credentials are not given the cookie of one another', async (t) => {
   const { origin, visit } = await setUp(t, { 'cache-control': 'max-age=60' });
   assert.deepEqual([await visit(), await visit()], ['session=1', '']);
-  // Nor are those who have one in common.
+  // Visitors who send the same cookie do not get each other's session cookie either.
   const consent = { cookie: 'consent=yes' };
   assert.deepEqual([await visit(consent), await visit(consent)], ['session=2', '']);
   assert.equal(origin.asked.length, 2);

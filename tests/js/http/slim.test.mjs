@@ -1,4 +1,4 @@
-/** `tidecache/http/slim`: the module comes by `init`; until then the network answers. */
+/** `tidecache/http/slim`: `init` loads the WebAssembly module. Until then, the network answers. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { load, loadFresh, packageFile } from '../../lib/package.mjs';
 const URL_A = 'http://origin.test/a';
 const wasm = await readFile(packageFile('http.wasm'));
 
-/** A cache of a fresh entry, its network, and what it told. */
+/** Returns a cache from a new copy of the entry point, with its fake network and its events. */
 async function start(options = {}) {
   const http = await loadFresh('http-slim.js');
   const events = [];

@@ -1,4 +1,4 @@
-/** What a write, a 304 or a removal leaves in storage, if it fails, is slow or meets another. */
+/** The storage after a write, a 304 or a removal that fails, is slow or races with another. */
 import assert from 'node:assert/strict';
 
 import '../../lib/untracked.mjs';

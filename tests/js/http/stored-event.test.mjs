@@ -1,4 +1,4 @@
-/** What `changed` of the event `stored` says. */
+/** The property `changed` of the event `stored`. */
 import assert from 'node:assert/strict';
 
 import { Browser } from '../../lib/caches/fake-browser.mjs';
@@ -12,7 +12,7 @@ const strategy = new NetworkFirst({ plugins: PASSING });
 const LARGE = new Uint8Array((8 << 20) + 2);
 const MODIFIED = { 'last-modified': new Date(0).toUTCString() };
 
-/** Stores the response of `answer`, and resolves with what the event says. */
+/** Stores the response of `answer`, and resolves with `changed` of its event. */
 async function changedBy(site, answer) {
   const response = await site.send(answer, strategy);
   await response.body.pipeTo(new WritableStream());

@@ -10,13 +10,13 @@ const http = await load('tidecache/http');
 const { CacheFirst, CacheOnly, createCache, HttpSemantics } = http;
 const { NetworkFirst, NetworkOnly, StaleWhileRevalidate } = http;
 
-/** An origin that counts: each response is another one. */
+/** Starts an origin whose response body is the number of the request. */
 const counting = (t, headers = {}) => {
   let count = 0;
   return startOrigin(t, (_, response) => reply(response, headers, `${++count}`));
 };
 
-/** Returns a fetch by a strategy, and its cache. */
+/** Returns a cached fetch that uses `strategy`, and its cache. */
 function cached(strategy, options = {}) {
   const cache = createCache({ storage: 'memory', ...options });
   const get = cache.fetch(globalThis.fetch, strategy);
@@ -82,7 +82,7 @@ test('the timeout of NetworkFirst covers the first byte of the body', async (t) 
     response.end(isSlow ? 'late' : 'early');
   });
   const { get, text, cache } = cached(new NetworkFirst({ networkTimeoutSeconds: 0.05 }));
-  // Nothing is stored: it is waited for.
+  // Nothing is stored yet, so the call waits for the network.
   assert.equal(await text(origin.url), 'early');
   isSlow = true;
   const response = await get(origin.url);

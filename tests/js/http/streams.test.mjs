@@ -1,4 +1,4 @@
-/** Bodies that never end are not stored, and nobody waits for them. */
+/** Endless response streams are not stored, and do not block other calls. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';

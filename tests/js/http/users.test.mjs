@@ -1,4 +1,4 @@
-/** Whose a response is, where nobody has said it: requests of several users through one cache. */
+/** Requests of several users through one cache: responses stay private even without a partition. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 const PRIVATE = { 'cache-control': 'private, max-age=60' };
 const USERS = [{ authorization: 'Ann' }, { authorization: 'Bob' }, { cookie: 'Ann' }, {}];
 
-/** Answers with the credentials that it was asked with. */
+/** An origin handler that echoes the credentials of the request. */
 const echo = ({ headers: { authorization, cookie } }, response) =>
   reply(response, PRIVATE, JSON.stringify({ authorization, cookie }));
 
@@ -34,7 +34,7 @@ for (const [name, strategy] of Object.entries(strategies)) {
       assert.deepEqual(await Promise.all(asking), USERS);
       await cache.settled();
     };
-    // At once: what is on its way for one is no other's, either.
+    // The requests are concurrent, so this also checks that users do not share a running download.
     await askAll();
     await askAll();
     assert.equal(origin.asked.length, USERS.length, 'each finds his own again');
@@ -65,7 +65,7 @@ test('a partition may have to look the user up, and find none', async (t) => {
     assert.deepEqual(await (await get(origin.url, { headers })).json(), headers);
     await cache.settled();
   }
-  // Else a number would clear nothing, and nobody would know.
+  // Without this error, passing a number would silently clear nothing.
   await assert.rejects(cache.clearPartition(7), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
 });
 

@@ -1,4 +1,4 @@
-/** How long requests of `tidecache/http` wait for one another: never for what does not end. */
+/** How long requests of `tidecache/http` wait for each other. None waits for an endless stream. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -8,12 +8,12 @@ import { turn } from '../../lib/tools.mjs';
 const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 const URL_A = 'http://origin.test/a';
 
-/** Resolves when everything that waits for no timer has gone on. */
+/** Resolves when all pending work that needs no timer has run. */
 async function rest() {
   for (let round = 0; round < 20; round++) await turn();
 }
 
-/** An origin whose bodies begin and never end; `asked` counts. */
+/** Returns an origin whose bodies start but never end. `asked` counts its requests. */
 function endless(headers) {
   const origin = { asked: 0, streams: [] };
   origin.fetch = async () => {
@@ -107,7 +107,7 @@ test('a request for a part waits briefly for a stream, whatever earlier ones did
   const earlier = endless({ 'cache-control': 'no-cache', etag: '"a"' });
   const cache = createCache({ storage: 'memory' });
   await cache.fetch(earlier.fetch)(URL_A);
-  // It waits for the first body, and then stores one of its own.
+  // The range request waits for the first body, and then stores its own response.
   const waiting = cache.fetch(earlier.fetch)(URL_A, part);
   await rest();
   earlier.streams[0].close();

@@ -1,4 +1,4 @@
-/** What writes make invalid, and whose a precached file is: handlers of `tidecache/http`. */
+/** `cache.handler`: unsafe requests invalidate responses, and all users share precached files. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -9,7 +9,7 @@ const { CacheFirst, CacheOnly, createCache, HttpSemantics, route } = await load(
 const ORIGIN = 'http://origin.test';
 const max = (seconds) => ({ headers: { 'cache-control': `max-age=${seconds}` } });
 
-/** A cache over an origin that counts; `ask` goes through `handler`. */
+/** Starts a cache whose origin answers with a counter. `ask` sends a request through `handler`. */
 function start(options = {}) {
   let count = 0;
   const fetch = async ({ method }) =>
@@ -126,7 +126,7 @@ test('precached files belong to the app, whoever is signed in', async () => {
   assert.equal(await ask('/app.js'), '1');
   assert.equal(await cache.clearPartition('ann'), 0);
   assert.equal(await cache.prunePrecache(), 0);
-  // The name alone makes no file of the app.
+  // The cache name `precache` alone does not make a response shared among users.
   const strategy = new CacheFirst({ cacheName: 'precache' });
   const get = cache.fetch(async () => new Response(user), strategy);
   for (user of ['ann', 'bob']) assert.equal(await (await get(`${ORIGIN}/me`)).text(), user);

@@ -1,11 +1,11 @@
-/** The directory of a cache: what is in it, and calls whose order follows from a seed. */
+/** Helpers that inspect a cache's directory, and make the order of file calls depend on a seed. */
 import fs from 'node:fs';
 import path from 'node:path';
 
 import { elapse } from '../../../lib/time/virtual-time.mjs';
 
 const CALLS = ['appendFile', 'mkdir', 'readFile', 'readdir', 'rename', 'rm', 'stat', 'writeFile'];
-/** What `maxBytes` counts for a response besides its texts and its body. */
+/** The bytes that `maxBytes` counts for each response, in addition to its strings and body. */
 const OVERHEAD_BYTES = 256;
 
 /**

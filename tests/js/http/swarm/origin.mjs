@@ -28,7 +28,7 @@ export function spanOf(range, size) {
 export const headersOf = (fields) => Object.entries(fields).filter(([, value]) => value);
 
 export class Origin {
-  /** Each has the properties of its page at that time, and the `visit` that it answers. */
+  /** All replies. Each has the properties of its page at that time, and the `visit` it answers. */
   replies = [];
   #pages = new Map();
   #config;

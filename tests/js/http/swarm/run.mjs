@@ -234,7 +234,7 @@ class Run {
   #send({ id, call, strategy, etag }) {
     const headers = headersOf({
       'x-visit': id,
-      // Without `partition`, the cache would take it for an API key.
+      // Without `partition`, the cache would mistake this header for an API key.
       'x-user': this.config.hasPartition && call.user,
       cookie: call.cookie,
       authorization: call.authorization,

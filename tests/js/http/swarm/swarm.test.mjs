@@ -64,7 +64,7 @@ for (const [rule, canShow] of Object.entries(BROKEN_IN_RELEASE)) {
   });
 }
 
-/** What run.mjs uses by itself, or for a feature of another name. */
+/** The methods and options that run.mjs uses itself, or for a feature with another name. */
 const USED_BY_RUNS = [
   ...['fetch', 'handler', 'handler: fallback', 'clear', 'stats', 'settled', 'close'],
   ...['fetch', 'clock', 'storage', 'partition', 'on'].map((name) => `new: ${name}`),
