@@ -1,4 +1,4 @@
-/** Bytes mode by itself: what comes back, what is refused, what is counted. */
+/** Bytes mode: round trips of values, invalid input, and weights. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
@@ -197,7 +197,7 @@ test('memory stays within its bound while sizes shift', async () => {
     }
     const { wasmBytes, items, weight } = cache.getStats();
     assert.ok(weight > 3_600_000 && weight <= 4_000_000, `${weight}`);
-    // Pages that were taken stay; lists are as long as they were.
+    // Allocated pages are not released, and the lists do not shrink.
     assert.ok(wasmBytes <= boundOf(150_000, 4_000_000), `${wasmBytes} for ${items} of ${length}`);
   }
   await cache.clear();
@@ -213,7 +213,7 @@ test('onEvicted gets a copy of the removed bytes', async () => {
     onEvicted(key, value, reason) {
       told.push(`${key} ${value} ${reason}`);
       if (!cache.closed) {
-        // What has left is overwritten by the time it is looked at.
+        // This write overwrites the removed entry's memory before the test checks the value.
         cache.sync.set('again', 'in');
       }
     },
@@ -302,7 +302,7 @@ test('where only an asynchronous compile is allowed, the first calls await it in
   });
   try {
     await inVirtualTime(async () => {
-      // Whatever is compiled later would be there earlier.
+      // Each compilation is faster than the one before it, so later ones would finish first.
       let patience = 100;
       const compileNow = WebAssembly.compile;
       WebAssembly.compile = async (source) => {

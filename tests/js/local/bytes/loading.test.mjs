@@ -1,4 +1,4 @@
-/** Loads, windows, tags and namespaces in bytes mode. */
+/** Loads, stale windows, tags and namespaces in bytes mode. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

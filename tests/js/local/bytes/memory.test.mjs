@@ -1,7 +1,4 @@
-/**
- * Bytes mode where every call into WebAssembly moves its memory, where memory lies above 2 GiB, and
- * where there is no more of it.
- */
+/** Bytes mode when each WebAssembly call moves the memory, above 2 GiB, and out of memory. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -15,7 +12,7 @@ import { drawSetup, REASONS } from '../model/script.mjs';
 
 const PAGES_MAX = 65_536;
 
-/** Returns caches of bytes in fresh memory, and what grows it before calls. */
+/** Loads bytes mode with a new memory. `state.grow` runs before each WebAssembly call. */
 async function loadWatched() {
   const state = { grow: () => {}, memory: undefined };
   const restore = watchInstances((memory) => {
@@ -55,13 +52,13 @@ test('bytes mode matches the model above 2 GiB', async () => {
   await runScripts(watched, amount(2, 8), 600);
 });
 
-/** Returns a cache in memory that is full but for a little, filled by `set` until it throws. */
+/** Returns a cache in almost exhausted memory, which `set` has filled until it threw. */
 async function fill(options = {}) {
   const { TTLCache, bytes, CacheError, state } = await loadWatched();
   const cache = new TTLCache({ storage: bytes(), ...options });
   const store = cache.sync;
   store.set('early', 'bird');
-  // The memory of bytes mode was called last.
+  // `state.memory` is the memory of bytes mode, whose instance was called last.
   state.memory.grow(PAGES_MAX - state.memory.buffer.byteLength / 2 ** 16 - 64);
   const held = new Map([['early', 'bird']]);
   const isFull = (error) => {

@@ -1,6 +1,6 @@
 /**
- * The scripts of model.test.mjs in bytes mode: the same operations against the same twin, with
- * strings for values, of which the storage is given some as `Uint8Array`s.
+ * Runs the random scripts of the cache's model test in bytes mode, against the same reference
+ * model. Values are strings, some of which the storage gets as `Uint8Array`s.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -15,7 +15,7 @@ import { drawSetup, POLICIES, REASONS } from '../model/script.mjs';
 const { TTLCache } = await load();
 const { bytes } = await load('tidecache/bytes');
 
-/** Runs a script of `steps` operations for each seed; a script in which nobody leaves is none. */
+/** Runs a script of `steps` operations per seed, and asserts that enough entries left the cache. */
 async function runScripts(seedCount, steps, drawLimits) {
   let left = 0;
   await forSeeds(seedCount, async (random) => {

@@ -1,4 +1,4 @@
-/** Default keys: calls that differ have different ones, calls that do not have one. */
+/** Default keys of `withCache`: equal arguments have the same key, and different ones never do. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -7,7 +7,7 @@ import { forSeeds } from '../../../lib/random.mjs';
 
 const { TTLCache, withCache } = await load();
 
-/** Lists of arguments of which no two are the same. */
+/** Argument lists that all differ from each other. */
 const DIFFERENT = [
   [],
   [undefined],
@@ -143,7 +143,8 @@ test('random arguments have equal keys if and only if they are equal', () =>
     };
     const cache = new TTLCache();
     const all = (...args) => ({ args });
-    // Who names three parameters gets them, though they look like what `map` adds.
+    // A function that declares three parameters gets all three, even if they look like the
+    // arguments that `map` passes.
     const wrapped = withCache(cache, Object.defineProperty(all, 'length', { value: 3 }));
     for (let at = 0; at < 800; at++) {
       const args = Array.from({ length: random.below(4) }, () => draw(2));

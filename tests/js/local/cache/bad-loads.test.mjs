@@ -1,4 +1,7 @@
-/** What loads, tags, namespaces and writes refuse: class, code and advice; nothing has changed. */
+/**
+ * Invalid arguments to loads, tags, namespaces and writes: each error has the right class, code and
+ * advice, and the cache stays unchanged.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -13,7 +16,7 @@ const FUNCTION = /pass a function/;
 const OBJECT = /pass an object or nothing/;
 const TAGS = /pass (?:an array of )?strings/;
 
-/** Option of a load, wrong value, class, advice. */
+/** Each row has a load option, an invalid value, the error class and the advice in the message. */
 const LOAD_OPTIONS = [
   ...['timeout', 'softTimeout', 'cacheErrors', 'ttl'].flatMap((name) => [
     [name, 0, RangeError, DURATION],
@@ -55,7 +58,7 @@ const LOAD_OPTIONS = [
   ['onError', () => 1, TypeError, /there is no option 'onError'/],
 ];
 
-/** Asserts that `error` is of the class and tells what to do. */
+/** Asserts that `error` has this class and its code, and that its message matches `advice`. */
 function isRefusal(error, Class, advice) {
   assert.ok(error instanceof Class, `${error.stack} should be a ${Class.name}`);
   const code = Class === CacheKeyError ? 'ERR_CACHE_INVALID_KEY' : 'ERR_CACHE_INVALID_ARGUMENT';
@@ -64,7 +67,7 @@ function isRefusal(error, Class, advice) {
   return true;
 }
 
-/** Runs `work` on a cache that holds a, and asserts that it has changed nothing. */
+/** Runs `work` on a cache that holds the key `a`, and asserts that the cache is unchanged. */
 async function unchanged(work) {
   const cache = new TTLCache({ maxSize: 4 });
   await cache.set('a', 1);
@@ -95,7 +98,7 @@ for (const [name, value, Class, advice] of LOAD_OPTIONS) {
     }));
 }
 
-/** Options of a `set`, which a cache, a namespace, and other writes take as well. */
+/** The rows for the options of `set`, which caches, namespaces and other writes also accept. */
 const SET_OPTIONS = LOAD_OPTIONS.filter(([name]) =>
   ['ttl', 'staleWhileRevalidate', 'staleIfError', 'sliding', 'ifAbsent', 'tags'].includes(name),
 );
@@ -130,7 +133,7 @@ test('windows are refused as options of a cache as well', () => {
   }
 });
 
-/** Name, call, class, advice. */
+/** Each row has a name, an invalid call, the error class and the advice in the message. */
 const CALLS = [
   ['getOrSet without a loader', (cache) => cache.getOrSet('b'), TypeError, FUNCTION],
   ['getOrSet of a value', (cache) => cache.getOrSet('a', 5), TypeError, FUNCTION],

@@ -1,4 +1,4 @@
-/** The decorator, as TypeScript compiles it for users. */
+/** The `@cached` decorator, compiled from TypeScript as in an application. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -56,7 +56,7 @@ export class Users {
 }
 `;
 
-/** The same for TypeScript's older decorators, as NestJS and Angular have them. */
+/** The test source for TypeScript's legacy decorators, which NestJS and Angular use. */
 const LEGACY = `
 import { TTLCache, cached } from 'tidecache';
 
@@ -85,7 +85,7 @@ export class Users {
 }
 `;
 
-/** Compiles a snippet and imports it, as a module beside the package. */
+/** Compiles a snippet, and imports it from the project in which the package is installed. */
 async function compile(source = SOURCE, name = 'decorated.mjs', compilerOptions = {}) {
   const tsconfigRaw = { compilerOptions };
   const { code } = transformSync(source, { loader: 'ts', target: 'es2022', tsconfigRaw });

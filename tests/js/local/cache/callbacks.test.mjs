@@ -1,4 +1,4 @@
-/** What callbacks may do: use the cache, fail, wait, go on without end. */
+/** Callbacks such as `onEvicted` may use the cache, throw, wait, or cause endless evictions. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -7,7 +7,7 @@ import { consoleErrors, deferred, REASONS, turn } from '../../../lib/tools.mjs';
 
 const { CacheError, TTLCache } = await load();
 
-/** Makes a cache of one entry whose `onEvicted` does `work`, and what its listener hears. */
+/** Returns a cache of one entry with this `onEvicted`, and the list of its error events. */
 function makeCache(onEvicted, options = {}) {
   const errors = [];
   const cache = new TTLCache({ maxSize: 1, onEvicted, ...options });

@@ -1,4 +1,4 @@
-/** How long an entry lives of which the host of an adapter wants no end. */
+/** The TTL of an entry that a framework stores through an adapter without an expiry. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -25,7 +25,7 @@ const WAYS = [
   (cache) => nextUseCacheHandler(cache).updateTags(['tag']),
 ];
 
-/** Stores in all ways; resolves with the different lifetimes of the entries. */
+/** Stores entries through every adapter, and resolves with their distinct TTLs. */
 async function lifetimes(options, part = (cache) => cache) {
   const clock = manualClock();
   const cache = part(new TTLCache({ ...options, clock }));

@@ -1,4 +1,4 @@
-/** `hashKey`: its stored format, that different values get different keys, and what it rejects. */
+/** `hashKey`: its stored format, distinct keys for distinct values, and unsupported values. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** `preSet` and `postGet`: what they see, in which order, and what voids them. */
+/** The hooks `preSet` and `postGet`: their arguments, their order, and cancelled writes. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -7,7 +7,7 @@ import { deferred, recorder, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache, TTLLRUCache, withCache } = await load();
 
-/** Makes a cache whose hooks are these functions. */
+/** Returns a cache with these hooks. */
 function makeCache(hooks, options) {
   return Object.assign(new TTLCache(options), hooks);
 }

@@ -1,4 +1,4 @@
-/** What a cached function keeps of its arguments' names is bounded. */
+/** The memory that a cached function keeps for the property names of its arguments is bounded. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** A change of a key also removes what wrapped functions with a `keyPrefix` have stored for it. */
+/** `keyPrefix`: changing a key also removes the results that wrapped functions stored for it. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** Making, stopping, starting and closing a cache. */
+/** The lifecycle of a cache: the constructor, `stop`, `start` and `close`. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

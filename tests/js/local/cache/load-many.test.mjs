@@ -9,7 +9,7 @@ import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 const { TTLCache } = await load();
 const { persistIn } = await load('tidecache/persist');
 
-/** Returns a cache on a manual clock, and a loader whose runs are settled by hand. */
+/** Returns a cache with a manual clock, and a loader whose runs the test settles. */
 function setUp(options = {}, Cache = TTLCache) {
   const clock = manualClock();
   const cache = new Cache({ clock, defaultTtl: 100, ...options });

@@ -1,4 +1,4 @@
-/** `getOrSet`: what is served, what is loaded, what is stored, and who gives up. */
+/** `getOrSet` on a local cache: hits, shared loads, stale values, aborts and timeouts. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -9,7 +9,7 @@ import { deferred, manualClock, turn } from '../../../lib/tools.mjs';
 
 const { CacheLoadError, TTLCache } = await load();
 
-/** Returns a cache on a manual clock, and a loader whose runs are settled by hand. */
+/** Returns a cache with a manual clock, and a loader whose runs the test settles. */
 function setUp(options = {}) {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: 100, ...options });

@@ -1,4 +1,6 @@
-/** Loaders that hang: who has given up holds no load, and no key, for those who come later. */
+/**
+ * Loaders that hang: once their callers have timed out, they do not block later calls for the key.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -43,10 +45,10 @@ test('a load that a soft timeout left behind ends at the timeout', async (contex
   assert.equal(await cache.getOrSet('a', () => 2), 2);
 });
 
-/** A loader that never ends, as one of a request that the platform has cancelled. */
+/** A loader that never settles, as in a request that the platform has cancelled. */
 const hangs = () => new Promise(() => undefined);
 
-/** Begins a load by a call whose timers never ring either, and fakes time for those after it. */
+/** Runs `begin` while `setTimeout` does nothing, so the timers of its load never fire. */
 async function cancelled(context, begin) {
   const real = globalThis.setTimeout;
   globalThis.setTimeout = () => undefined;
@@ -95,7 +97,7 @@ test('a load that is slower than the timeout is eventually stored', async (conte
     loads.push(deferred());
     return loads.at(-1).promise;
   };
-  // A call every 100 ms, and a load takes 700.
+  // One call every 100 ms, and each load takes 700 ms.
   const calls = [];
   for (let time = 0; time < 1_300; time += 100) {
     loads[(time - 700) / 500]?.resolve(time);

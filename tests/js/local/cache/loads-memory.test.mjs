@@ -1,4 +1,4 @@
-/** What loads leave behind: nothing. `LOADS=10000000` for a long run (`cargo xtask soak loads`). */
+/** Loads leak no memory. Use `LOADS=10000000` for a long run (`cargo xtask soak loads`). */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import test from 'node:test';
@@ -9,7 +9,7 @@ import { project } from '../../../lib/package.mjs';
 import { longer } from '../../../lib/random.mjs';
 
 const LOADS = Number(process.env.LOADS ?? longer(20_000, 100_000));
-/** What a heap may differ by from one collection to the next. */
+/** The allowed variation of the heap size between garbage collections. */
 const SLACK_BYTES = 400_000;
 /**
  * V8 only interprets. Machine code is in the heap too: it grows by half a megabyte as functions get

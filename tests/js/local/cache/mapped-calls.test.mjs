@@ -1,4 +1,4 @@
-/** Methods and wrapped functions given to map, forEach and their like, which add an index and a list. */
+/** Methods and wrapped functions as callbacks of `map` or `forEach`, which pass extra arguments. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -18,7 +18,7 @@ class Hooked extends TTLCache {
   }
 }
 
-/** What has methods of a cache, and holds `ada` alone. */
+/** The objects that have the methods of a cache. Each will hold only the key `ada`. */
 const CACHES = {
   'a cache': new TTLCache(),
   'a cache of bytes': new TTLCache({ storage: bytes() }),
@@ -87,13 +87,13 @@ test('batches.map(cache.getMany, cache) answers misses with undefined', async ()
   assert.deepEqual(found, [new Map([['ada', undefined]]), new Map([['alan', undefined]])]);
 });
 
-/** The same function as a wrapped one, and as a decorated method. */
+/** The two ways to cache a function: `withCache` and the decorator. */
 const WRAPS = {
   withCache,
   cached: (cache, fn, options) => cached(cache, options)(fn, { kind: 'method', name: 'user' }),
 };
 
-/** What goes through a list and calls a function with more than its values. */
+/** Iteration methods that pass more than the value to their callback. */
 const WALKS = {
   map: (ids, user) => ids.map(user),
   forEach: (ids, user) => {
@@ -148,13 +148,13 @@ test('a function that declares the extra parameters of map gets them', async () 
   const named = withCache(cache, async (...args) => args.length, {
     key: (id, at) => `${id} ${at}`,
   });
-  // What it is called with may matter to it.
+  // With a custom `key`, the function gets all arguments, because they may matter to it.
   assert.deepEqual(await Promise.all([7, 8].map(named)), [3, 3]);
   const three = withCache(cache, async (...args) => args.length);
   assert.deepEqual([await three(7, 0, [8]), await three(7, 'a', { a: 7 })], [3, 3]);
 });
 
-/** What gives an index alone: nobody can tell it from an argument. */
+/** Uses of `Array.from`, which adds only an index. That is indistinguishable from an argument. */
 const COUNTS = {
   'cache.get': async ({ TTLCache: Cache }) => {
     const cache = new Cache();

@@ -1,4 +1,4 @@
-/** What a namespace says of its own part of a cache. */
+/** The size, statistics and other views that a namespace has of its own entries. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';

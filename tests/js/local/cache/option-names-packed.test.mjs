@@ -1,4 +1,4 @@
-/** The options that the package declares are those that have stories. */
+/** Every option in the package's type declarations has a scenario in tests/js/options. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -13,9 +13,11 @@ import { LRU } from '../../options/lru-table.mjs';
 
 const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES };
 
-/** Options of errors, which programs do not make. */
+/** Whether a name is an error class. Applications do not construct those, so they are skipped. */
 const isError = (name) => /^Cache\w*Error$/.test(name);
-/** An interface whose methods have their stories with the two classes. */
+/**
+ * Whether a name is a method of `CommonCache`, whose scenarios are listed under the two classes.
+ */
 const isCommon = (name) => name.startsWith('CommonCache.');
 const named = (pairs) =>
   pairs.flatMap(([name, options]) => options.map((option) => `${name}: ${option}`)).sort();

@@ -1,4 +1,4 @@
-/** Each option of what works within one process makes a difference. */
+/** Each option of the in-process APIs has an observable effect. */
 import '../../../lib/untracked.mjs';
 import { AROUND } from '../../options/extensions.mjs';
 import { HTTP } from '../../options/http-table.mjs';

@@ -1,4 +1,4 @@
-/** What a cache does to the process that it lives in: nothing lasting. */
+/** A cache neither keeps its process alive nor leaks memory, connections or file handles. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
@@ -23,7 +23,7 @@ async function run(name, ...args) {
 }
 
 test('a process with live caches and armed timers ends by itself', async () => {
-  // Its timers would hold it for an hour.
+  // If the timers kept the process alive, it would run for an hour.
   assert.deepEqual(await run('live-cache.mjs'), { size: 2_000 });
 });
 
@@ -42,7 +42,7 @@ test('a client that is dropped without a close closes its links', async () => {
 });
 
 test('stored responses that nobody reads leave no files for Node to close', async () => {
-  // From Node 25 on it ends the process for one.
+  // Since Node 25, a garbage-collected open file handle ends the process.
   assert.deepEqual(await run('unread-files.mjs'), { hits: 20, warnings: [] });
 });
 

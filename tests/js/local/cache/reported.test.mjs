@@ -1,4 +1,4 @@
-/** What people who tried the package reported: each was wrong once. */
+/** Regression tests for reported bugs of the local cache. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

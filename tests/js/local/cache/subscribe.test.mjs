@@ -14,14 +14,14 @@ const { bytes } = await load('tidecache/bytes');
 const { joinBy } = await load('tidecache/channel');
 const { dump, persistIn } = await load('tidecache/persist');
 
-/** Returns the values that a listener of `key` reads, and as `end` what unsubscribes it. */
+/** Returns the list of values that a listener of `key` reads. Its property `end` unsubscribes. */
 function watch(cache, key) {
   const seen = [];
   const end = cache.subscribe(key, () => seen.push(cache.closed ? 'closed' : cache.sync.peek(key)));
   return Object.defineProperty(seen, 'end', { value: end });
 }
 
-/** Each changes at most once what a key has. */
+/** Operations that each change the value of a key at most once. */
 const STEPS = [
   (cache, key, value) => cache.set(key, value),
   (cache, key, value) => cache.set(key, value, { tags: ['t'], staleIfError: '1h' }),

@@ -1,4 +1,4 @@
-/** A cache that is switched off: the program is the same, and nothing is held. */
+/** A disabled cache: applications use it unchanged, and it stores nothing. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** How transactions end: too large, in conflict again and again, too late, not at all. */
+/** How transactions fail: too many writes, repeated conflicts, timeouts, or never finishing. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -11,7 +11,7 @@ const { CacheError, TTLCache } = await load();
 
 const entriesOf = async (cache) => Object.fromEntries(await cache.items());
 
-/** Sets as many keys as the list says. */
+/** Returns a transaction function that sets all `keys` to `value`. */
 const setAll = (keys, value) => (tx) => Promise.all(keys.map((key) => tx.set(key, value)));
 
 test('more sets than the cache holds are a RangeError before anything is applied', async () => {

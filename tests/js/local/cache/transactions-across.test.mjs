@@ -1,4 +1,4 @@
-/** Transactions beside tags, windows, loads, namespaces, and the writes that read. */
+/** Transactions with tags, stale windows, loads, namespaces and read-modify-write calls. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -16,7 +16,7 @@ for (const storage of ['values', 'bytes']) {
     return { cache: new TTLCache({ clock, defaultTtl: 100, ...own }), clock };
   };
 
-  /** What others may do to the key a, which is held with the tag t. */
+  /** Ways in which other callers change the key `a`, which has the tag `t`. */
   const CHANGES = {
     'another set': ({ cache }) => cache.set('a', 'new'),
     'a set of the same value': ({ cache }) => cache.set('a', 'old'),
@@ -61,7 +61,7 @@ for (const storage of ['values', 'bytes']) {
       const tx = cache.transaction();
       assert.equal(await tx.get('z'), 'read');
       await tx.set('b', 'mine');
-      // That removes z too.
+      // `clear` would also remove `z`, which is a real conflict.
       if (name === 'clear') return tx.rollback();
       await change({ cache, clock });
       await tx.commit();

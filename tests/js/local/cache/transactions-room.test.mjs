@@ -1,4 +1,6 @@
-/** What a transaction or `setMany` sets is there afterwards, whoever has to leave. */
+/**
+ * In a full cache, a transaction or `setMany` evicts other entries and keeps all its own writes.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -10,7 +12,7 @@ const { bytes } = await load('tidecache/bytes');
 
 const keysFrom = (first, count) => Array.from({ length: count }, (_, at) => `k${first + at}`);
 
-/** Returns a cache with ten keys that are asked for often. */
+/** Returns a cache with ten frequently read keys. */
 async function fill(options) {
   const cache = new TTLCache(options);
   for (const key of keysFrom(0, 10)) await cache.set(key, 'old');
@@ -47,7 +49,7 @@ for (const evictionPolicy of Object.values(EvictionPolicy)) {
       { maxSize: 10, storage: bytes() },
       { maxWeight: 150, storage: bytes() },
     ];
-    // New keys alone, some that were held among them, and as many as there is room for.
+    // The cases: only new keys, new and existing keys mixed, and as many keys as fit.
     for (const keys of [keysFrom(10, 5), keysFrom(7, 6), keysFrom(0, 1), keysFrom(9, 10)]) {
       for (const limit of limits) {
         for (const write of [commit, setMany]) {

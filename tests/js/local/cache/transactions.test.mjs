@@ -1,4 +1,4 @@
-/** Transactions: what they see, what they apply, and what counts as a conflict. */
+/** Transactions: isolation, commit, rollback and conflict detection. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -171,7 +171,7 @@ test('the TTL of a set in a transaction starts at the commit', async () => {
   assert.deepEqual([createdAt, expiresAt], [1_060, 1_160]);
 });
 
-/** What may happen to the key a, which the transaction has read, before it commits. */
+/** Changes of the key `a` that cause a conflict for a transaction that has read it. */
 const CHANGES = {
   'is set': (cache) => cache.set('a', 2),
   'is set to the same value': (cache) => cache.set('a', 1),
@@ -262,7 +262,7 @@ for (const [name, change] of Object.entries({
   });
 }
 
-/** What may happen without a conflict. */
+/** Concurrent calls that cause no conflict. */
 const NO_CHANGES = {
   'another key is set': (cache) => cache.set('x', 1),
   'another key is deleted': (cache) => cache.delete('b'),

@@ -1,4 +1,4 @@
-/** Wrapped functions that classes have for methods: one instance never gets another's result. */
+/** `withCache` on methods: one instance never gets the result of another. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -9,7 +9,7 @@ import { deferred, turn } from '../../../lib/tools.mjs';
 const { TTLCache, withCache } = await load();
 const { persistIn } = await load('tidecache/persist');
 
-/** Returns a class whose method `find` is wrapped, and how often that ran. */
+/** Returns a class whose method `find` is wrapped, and the list of its runs. */
 function makeUsers(cache, options, wrap = withCache) {
   const runs = [];
   class Users {

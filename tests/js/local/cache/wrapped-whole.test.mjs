@@ -1,4 +1,4 @@
-/** What wrapped functions are called with, and whose result it is, where that is hard to see. */
+/** Edge cases of `withCache`: which arguments a function gets, and which instance owns a result. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** What caches tell one another besides keys: tags, namespaces, and what voids loads. */
+/** A channel synchronizes tags and namespaces between caches, and invalidates running loads. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -49,7 +49,7 @@ for (const storage of ['values', 'bytes']) {
 
   test(`a change reaches only the same namespace of other caches (${storage})`, async () => {
     const { channel, a, b } = await pair();
-    // The same one has another number there.
+    // Gives the namespace `n` a different internal number in the second cache.
     b.namespace('first');
     const [here, there] = [a.namespace('n'), b.namespace('n')];
     await b.set('k', 'plain');
@@ -113,7 +113,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(channel.posted, 0);
     await read(a, { fresh: true });
     assert.deepEqual([await a.get('config'), await b.get('config')], ['load 3', undefined]);
-    // Whoever has loaded hears of changes as before.
+    // A cache that has loaded a value still receives invalidations for it.
     await read(b);
     await a.delete('config');
     channel.deliverAll();
@@ -170,7 +170,7 @@ test('a message about an unused namespace or an odd tag creates no namespace', a
   for (const cache of [a, b]) await cache.start();
   await a.namespace('n').namespace('m').set('k', 1);
   await a.namespace('n').clear();
-  // Its text is no path's.
+  // This tag is not a valid namespace path.
   await b.set('k', 2, { tags: ['\0'] });
   await a.invalidateTags('\0');
   await turn();
@@ -221,7 +221,7 @@ test('a message with a malformed namespace key is ignored entirely', async () =>
   await turn();
   channel.deliverAll();
   for (const key of ['\x005:users', '\0', '\x009999999999:n.k', '\0x', '\x001:']) {
-    // As long as what the key is told as: a mark, a dot and the key.
+    // The forged key needs the length of this key in the message: a marker, a dot and the key.
     a.sync.set(`\0${key}`, 1);
     a.sync.delete('k');
     await turn();

@@ -1,4 +1,6 @@
-/** Caches that hear of one another's changes: by a scheduler, and by threads. */
+/**
+ * `tidecache/channel`: invalidation between caches, with scheduled delivery and with real threads.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +17,7 @@ const { TTLCache } = await load();
 const { broadcast, joinBy } = await load('tidecache/channel');
 const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT' };
 
-/** Returns caches on one channel, all of them in use. */
+/** Returns `count` started caches on one channel. */
 async function tabs(channel, count, options = {}) {
   const caches = Array.from(
     { length: count },
@@ -41,7 +43,7 @@ test('set, delete and clear reach the other caches, which do not echo them', asy
   channel.deliverAll();
   assert.equal(a.size, 0);
   await turn();
-  // Whoever hears does not tell.
+  // A cache that receives a change does not broadcast it again.
   assert.equal(channel.posted, 5);
   assert.equal(channel.waiting.length, 0);
 });
@@ -93,7 +95,7 @@ test('foreign and malformed messages are ignored', async () => {
 
 test('warm: a new cache copies the entries of a running cache', async () => {
   const channel = new ScheduledChannel();
-  // The first has nothing to give.
+  // The first cache stays empty, so it has no entries to offer.
   const [, a] = await tabs(channel, 2);
   for (let at = 0; at < 100; at++) await a.set(`k${at}`, { at });
   await a.set('bad', () => 'no data');
@@ -117,12 +119,12 @@ test('warm: keys that change during the transfer are not copied', async () => {
   });
   const started = b.start();
   await turn();
-  // A's state is asked for and given, and waits.
+  // Delivers messages until the snapshot of `a` has been sent, and holds that back.
   const isState = ([, message]) => message.length > 100;
   while (!channel.waiting.some(isState)) channel.deliver(0);
   await c.set('set', 'new');
   await c.delete('deleted');
-  // The newcomer hears of the changes before it gets the state.
+  // The new cache receives the changes before the snapshot.
   while (channel.waiting.length > 0) channel.deliver(channel.waiting.length - 1);
   await started;
   assert.deepEqual(
@@ -187,7 +189,9 @@ test('bad options are refused when they are made', () => {
   }
 });
 
-/** The latest change of each key, by a hybrid clock as simple as can be. */
+/**
+ * A reference model that tracks the latest change of each key with a minimal hybrid logical clock.
+ */
 class Model {
   constructor(count) {
     this.clocks = Array.from({ length: count }, () => 0);
@@ -218,7 +222,7 @@ test('any order, loss and repetition give what the model gives', () =>
     const caches = await tabs(channel, 3, { clock, defaultTtl: Infinity });
     const model = new Model(3);
     const isLossy = chance.happens(0.5);
-    /** What the model knows of each message that waits, by the message's place. */
+    /** The model's record and the recipient of each pending delivery. */
     const notes = new Map();
     let lost = 0;
     for (let step = 0; step < 200; step++) {
@@ -258,7 +262,7 @@ test('any order, loss and repetition give what the model gives', () =>
       channel.deliver(at);
     }
     if (lost === 0) {
-      // Everybody who holds a key holds the same value of it.
+      // All caches that hold a key have the same value for it.
       for (let key = 0; key < 4; key++) {
         const held = caches.map((cache) => cache.sync.get(`k${key}`));
         assert.ok(new Set(held.filter((value) => value !== undefined)).size <= 1, `k${key}`);
@@ -287,7 +291,7 @@ test('broadcast sends invalidations between worker threads', async (t) => {
   await cache.start();
   await ask('set', 'k', 'first');
   await cache.set('k', 'mine');
-  // Until it has heard of that: two sets in one millisecond may remove the key in both.
+  // Waits for the invalidation, since two sets in one millisecond may remove the key in both.
   await until('it has heard', async () => (await ask('get', 'k')) === null);
   await ask('set', 'k', 'theirs');
   await until('the key is dropped', () => !cache.sync.has('k'));

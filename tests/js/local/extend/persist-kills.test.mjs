@@ -15,7 +15,7 @@ const { TTLCache } = await load();
 const { file } = await load('tidecache/persist');
 const child = fileURLToPath(new URL('../../children/persist-writer.mjs', import.meta.url));
 
-/** Runs the writer, kills it when `ready` resolves (never, without one); returns what it said. */
+/** Runs the writer, and resolves with its output. If `ready` is passed, kills it after that. */
 async function writer(args, ready) {
   const writing = spawn(process.execPath, [child, ...args], {
     env: { ...process.env, TIDECACHE_PROJECT: project },

@@ -1,4 +1,6 @@
-/** Stores that answer late, or never: what is set meanwhile is written, and what they have stays. */
+/**
+ * Persistence with a store that answers late or never: new writes are saved, and its data is kept.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -10,7 +12,7 @@ const { dump, persistIn } = await loadPackage('tidecache/persist');
 
 const LIMIT = 100;
 
-/** Returns a snapshot with one entry, of this version or the next. */
+/** Returns a snapshot with one entry and this format version. */
 async function snapshotOf(version) {
   const cache = new TTLCache();
   await cache.set('theirs', 1);
@@ -19,7 +21,7 @@ async function snapshotOf(version) {
   return snapshot;
 }
 
-/** Returns a cache that has given up its store, the store's answer, and what was written. */
+/** Returns a cache whose store has timed out, the store's pending answer, and its writes. */
 async function late(t) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   stopClock(t);

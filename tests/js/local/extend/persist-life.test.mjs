@@ -1,4 +1,4 @@
-/** What snapshots carry besides values: tags, stale windows, namespaces, and bytes mode. */
+/** Snapshots with tags, stale windows, namespaces, and bytes mode. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -22,7 +22,7 @@ const memory = () => ({
   },
 });
 
-/** Returns what is served while the loader makes `'new'`, and how. */
+/** Resolves with the value and status that a key is served with, if the loader returns `'new'`. */
 const ask = (cache, key) => cache.getOrSetEntry(key, () => 'new');
 
 for (const storage of ['values', 'bytes']) {
@@ -102,7 +102,7 @@ for (const storage of ['values', 'bytes']) {
     await admins.set('ada', 'admin');
     const snapshot = await dump(from);
     const to = make();
-    // A namespace of another number comes first here.
+    // Shifts the internal numbers of the namespaces in the new cache.
     to.namespace('other');
     assert.equal(await load(to, snapshot), plain.length + 4);
     const copy = to.namespace('users');

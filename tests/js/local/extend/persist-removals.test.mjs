@@ -1,4 +1,4 @@
-/** The removals that wait for IndexedDB are bounded. The database here notes what it is given. */
+/** The queue of removals for IndexedDB is bounded. A fake database records its writes. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -11,7 +11,9 @@ const { indexedDb } = await load('tidecache/persist');
 
 const KEYS = Array.from({ length: 10_001 }, (_, at) => `k${at}`);
 
-/** Installs an IndexedDB that is empty and full. Returns the removals of each refused write. */
+/**
+ * Installs an empty IndexedDB that is over its quota. Returns the removals of each failed write.
+ */
 function fullDatabase(t) {
   const offered = [];
   const request = (result) => {

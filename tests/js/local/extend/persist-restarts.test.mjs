@@ -1,4 +1,4 @@
-/** What a restart finds: new deadlines, and files behind links or on a full disk. */
+/** Restarts with a persisted file: renewed deadlines, symbolic links, and a full disk. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { chmodSync, lstatSync, promises, renameSync, statSync, symlinkSync } from 'node:fs';
@@ -24,7 +24,7 @@ const { file, persistIn } = await load('tidecache/persist');
 
 const NEVER = { delay: ENDLESS_TIMEOUT_MS, loadTimeout: ENDLESS_TIMEOUT_MS };
 
-/** Returns a cache in a file that no timer writes, with the messages of its errors in `errors`. */
+/** Returns a file-backed cache without timed writes. `errors` collects its error messages. */
 function open(name, options) {
   const cache = new TTLCache({ defaultTtl: '1h', persist: file(name, NEVER), ...options });
   const errors = [];
@@ -38,7 +38,7 @@ function recordingStore() {
   return { writes, read: async () => writes.at(-1), write: async (one) => void writes.push(one) };
 }
 
-/** Each changes the deadline of `a`, which slides by 100 ms, to so many milliseconds from now. */
+/** Each row has a call that renews `a`, which slides by 100 ms, and the resulting TTL in ms. */
 const RENEWALS = {
   'a longer touch': [(cache) => cache.touch('a', 500), 500],
   'a shorter touch': [(cache) => cache.sync.touch('a', 10), 10],

@@ -14,7 +14,7 @@ import { newFolder, removeFolder, sweepDisk } from '../../lib/disk-sweep.mjs';
 const { TTLCache } = await load();
 const { file } = await load('tidecache/persist');
 
-// A cache takes what a failed call has left for the work of another process.
+// A cache mistakes the leftovers of a failed call for another process's writes, and warns.
 test.mock.method(console, 'warn', () => undefined);
 
 /** Enough entries for a journal. */

@@ -1,4 +1,4 @@
-/** Snapshots and persistence, as users have them. */
+/** The public API of `tidecache/persist`: snapshots and the option `persist`. */
 import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -17,7 +17,7 @@ const { dump, load, file, indexedDb, persistIn, CacheSerializationError } =
 const damaged = { code: 'ERR_CACHE_SNAPSHOT' };
 const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT' };
 
-/** A store in memory, which remembers what it was given. */
+/** An in-memory store that keeps the last snapshot and counts its writes. */
 function memory(bytes) {
   return {
     bytes,
@@ -114,7 +114,7 @@ test('a snapshot lists the entries of LFU and SIEVE in eviction order', async ()
   for (const evictionPolicy of ['lfu', 'sieve']) {
     const from = new TTLCache({ maxSize: 4, evictionPolicy });
     for (const key of ['a', 'b', 'c', 'd']) await from.set(key, key);
-    // A write tells the policy of the hits.
+    // The next write flushes these buffered hits to the eviction policy.
     for (const key of ['a', 'c', 'a', 'c']) await from.get(key);
     await from.set('d', 'd');
     if (evictionPolicy === 'sieve') await from.get('c');

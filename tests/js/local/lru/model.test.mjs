@@ -1,8 +1,9 @@
 /**
- * `tidecache/lru` against lru-cache itself: random operations on both, all that shows compared
- * after each.
+ * Differential test of `tidecache/lru` against lru-cache: both get the same random operations, and
+ * all observable state is compared after each.
  *
- * A failure prints its seed; `SEED=7 node --test tests/js/local/lru/model.test.mjs` runs that one alone.
+ * A failure prints its seed. `SEED=7 node --test tests/js/local/lru/model.test.mjs` runs only that
+ * seed.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -24,7 +25,7 @@ const value = fc.constantFrom(0, 1, '', 'x', null, false, 'long text', growing, 
 const ttl = fc.constantFrom(0, 1, 5, 20, 100, Infinity, null, false);
 const some = (fields) => fc.record(fields, { requiredKeys: [], noNullPrototype: true });
 
-/** Options of a cache; `max` small, so that much leaves. */
+/** Generates the options of a cache. `max` is small, so that evictions are frequent. */
 const plain = some({
   start: fc.constantFrom(0, 1_000),
   ttl: fc.constantFrom(0, 1, 10, 50),
@@ -93,7 +94,7 @@ const operations = (setOptions) =>
     { weight: 1, arbitrary: fc.constantFrom(['clear'], ['reload']) },
   );
 
-/** Does `script` to a pair of caches. */
+/** Runs `script` on both caches. */
 function run(options, script) {
   const twins = new Twins(options);
   growing.length = 0;
@@ -106,7 +107,7 @@ function run(options, script) {
     } else if (name === 'grow') {
       growing.length = words[0];
     } else if (name === 'reload') {
-      // Each takes what the other has dumped.
+      // Each cache loads the dump of the other.
       const [ours, theirs] = [twins.ours.dump(), twins.theirs.dump()];
       twins.ours.load(theirs);
       twins.theirs.load(ours);
@@ -119,7 +120,7 @@ function run(options, script) {
   return left;
 }
 
-/** Checks scripts until `runs` have passed; scripts in which nobody leaves are none. */
+/** Checks `runs` random scripts, and asserts that enough entries left the cache. */
 function check(runs, options, setOptions) {
   let left = 0;
   const scripts = fc.array(operations(setOptions), { minLength: 30, maxLength: 120, size: 'max' });

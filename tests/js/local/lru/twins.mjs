@@ -1,6 +1,5 @@
 /**
- * Our `LRUCache` and lru-cache's own side by side: each operation is done to both, and all that can
- * be seen of them is compared after it.
+ * Runs each operation on both our `LRUCache` and lru-cache, and then compares all observable state.
  */
 import assert from 'node:assert/strict';
 
@@ -11,17 +10,17 @@ import { load } from '../../../lib/package.mjs';
 
 const { LRUCache } = await load('tidecache/lru');
 
-/** What `ttlAutopurge` and `staleFetchTimeout` wait by, and all time there is. */
+/** The fake timers for `ttlAutopurge` and `staleFetchTimeout`. They also drive every clock. */
 export const timers = sinon.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
 
-/** Keys of every kind, some of which a careless index would take for one another. */
+/** Keys of every type, some of which a faulty index would confuse. */
 export const KEYS = [
   ...['', 'a', 'b', '1', '__proto__', 'constructor', '\ud800', 'null'],
   ...[0, 1, 1.5, NaN, -1, 2n, 1n, true, false, null, undefined],
   ...[Symbol('a'), Symbol.iterator, {}, [], () => 1, new Map(), Object.freeze({ a: 1 })],
 ];
 
-/** Where the options of a method are among the arguments after the first. */
+/** The position of each method's options among its arguments after the first. */
 const OPTIONS_AT = { set: 1, get: 0, has: 0, peek: 0, find: 0, memo: 0 };
 
 /** Returns what a call of `cache` has written into `status`, in a form that can be compared. */
@@ -31,7 +30,7 @@ export function statusOf(cache, status = {}) {
   return { ...rest, ...times, cache: rest.cache === cache, fetchError: String(rest.fetchError) };
 }
 
-/** Returns what a method such as `forEach` gives to its callback. */
+/** Returns the arguments that a method such as `forEach` passes to its callback. */
 function visitsOf(cache, name) {
   const visits = [];
   cache[name](function (value, key, self) {
@@ -40,7 +39,7 @@ function visitsOf(cache, name) {
   return visits;
 }
 
-/** Returns what lru-cache's iterators and their names in lru-cache see, in order. */
+/** Returns the sizes of a cache, and the results of all its iteration methods in order. */
 function seenOf(cache) {
   return {
     size: cache.size,
@@ -58,16 +57,18 @@ function seenOf(cache) {
   };
 }
 
-/** What has no TTL began at no time: theirs has a number for it, or none. */
+/**
+ * Drops `start` from an entry without a TTL, since lru-cache only sometimes has a number for it.
+ */
 function withTimes([key, { ttl, start, ...rest }]) {
   return [key, ttl ? { ...rest, ttl, start } : rest];
 }
 
-/** A pair of caches on one clock, which reads `start` in the beginning. */
+/** Our cache and an lru-cache that share one clock, which begins at `start`. */
 export class Twins {
   constructor({ start = 1_000, ...options }) {
     timers.reset();
-    // For `dump`; neither asks it for anything else.
+    // Both caches use `Date.now` only for `dump`.
     Date.now = () => 500_000 + start + timers.now;
     this.told = [[], []];
     const perf = { now: () => start + timers.now };
@@ -98,14 +99,14 @@ export class Twins {
     timers.tick(ms);
   }
 
-  /** Does one thing to both and compares what came of it. */
+  /** Calls a method on both caches, and compares the outcomes. */
   apply(name, ...words) {
-    // Before 11.6.6 theirs tells nothing of a TTL that began at 0.
+    // Before 11.6.6, `info` of lru-cache omits a TTL that started at time 0.
     const { keyMap, starts, ttls } = Original.unsafeExposeInternals(this.theirs);
     const at = keyMap.get(words[0]);
     if (name === 'info' && ttls?.[at] && starts[at] === 0) return;
     const came = [this.ours, this.theirs].map((cache) => {
-      // Theirs writes into the options.
+      // lru-cache mutates the options, so each cache gets a copy.
       const [first, ...rest] = words;
       const own = rest.map((word, at) => (at === OPTIONS_AT[name] ? { ...word } : word));
       const options = own[OPTIONS_AT[name]];
@@ -121,7 +122,7 @@ export class Twins {
     assert.deepEqual(came[0], came[1], name);
   }
 
-  /** Compares everything that shows. */
+  /** Compares all observable state of the two caches. */
   compare() {
     const [ours, theirs] = [this.ours, this.theirs].map(seenOf);
     assert.deepEqual(ours, theirs);

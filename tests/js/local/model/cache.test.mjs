@@ -1,9 +1,10 @@
 /**
- * The cache against a naive twin: with all seeds some 800,000 random operations in virtual time,
- * with every answer, item, counter and notification compared after each. On the platform's own
- * clock platform.test.mjs makes 180,000 more.
+ * Model-based test of `TTLCache` against a naive reference implementation. With all seeds, it runs
+ * about 800,000 random operations in virtual time, and compares every result, item, counter and
+ * notification after each. platform.test.mjs runs 180,000 more on the default clock.
  *
- * A failure prints its seed; `SEED=7 node --test tests/js/local/model/cache.test.mjs` runs that one alone.
+ * A failure prints its seed. `SEED=7 node --test tests/js/local/model/cache.test.mjs` runs only
+ * that seed.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -18,7 +19,7 @@ import { drawOperation, drawSetup, makeValue, POLICIES, REASONS } from './script
 
 const { TTLCache } = await load();
 
-/** Runs a script of `steps` operations for each seed; a script in which nobody leaves is none. */
+/** Runs a script of `steps` operations per seed, and asserts that enough entries left the cache. */
 async function runScripts(seedCount, steps, drawLimits) {
   let left = 0;
   await forSeeds(seedCount, async (random) => {
@@ -71,7 +72,8 @@ atScale(test)('a full cache of 16,400 entries does as its twin', () =>
       pair.cache.sync.set(set.key, set.value, set.ttl);
       pair.model.append(set);
     }
-    // Those that are about to leave are used and set again, others go; then new ones come.
+    // Operates on the keys that are next to be evicted, then on all keys, and then inserts new
+    // ones.
     const [near, far, fresh] = longer([150, 50, 300], [700, 400, 800]);
     await runScript(pair, { ...setup, keys: 400 }, random, near, near);
     await runScript(pair, setup, random, far, far);
@@ -83,7 +85,7 @@ atScale(test)('a full cache of 16,400 entries does as its twin', () =>
   }),
 );
 
-/** One operation, as fast-check wants to have it. */
+/** One operation, as a command for fast-check's model-based testing. */
 class Command {
   constructor(seed, setup) {
     this.operation = drawOperation(new Random(seed), setup);

@@ -1,6 +1,6 @@
 /**
- * The twins once more where every call into WebAssembly moves its memory, so that no view of it
- * lasts from one call to the next, and where the stamps of uses come to their end.
+ * The model-based test when every WebAssembly call moves the memory, which detaches all views of
+ * it, and when the use counter wraps around.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -17,7 +17,7 @@ const STAMP_LIMIT = 2 ** 30;
 let calls = 0;
 let isGrowing = true;
 
-/** An instance whose functions let memory grow first: to grow by nothing detaches views as well. */
+/** An instance whose exports first grow the memory. Growing by zero pages also detaches views. */
 class GrowingInstance extends WebAssembly.Instance {
   constructor(module, imports) {
     super(module, imports);
@@ -27,7 +27,8 @@ class GrowingInstance extends WebAssembly.Instance {
       if (typeof call === 'function') {
         exports[name] = (...args) => {
           if (isGrowing) {
-            // Only a few times by a page, since the module adds an eighth to each growth.
+            // Grows by a real page only a few times, since the module adds an eighth to each
+            // growth.
             memory.grow(calls++ % 512 === 0 && calls < 4_096 ? 1 : 0);
           }
           return call(...args);
@@ -42,7 +43,7 @@ WebAssembly.Instance = GrowingInstance;
 const platform = new VirtualPlatform().install();
 const { TTLCache } = await load();
 
-/** The platform as the time of a pair. */
+/** The virtual platform clock as the time source of a `Pair`. */
 const platformTime = {
   offset: 0,
   get now() {

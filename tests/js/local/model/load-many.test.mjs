@@ -1,4 +1,4 @@
-/** `getOrSetMany` against its plain twin, a `getOrSet` for each key, in random histories. */
+/** Compares `getOrSetMany` with a `getOrSet` for each key, in random sequences of calls. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

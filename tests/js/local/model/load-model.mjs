@@ -1,9 +1,9 @@
 /**
- * The naive twin of a cache that loads: maps and lists, and no Promises. Every call says what comes
- * of it at once, or notes who waits; `outcomes` has what each call of `getOrSet` came to.
+ * The reference model of `getOrSet`, with maps and lists but no Promises. Each call either gets its
+ * outcome immediately or is recorded as waiting. `outcomes` has the result of each call.
  */
 
-/** Returns the windows of a call, shortened to what it says. */
+/** Returns an entry's stale window, shortened by the option of a call. */
 const shortened = (window, option) => Math.min(window, option ?? Infinity);
 
 /** Returns the timeout of the load that a call starts. */
@@ -12,14 +12,14 @@ const loadTimeout = ({ timeout = Infinity, continueAfterTimeout }) =>
 
 export class LoadModel {
   now = 0;
-  /** Number of a call to what it came to. */
+  /** Maps the number of a call to its outcome. */
   outcomes = new Map();
   counts = { hits: 0, misses: 0, staleHits: 0, loads: 0, loadErrors: 0, coalesced: 0 };
-  /** Key to entry, in the order of their coming. */
+  /** Maps keys to entries, in insertion order. */
   entries = new Map();
-  /** Every load that has begun, in order: number n is the n-th run of the loader. */
+  /** All loads that have started, in order: index n is the nth run of the loader. */
   runs = [];
-  /** Key to the run that may be joined. */
+  /** Maps each key to the run that new calls may join. */
   joinable = new Map();
   #ttl;
   #maxSize;
@@ -30,7 +30,7 @@ export class LoadModel {
     this.#maxSize = maxSize;
   }
 
-  /** Returns the entry that is fresh or stale, or an error that is kept. */
+  /** Returns the fresh or stale entry of a key, or its cached error. */
   #held(key) {
     const entry = this.entries.get(key);
     return entry !== undefined && entry.end > this.now ? entry : undefined;
@@ -62,7 +62,9 @@ export class LoadModel {
     this.#put(key, { value, created: this.now, fresh, swr, sie, tags, until: 0, end });
   }
 
-  /** First in, first out; a key that is held keeps its place, and the dead leave first. */
+  /**
+   * Stores with FIFO eviction. An existing key keeps its place, and expired entries leave first.
+   */
   #put(key, entry) {
     for (const [held, { end }] of this.entries) {
       if (!(end > this.now)) this.entries.delete(held);
@@ -131,7 +133,7 @@ export class LoadModel {
     return (options.tags ?? []).some((tag) => run.invalidated.has(tag)) ? undefined : run;
   }
 
-  /** Whether a run is under way for as long as anybody may join it. */
+  /** Whether a run is still open after its timeout, so that no call may join it any more. */
   #isLate({ state, begun, timeout }) {
     return state === 'open' && this.now - begun >= timeout;
   }
@@ -191,7 +193,7 @@ export class LoadModel {
     run.waiters.push({ id, held: found, options, deadline: this.now + timeout, soft, fresh });
   }
 
-  /** Serves what is stale in place of an error, if it may. */
+  /** Serves a stale value instead of an error, if `staleIfError` allows it. */
   #rescue(id, held, sie, error) {
     if (held?.value !== undefined && this.now < held.fresh + shortened(held.sie, sie)) {
       this.counts.staleHits++;
@@ -224,7 +226,7 @@ export class LoadModel {
     }
   }
 
-  /** The loader of a run has made a value, or an error. */
+  /** Settles the loader of a run with a value or an error. */
   settle(run, value, error) {
     if (run.state !== 'open') return;
     const { options, key } = run;
@@ -250,7 +252,7 @@ export class LoadModel {
     run.waiters = [];
   }
 
-  /** One who waits aborts. */
+  /** Aborts the waiting call with this id. */
   abort(id) {
     for (const run of this.runs) {
       const waiter = run.waiters.find((one) => one.id === id && !one.isServed);
@@ -273,7 +275,7 @@ export class LoadModel {
     }
   }
 
-  /** Time goes on by a millisecond: deadlines of those who wait pass. */
+  /** Advances the time by a millisecond, and applies the timeouts of the waiting calls. */
   tick() {
     this.now++;
     for (const run of this.runs) {

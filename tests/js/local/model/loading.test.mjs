@@ -1,6 +1,6 @@
 /**
- * Loads against a naive twin: random calls, settlements, aborts, timeouts, invalidations and
- * evictions, in every order; and, by fast-check's scheduler, in every order of Promises.
+ * Model-based tests of `getOrSet`: random calls, loader results, aborts, timeouts, invalidations
+ * and evictions in any order. fast-check's scheduler also varies the order of Promises.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -63,13 +63,13 @@ const command = fc.oneof(
   },
 );
 
-/** Returns options as the cache has them, without those that are not given. */
+/** Converts the model's options to the cache's names, and omits the undefined ones. */
 function written({ swr, sie, ...rest }, signal) {
   const all = { ...rest, staleWhileRevalidate: swr, staleIfError: sie, signal };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-/** One script on both twins. */
+/** Runs one script on both the cache and the model. */
 class Script {
   timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   model = new LoadModel({ ttl: TTL, maxSize: 2 });
@@ -116,7 +116,7 @@ class Script {
       this.model.tick();
       let isOver = false;
       setTimeout(() => (isOver = true), 1);
-      // One timer after the other, as in Node: what waits for one goes on before the next.
+      // Fires timers one by one, as Node does: the Promises of one settle before the next.
       while (!isOver) {
         this.timers.next();
         await turn();
@@ -189,14 +189,14 @@ test('loads match the model in random orders of events', async () => {
 
 const TIMEOUT = 100;
 
-/** A cache whose loads begin, end, hang and are given up in the order that a scheduler says. */
+/** A cache whose loads start, end, hang and are aborted in an order that a scheduler picks. */
 class Orders {
   timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   cache = new TTLCache({ maxSize: 1, defaultTtl: 50, staleIfError: 150, cleanupInterval: false });
-  /** Numbers what begins a load and what voids those before it. */
+  /** A logical clock that orders the starts of loads and the invalidations. */
   time = 0;
   voided = 0;
-  /** The loads that have neither ended nor been given up, and when their calls came. */
+  /** The loads that have neither ended nor been aborted, with the times of their calls. */
   open = new Map();
   givenUp = new Set();
   controllers = [];
@@ -211,7 +211,7 @@ class Orders {
     const called = Date.now();
     const loader = async ({ signal }) => {
       const begun = ++this.time;
-      // A load that nothing has happened to is alone until its timeout.
+      // No second load may start before the timeout of a load, unless that was invalidated.
       const isJoined = ([other, since]) => other > this.voided && called - since < TIMEOUT;
       if ([...this.open].some(isJoined)) this.wrong.push('two loads at once');
       this.open.set(begun, called);
@@ -251,7 +251,7 @@ class Orders {
     if (this.givenUp.has(held)) this.wrong.push(`${held} was given up`);
   }
 
-  /** Takes the steps, beginning with a stale entry. */
+  /** Runs the steps, starting with a stale entry. */
   async run(steps) {
     this.cache.sync.set('a', ++this.time);
     this.timers.tick(50);
@@ -263,7 +263,7 @@ class Orders {
     );
     await this.order.waitFor(Promise.all(work));
     await this.order.waitAll();
-    // Every timeout passes, and every life ends.
+    // Advances the time until every timeout and TTL has passed.
     for (let n = 0; n < 10; n++) {
       await turn();
       this.wait();

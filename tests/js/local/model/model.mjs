@@ -1,17 +1,17 @@
 /**
- * The naive twin of a cache: an array of entries, searched from end to end.
+ * The reference model of a cache: an array of entries with linear search.
  *
- * It is told of an operation after the cache has done it, says what the answer has to be, and judges
- * what `onEvicted` was told meanwhile: a swept entry must be dead, a victim must be the policy's
- * choice among all held (among the newer policies, whose choice has twins of its own in
- * tests/policy/twins.rs: anybody held), and room must have been needed. In which order one step of
- * the sweep reports the dead is the cache's own affair.
+ * It gets each operation after the cache has run it, returns the expected result, and checks the
+ * calls of `onEvicted` that happened meanwhile. A swept entry must have expired. An eviction must
+ * have been necessary, and its victim must be the policy's choice among all entries. For the newer
+ * policies any entry may be the victim, since tests/policy/twins.rs checks their choices. The order
+ * in which one step of the sweep reports expired entries is unspecified.
  */
 import assert from 'node:assert/strict';
 
 import { milliseconds } from './script.mjs';
 
-/** Whether entry a leaves before entry b. */
+/** For each policy, whether entry `a` is evicted before entry `b`. */
 const ORDERS = {
   lru: (a, b) => a.used < b.used,
   lfu: (a, b) => a.uses < b.uses || (a.uses === b.uses && a.counted < b.counted),
@@ -25,18 +25,18 @@ export class Model {
   misses = 0;
   evictions = 0;
   expirations = 0;
-  /** Whether inserts sweep on their way. */
+  /** Whether inserts also sweep expired entries. */
   sweeping = true;
-  /** Entries held: dead ones that were not freed yet too. */
+  /** All entries, including expired ones that have not been removed yet. */
   held = [];
-  /** What the cache told `onEvicted` and nobody has judged yet. */
+  /** The calls of `onEvicted` that the model has not checked yet. */
   told = [];
   #setup;
   #time;
   #step = 0;
   #draw;
 
-  /** @param draw gives the cache's own draws of chance once more, in order. */
+  /** @param draw replays the random numbers that the cache has drawn, in order. */
   constructor(setup, time, draw) {
     this.#setup = setup;
     this.#time = time;
@@ -58,7 +58,7 @@ export class Model {
     return entry.value;
   }
 
-  /** Returns the live entry of `key`; a dead one leaves. */
+  /** Returns the live entry of `key`, and removes an expired one. */
   find(key) {
     const entry = this.held.find((held) => held.key === key);
     if (entry !== undefined && this.isDead(entry)) {
@@ -93,12 +93,12 @@ export class Model {
     return true;
   }
 
-  /** Draws the span of each set at once, as a batch does before it stores anything. */
+  /** Draws the TTL of each set in advance, as a batch does before it stores anything. */
   prepare(sets) {
     return sets.map((set) => ({ ...set, span: this.#spanOf(set.ttl) }));
   }
 
-  /** Stores what was prepared; `isVersion` says whether an entry has the version asked for. */
+  /** Stores a prepared set. `isVersion` checks whether an entry has the requested version. */
   put({ key, value, span, sliding, ifAbsent, ifVersion }, isVersion = () => true) {
     const { maxWeight, weigh } = this.#setup;
     const old = this.find(key);
@@ -135,7 +135,7 @@ export class Model {
     return true;
   }
 
-  /** Stores several values: if they fit together and not all have room, that is made first. */
+  /** Stores a batch. If it fits the limits but not the free space, room is made first. */
   putAll(sets) {
     const { maxSize, maxWeight, policy, weigh } = this.#setup;
     const sumOf = (some) => some.reduce((sum, { key, value }) => sum + weigh(value, key), 0);
@@ -164,7 +164,7 @@ export class Model {
     for (const set of last) assert.ok(this.put(set), `${set.key} is refused`);
   }
 
-  /** Stores a new key in a cache that has room, without looking at what is there. */
+  /** Stores a new key in a cache that has room, without checking the existing entries. */
   append(set) {
     const [{ key, value, span }] = this.prepare([set]);
     const step = ++this.#step;
@@ -178,7 +178,10 @@ export class Model {
     this.#expectInAnyOrder(this.held, 'cleared');
   }
 
-  /** Lets the dead leave, `except` apart: all of them, in a cache that one step can see. */
+  /**
+   * Removes the expired entries other than `except`: all of them, unless the cache is too large for
+   * one step of the sweep.
+   */
   sweep(except) {
     const dead = this.held.filter((entry) => entry !== except && this.isDead(entry));
     if (this.#setup.isLarge) {
@@ -188,7 +191,7 @@ export class Model {
     }
   }
 
-  /** Lets those of the dead leave that the cache says have left. */
+  /** Removes the expired entries that the cache has reported to `onEvicted`. */
   sweepSome() {
     while (this.told[0]?.[2] === 'expired') {
       const [key, value] = this.told[0];
@@ -199,7 +202,7 @@ export class Model {
     }
   }
 
-  /** Takes an entry out; the cache must have told so by now. */
+  /** Removes an entry, and asserts that the cache has already reported its removal. */
   leave(entry, reason) {
     this.held.splice(this.held.indexOf(entry), 1);
     this.#count(reason, 1);
@@ -244,7 +247,9 @@ export class Model {
     }
   }
 
-  /** Whether the policy, as the cache says, has not let in what is heavy and seldom asked for. */
+  /**
+   * Whether the cache reports that its admission policy has rejected a heavy, rarely used value.
+   */
   #isTurnedAway(value, weight) {
     const { maxWeight, policy } = this.#setup;
     const told = this.told.some(([, other, reason]) => reason === 'refused' && other === value);
@@ -252,7 +257,7 @@ export class Model {
     return told;
   }
 
-  /** Returns who goes next, `except` apart. */
+  /** Returns the next entry to be evicted, other than `except`. */
   #victim(except) {
     const leavesBefore = ORDERS[this.#setup.policy];
     if (leavesBefore === undefined) {

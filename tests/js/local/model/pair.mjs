@@ -1,11 +1,11 @@
-/** A cache and its twin, which do the same and must look the same after each operation. */
+/** Runs each operation on a cache and its reference model, and asserts that they agree. */
 import assert from 'node:assert/strict';
 
 import { told } from '../../../lib/random.mjs';
 import { Model } from './model.mjs';
 import { drawOperation } from './script.mjs';
 
-/** Does `steps` random operations; looks at all items after every `every`th. */
+/** Runs `steps` random operations, and compares all items after each `every` steps. */
 export async function runScript(pair, setup, random, steps, every = 1) {
   for (let step = 1; step <= steps; step++) {
     const operation = drawOperation(random, setup);
@@ -18,10 +18,10 @@ export async function runScript(pair, setup, random, steps, every = 1) {
   }
 }
 
-/** A manual clock: what the cache has to take for the present moment, and what it is shown. */
+/** A manual clock. `now` is the time that the cache must assume, and `clock` is what it reads. */
 export class ManualTime {
   now = 1_000_000;
-  /** How far the clock has stepped back in all. */
+  /** The total amount by which the clock has been set back. */
   offset = 0;
 
   clock = { now: () => this.now - this.offset };
@@ -36,7 +36,7 @@ export class ManualTime {
 }
 
 export class Pair {
-  /** How many entries the cache has given up. */
+  /** How many entries the cache has evicted and expired. */
   left = { evicted: 0, expired: 0 };
   #setup;
   #cache;
@@ -45,13 +45,13 @@ export class Pair {
   #draws = [];
   /** When sweeping began. */
   #started = -Infinity;
-  /** The version of each value that was asked for, and the value of each version. */
+  /** The version of each value whose version was read, and the value of each version. */
   #versions = new Map();
   #valueOf = new Map();
   /** The version seen last for each key. */
   #seen = new Map();
 
-  /** @param time gives the clock of the cache, none if it has the platform's. */
+  /** @param time has the clock for the cache, or none if the cache uses the default clock. */
   constructor(TTLCache, setup, time, random, options = {}) {
     this.#setup = setup;
     this.#time = time;
@@ -82,9 +82,9 @@ export class Pair {
       },
       ...options,
     });
-    // The clock is read once, so that a step back is one.
+    // Makes the cache read the clock once, so that it can notice a later step back.
     assert.equal(this.#cache.sync.size, 0);
-    // Some policies draw the seed of their hashes.
+    // Discards the random numbers with which some policies seed their hashes.
     this.#draws.length = 0;
   }
 
@@ -96,7 +96,7 @@ export class Pair {
     return this.#model;
   }
 
-  /** Does one operation with both and compares what they say and how they look. */
+  /** Runs one operation on the cache and the model, and compares their results and states. */
   async apply(operation, withItems = true) {
     await this.#do(operation);
     this.compareCounts();
@@ -146,7 +146,7 @@ export class Pair {
   }
 
   async #readByPromise({ kind, key }) {
-    // What only one of the two APIs has is asked by that one.
+    // Only the sync API has `peek`.
     const given = kind === 'clear' ? undefined : key;
     const answer = kind === 'peek' ? this.#cache.sync.peek(key) : await this.#cache[kind](given);
     this.#compareRead(kind, key, answer);
@@ -240,7 +240,7 @@ export class Pair {
     this.#compareVersion(key, held.value, entry.version);
   }
 
-  /** One version for each value stored, and no version twice. */
+  /** Asserts that each stored value keeps one version, and that no version is reused. */
   #compareVersion(key, value, version) {
     assert.equal(version, this.#versions.get(value) ?? version, 'a version lasts');
     assert.equal(value, this.#valueOf.get(version) ?? value, 'no version comes twice');
@@ -266,7 +266,7 @@ export class Pair {
       () => undefined,
       (error) => error.code,
     );
-    // A second read of one key sees what the first one did.
+    // A second read of a key returns the same as the first.
     assert.deepEqual(
       found,
       [...reads].map((key) => model.get(key)),
@@ -279,7 +279,7 @@ export class Pair {
       return;
     }
     assert.equal(code, undefined);
-    // Deletes first: no set evicts for a room that a delete makes.
+    // Deletes are applied first, so that no set evicts for room that a delete frees.
     const deletes = writes.filter(({ value }) => value === undefined);
     for (const { key } of deletes) model.delete(key);
     const ttlOf = ({ sliding, ttl }) => (sliding === undefined ? ttl : (ttl ?? '0.07s'));

@@ -1,6 +1,6 @@
 /**
- * The same twins with the platform's clock and timers: the shortest way of a hit, the coarse clock
- * and the sweeper, in virtual time.
+ * The model-based test with the default clock and timers, in virtual time. It covers the fast path
+ * of a hit, the coarse clock and the sweeper.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -15,7 +15,7 @@ import { drawSetup, REASONS } from './script.mjs';
 const platform = new VirtualPlatform().install();
 const { TTLCache } = await load();
 
-/** The platform as the time of a pair: it has no clock to hand over, and does not step back. */
+/** The virtual platform as the time source of a `Pair`. It has no `clock`, and never steps back. */
 const time = {
   offset: 0,
   get now() {

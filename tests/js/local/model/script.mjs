@@ -1,9 +1,9 @@
-/** What a random test is made of: a setup of the cache, and operations on it. */
+/** Generates the random cache setups and operations of the model-based tests. */
 
 export const POLICIES = ['lru', 'lfu', 'fifo', 'sieve', 's3-fifo', 'w-tinylfu', 'adaptive'];
 export const REASONS = ['evicted', 'expired', 'deleted', 'replaced', 'cleared', 'refused'];
 
-/** Kinds of operations and how often they come. */
+/** The kinds of operations, with their relative frequencies. */
 const KINDS = Object.entries({
   get: 26,
   set: 26,
@@ -32,7 +32,7 @@ let serials = 0;
 /** Returns a setup: the options of a cache, and what the script may do. */
 export function drawSetup(random, limits) {
   const policy = random.pick(POLICIES);
-  // Only who is told of it can know that a policy has turned something away.
+  // The model learns of a rejected value only through `onEvicted`, which then needs all reasons.
   const mayRefuse = limits.maxWeight !== undefined && POLICIES.indexOf(policy) > 4;
   const weighs = limits.maxWeight !== undefined || random.happens(0.3);
   return {
@@ -51,7 +51,7 @@ export function drawSetup(random, limits) {
   };
 }
 
-/** Returns the milliseconds of the durations that scripts use. */
+/** Converts a duration that the scripts use to milliseconds. */
 export function milliseconds(ttl) {
   if (typeof ttl === 'number') {
     return ttl;
@@ -63,7 +63,7 @@ export function milliseconds(ttl) {
 export function drawOperation(random, setup) {
   let left = random.next() * KINDS_SUM;
   const [drawn] = KINDS.find(([, share]) => (left -= share) < 0) ?? KINDS[0];
-  // To tell of so many that are cleared takes longer than the operation.
+  // A large cache is not cleared: reporting so many removals takes longer than the operation.
   const kind = drawn === 'clear' && setup.isLarge ? 'get' : drawn;
   const key = () => `k${random.below(setup.keys)}`;
   const keys = () => Array.from({ length: random.below(5) }, key);
@@ -93,7 +93,7 @@ export function drawOperation(random, setup) {
   }
 }
 
-/** Returns a value unlike any other, which says what it weighs. */
+/** Returns a unique value that has its weight as a property. */
 export function makeValue(weight = 0) {
   return Object.freeze({ serial: ++serials, weight });
 }
@@ -116,7 +116,7 @@ function drawTtl(random) {
   return random.happens(0.6) ? undefined : random.pick([1, 3, 10, 30, '15ms', '0.06s', Infinity]);
 }
 
-/** One key is written at most once, so the order of the writes is that of the list. */
+/** Draws a transaction. It writes each key at most once, so the list has the order of writes. */
 function drawTransaction(random, setup, keys) {
   const writes = [...new Set(keys)].map((key) => {
     const set = { ...drawSet(random, setup, key), ifAbsent: false, ifVersion: false };

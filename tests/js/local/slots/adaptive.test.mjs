@@ -1,4 +1,6 @@
-/** `adaptive` in JavaScript, where it shares the hash of the index and evicts by a short call. */
+/**
+ * The `adaptive` policy in JavaScript, where it reuses the index's hash and evicts by a fast path.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -11,11 +13,11 @@ const { bytes } = await load('tidecache/bytes');
 
 const evictionPolicy = 'adaptive';
 
-/** Returns `length` ids below `limit`, the smaller the likelier. */
+/** Returns `length` random ids below `limit`, where smaller ids are more likely. */
 const skewed = (random, limit, length) =>
   Array.from({ length }, () => Math.floor(limit ** random.next()));
 
-/** Reads each key, sets it after a miss, and returns the hits in per cent. */
+/** Reads each key, sets it after a miss, and returns the hit ratio in percent. */
 function hitRatio(cache, ids, keyOf = String) {
   let hits = 0;
   for (const id of ids) {
@@ -28,7 +30,7 @@ function hitRatio(cache, ids, keyOf = String) {
   return (100 * hits) / ids.length;
 }
 
-/** Returns loads for a cache of 500 entries, on which LRU has far fewer hits. */
+/** Returns workloads for a cache of 500 entries, on which LRU has far fewer hits. */
 const loadsOf = (random) => ({
   skewed: skewed(random, 50_000, 60_000),
   loop: Array.from({ length: 60_000 }, (_, at) => at % 1_100),

@@ -1,4 +1,4 @@
-/** Ten times as much takes about ten times the work, counted and not timed. */
+/** The operations of `TTLCache` scale linearly with their input. Work is counted, not timed. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -18,7 +18,7 @@ const { dump, load: restore } = await load('tidecache/persist');
 const keysFrom = (first, count) => Array.from({ length: count }, (_, at) => `k${first + at}`);
 const pairsFrom = (first, count) => keysFrom(first, count).map((key) => [key, 'value']);
 
-/** Returns what makes a cache with so many entries. */
+/** Returns a function that creates a cache with `count` entries. */
 const filled =
   (options = {}, set = {}) =>
   async (count) => {
@@ -27,7 +27,9 @@ const filled =
     return cache;
   };
 
-/** Tests that `call` does not do much more than tenfold for tenfold what `make` makes. */
+/**
+ * Declares a test that `call` does not do much more than ten times the work for a tenfold input.
+ */
 function grows(name, make, call) {
   test(`the work grows linearly with the input: ${name}`, async () => {
     const factor = await growth(amount(100, 300), make, call);
@@ -38,7 +40,7 @@ function grows(name, make, call) {
 for (const evictionPolicy of Object.values(EvictionPolicy)) {
   const full = filled((count) => ({ maxSize: count, evictionPolicy }));
   const heavy = filled((count) => ({ maxWeight: count, weigh: () => 1, evictionPolicy }));
-  // One of them is held: the others need room.
+  // One of these keys exists already, and the others need evictions.
   const next = (count) => pairsFrom(count - 1, count);
   grows(`setMany, ${evictionPolicy}`, full, (cache, count) => cache.setMany(next(count)));
   grows(`setMany, ${evictionPolicy}, weighed`, heavy, (cache, count) => cache.setMany(next(count)));
@@ -79,7 +81,7 @@ grows(
   },
 );
 
-/** Makes a cache with so many namespaces, each with an entry. */
+/** Creates a cache with `count` namespaces of one entry each, and resolves with the namespaces. */
 async function tenants(count) {
   const cache = new TTLCache();
   const spaces = keysFrom(0, count).map((name) => cache.namespace(name));

@@ -1,4 +1,4 @@
-/** Key to slot: the table of our own and the maps, alone and in the cache, under keys that collide. */
+/** The indexes from keys to slots (`HashIndex` and maps), alone and in a cache, with collisions. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -14,7 +14,7 @@ const { hashOf } = await loadSource('base/hash.ts');
 const { MapIndex } = await loadSource('local/slots/map-index.ts');
 
 const SEED = 123_456_789;
-/** A cache of this size has room in its table for keys that crowd. */
+/** A cache of this size has a table with enough room for clustered keys. */
 const TABLE_SIZE = 16_384;
 
 /** Puts, finds and deletes keys at random, and compares each answer with that of a `Map`. */
@@ -48,7 +48,7 @@ function compareWithMap(random, index, pairs, { steps, keys, keyOf }) {
   }
 }
 
-/** Returns `count` keys whose own places in `index` are in the same 512th of it. */
+/** Returns `count` keys that all hash to the same 1/512 of the table of `index`. */
 function crowdedKeys(count, index) {
   const keys = [];
   for (let at = 0; keys.length < count; at++) {

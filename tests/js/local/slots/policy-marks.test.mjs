@@ -1,4 +1,6 @@
-/** What an extension is told of an entry's place in its policy, as `src/ts/base/extension.ts` says. */
+/**
+ * Policy marks, which show extensions an entry's eviction state (see `src/ts/base/extension.ts`).
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -6,17 +8,17 @@ import { load as loadPackage } from '../../../lib/package.mjs';
 
 const { TTLCache } = await loadPackage();
 
-/** Returns a cache of a policy, and what tells the mark of a key. */
+/** Returns a cache with this policy, and `mark`, which returns the mark of a key. */
 async function open(evictionPolicy, maxSize) {
   const cache = new TTLCache({ evictionPolicy, maxSize, random: () => 0.5 });
   const host = await cache[Symbol.for('tidecache.host')]();
   return { cache: cache.sync, mark: (key) => host.mark([key]) };
 }
 
-/** Reads a key until the policy has been told of the hits: they go in batches of 64. */
+/** Reads a key `times` times, and flushes the hits, which reach the policy in batches of 64. */
 function read(cache, key, times) {
   for (let time = 0; time < times; time++) cache.get(key);
-  // A write tells of them first.
+  // A write flushes the buffered hits first.
   cache.set('telling', 0);
 }
 
@@ -65,7 +67,7 @@ test('S3-FIFO tells the queue and the credit', async () => {
   const { cache, mark } = await open('s3-fifo', 100);
   const filled = Array.from({ length: 100 }, (_, at) => `k${at}`);
   for (const key of filled) cache.set(key, 1);
-  // A tenth is in the small queue; the rest found the main queue empty.
+  // A tenth is in the small queue. The rest went to the main queue, which was still empty.
   assert.equal(filled.filter((key) => (mark(key) & 4) === 0).length, 10);
   const small = filled.find((key) => mark(key) === 0);
   for (let times = 0; times < 3; times++) cache.get(small);

@@ -1,4 +1,7 @@
-/** The table hashes six characters of a key: right whatever keys differ in, and which six. */
+/**
+ * Key sampling: the table hashes only six characters of a key. Lookups must be right wherever the
+ * keys differ, and the table must pick the right characters.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import test from 'node:test';
@@ -14,7 +17,7 @@ const { LRUCache } = await load('tidecache/lru');
 const { HashIndex } = await loadSource('local/slots/hash-index.ts');
 
 const KINDS = Array.from({ length: 20 }, (_, kind) => `/settings/${kind}/all.json`);
-/** What keys differ in. */
+/** Key generators, named after the part in which their keys differ. */
 const SHAPES = {
   'their end': (at) => `user:${at}`,
   'their middle': (at) => `user:${at}:profile`,
@@ -26,7 +29,7 @@ const SHAPES = {
   'their length alone': (at) => '.'.repeat(at + 1),
 };
 
-/** Caches by what they do as, which an answer is compared with. */
+/** Pairs of a cache and the reference implementation that its results are compared with. */
 const PAIRS = {
   'TTLCache and lru-cache': (max) => [new TTLCache({ maxSize: max }).sync, new Peer({ max })],
   'LRUCache and lru-cache': (max) => [new LRUCache({ max }), new Peer({ max })],
@@ -73,7 +76,7 @@ test('policies that know keys by their hash hold keys that differ in two places'
   }
 });
 
-/** Returns an index with `count` keys, found and put as a cache does. */
+/** Returns an index with `count` keys, inserted with `find` and `put` as a cache does. */
 function fill(maxSize, keyOf, count = 2_000) {
   const pairs = [];
   const index = new HashIndex(maxSize, pairs, 1);

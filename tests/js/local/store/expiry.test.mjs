@@ -1,4 +1,4 @@
-/** When entries die, what keeps them alive, and what clocks may do. */
+/** Expiry: TTLs, `touch`, sliding expiration, jitter, and unusual clocks. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -14,7 +14,7 @@ function makeCache(options = {}) {
   return { cache, clock, told };
 }
 
-/** Ways to ask whether an entry is there. */
+/** The calls that show whether the entry `a` exists. */
 const QUESTIONS = {
   get: async (cache) => (await cache.get('a')) !== undefined,
   has: (cache) => cache.has('a'),

@@ -1,4 +1,6 @@
-/** Any string is a key, and no two of them are confused; with either index. */
+/**
+ * Keys: any string is valid, and different strings are never confused, with either kind of index.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

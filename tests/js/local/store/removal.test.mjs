@@ -1,4 +1,4 @@
-/** Why entries leave, and who is told of it. */
+/** Removal reasons, `onEvicted` and `notifyOn`. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -16,7 +16,7 @@ function makeCache(options = {}) {
   return { cache, clock, told };
 }
 
-/** One removal for each reason. */
+/** Causes one removal for each reason. */
 async function loseForEachReason(cache, clock) {
   await cache.setMany({ a: 1, b: 1 });
   await cache.set('c', 1);
@@ -193,7 +193,7 @@ test('onEvicted is called as a method of its options', async () => {
       this.seen.push(key);
     },
   };
-  // A field of the caller's own, which is found there and is no option.
+  // A custom property for the callback. It is not enumerable, so it is no unknown option.
   Object.defineProperty(options, 'seen', { value: [] });
   await new TTLCache(options).setMany({ a: 1, b: 2 });
   assert.deepEqual(options.seen, ['a']);

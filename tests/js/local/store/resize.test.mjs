@@ -1,4 +1,4 @@
-/** A cache that is resized while it is used, and what Node shows of one. */
+/** Resizing a cache that is in use, and the output of Node's `inspect` for a cache. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';

@@ -1,4 +1,4 @@
-/** Namespaces by the thousand: what each holds is its own, and what nobody holds is forgotten. */
+/** Thousands of namespaces: each has its own entries, and unused ones are freed. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

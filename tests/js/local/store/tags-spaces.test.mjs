@@ -1,4 +1,4 @@
-/** Tags, namespaces, one-step changes, and transactions across all of them. */
+/** Tags, namespaces, atomic updates, and transactions across all of them. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -211,7 +211,7 @@ test('increment keeps the TTL and tags of an existing entry', async () => {
   assert.equal(await cache.get('n'), 1.5);
   assert.deepEqual((await cache.getEntry('n')).tags, ['t']);
   clock.advance(1);
-  // Who counts requests gives the minute each time.
+  // A request counter passes its window as the TTL in every call.
   for (let count = 1; count <= 10; count++) {
     assert.equal(await cache.increment('n', 1, { ttl: 10 }), count);
     clock.advance(1);

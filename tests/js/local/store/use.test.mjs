@@ -1,4 +1,4 @@
-/** What counts as a hit, a miss and a use, and who leaves because of it. */
+/** Which calls count as a hit, a miss or a use, and how uses affect eviction. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -7,7 +7,7 @@ import { manualClock } from '../../../lib/tools.mjs';
 
 const { TTLCache, TTLFIFOCache, TTLLFUCache, TTLLRUCache } = await load();
 
-/** Returns a cache of each kind that is full with a, b, c, set in this order. */
+/** Returns a full cache for each policy, with the keys `a`, `b` and `c` set in this order. */
 async function fullCaches() {
   const caches = {
     lru: new TTLLRUCache({ maxSize: 3 }),
@@ -22,7 +22,7 @@ async function fullCaches() {
 
 let newcomers = 0;
 
-/** Returns the key that leaves when another one comes. */
+/** Inserts a new key, and returns the key that was evicted. */
 async function victimOf(cache) {
   const before = await cache.items();
   await cache.set(`new${++newcomers}`, 0);
@@ -32,7 +32,7 @@ async function victimOf(cache) {
   return victim;
 }
 
-/** What marks the entry as used, each as a user would write it. */
+/** The calls that mark an entry as used, each as a user would write it. */
 const USES = {
   get: (cache, key) => cache.get(key),
   'get with a default': (cache, key) => cache.get(key, 0),

@@ -56,7 +56,7 @@ test('values are kept by reference', async () => {
   assert.equal(await cache.get('a'), value);
 });
 
-/** Ways to see the value of the key a. */
+/** The calls that return the value of the key `a`. */
 const SIGHTS = {
   get: (cache) => cache.get('a'),
   'sync.get': (cache) => cache.sync.get('a'),
@@ -118,7 +118,7 @@ test('with clone, changing the result of tx.get does not change the commit', asy
   assert.deepEqual(await cache.get('a'), { list: [1] });
 });
 
-/** Ways to ask for what is being loaded; each changes what the loader gives. */
+/** The ways in which callers share a load. Each caller then mutates the value that it gets. */
 const SHARED = {
   getOrSet: (cache, load) => () => cache.getOrSet('a', load),
   'getOrSet with a timeout': (cache, load) => () => cache.getOrSet('a', load, { timeout: '1m' }),

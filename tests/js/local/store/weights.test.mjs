@@ -1,4 +1,4 @@
-/** Weights: what fits, who makes room, what is refused. */
+/** `maxWeight` and `weigh`: which entries fit, are evicted, or are not stored. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

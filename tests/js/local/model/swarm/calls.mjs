@@ -18,7 +18,7 @@ export const READS = {
     world.expectValue('getOrThrow', name, await cache.getOrThrow(key).catch(onMiss), expected);
   },
 
-  /** Enough hits to share readings of the clock, and to fill the logs of the policies. */
+  /** Makes enough hits to use the coarse clock, and to fill the hit buffers of the policies. */
   async manyHits(world, call) {
     await Promise.all(Array.from({ length: 40 + call.variant }, () => READS.get(world, call)));
   },

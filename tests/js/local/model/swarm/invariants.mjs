@@ -1,4 +1,4 @@
-/** What has to hold after each step. The checks use no entry, so they do not affect the policy. */
+/** The invariants that hold after each step. Checking them does not affect the eviction policy. */
 import { isKeptByError } from './calls.mjs';
 import { isAlive, isFresh, keyOf, named, spaceOf } from './model.mjs';
 
@@ -30,7 +30,7 @@ function checkResults(world) {
   }
 }
 
-/** No event waits for the next call. */
+/** Checks that no event is delayed until the next call. */
 async function checkDelivery(world) {
   const { length } = world.reports;
   await world.cache.has('unused');

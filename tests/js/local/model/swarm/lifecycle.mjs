@@ -1,4 +1,4 @@
-/** What happens to the cache as a whole: time, resizing, snapshots, restarts and its channel. */
+/** Steps that affect the whole cache: time, resizing, snapshots, restarts and its channel. */
 import { copyFileSync, existsSync } from 'node:fs';
 import path from 'node:path';
 

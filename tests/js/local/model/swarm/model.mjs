@@ -16,7 +16,7 @@ export const isAlive = (entry) => entry !== undefined && entry.until + entry.win
 export const spaceOf = (name) => name.slice(0, name.lastIndexOf(':') + 1);
 export const keyOf = (name) => name.slice(name.lastIndexOf(':') + 1);
 
-/** These return a filter of entries. */
+/** Functions that return a filter of entries. */
 export const named = (wanted) => (name) => name === wanted;
 export const inSpace = (space) => (name) => space === '' || spaceOf(name) === space;
 export const tagged = (tag) => (_, entry) => entry.tags.includes(tag);

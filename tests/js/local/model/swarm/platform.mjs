@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { packageFile } from '../../../../lib/package.mjs';
 import { VirtualPlatform } from '../../../lib/virtual-platform.mjs';
 
-// It is loaded before the platform is replaced, so it waits for a real turn of the event loop.
+// `turn` is loaded before the timers are replaced, so it waits for a real turn of the event loop.
 export { turn } from '../../../../lib/tools.mjs';
 
 export const time = new VirtualPlatform().install();

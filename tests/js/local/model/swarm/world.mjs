@@ -73,7 +73,7 @@ export class World {
     if (actual !== expected) this.model.step.mismatches.push([kind, { actual, expected }]);
   }
 
-  /** The same for a value. Even in a mixed step, its key must have had it. */
+  /** Like `expect`, for a value. Even in a mixed step, its key must have had that value. */
   expectValue(kind, name, value, expectedId) {
     const id = this.values.decode(value);
     this.expect(kind, id, expectedId);
