@@ -1,4 +1,4 @@
-/** Stories of the options that a cache is made with. */
+/** Scenarios for the constructor options of the local caches. */
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { manualClock, recorder, turn } from '../../lib/tools.mjs';
@@ -9,10 +9,10 @@ const { joinBy } = await load('tidecache/channel');
 
 const HOUR = 3_600_000;
 
-/** A limit, which some of the classes want. */
+/** A default limit, because some of the classes require one. */
 const LIMIT = { maxWeight: 100, weigh: () => 1 };
 
-/** Resolves with the keys of a cache into which more was put than it may hold. */
+/** Overfills a cache, and resolves with the keys that remain. */
 async function crowd(cache) {
   for (const key of ['a', 'b', 'c', 'd']) {
     await cache.set(key, key);
@@ -21,7 +21,7 @@ async function crowd(cache) {
   return (await cache.items()).map(([key]) => key).sort();
 }
 
-/** What a class of caches may be told besides `base`. */
+/** Returns the scenarios for the options of a cache class. Each cache also gets `base`. */
 export const caches = (Cache, base = LIMIT) => {
   const open = (options) => {
     const clock = manualClock();
@@ -161,7 +161,7 @@ export const caches = (Cache, base = LIMIT) => {
   };
 };
 
-/** What a cache of bytes may be told: it copies and weighs by itself. */
+/** Returns the scenarios for bytes mode, which copies and weighs values itself. */
 export const ofBytes = (Cache) => {
   const stories = caches(Cache, { storage: bytes(), maxWeight: 1e6 });
   delete stories.storage;
@@ -169,7 +169,7 @@ export const ofBytes = (Cache) => {
   return stories;
 };
 
-/** What the class whose name says no policy may be told besides. */
+/** Returns the scenario for `evictionPolicy`, which only a class without a fixed policy accepts. */
 export const policies = (Cache) => ({
   evictionPolicy: (option) => crowd(new Cache({ maxSize: 3, ...option('fifo') })),
 });

@@ -1,4 +1,4 @@
-/** Each option of nodes and of their clients makes a difference. */
+/** Scenarios for the options of nodes and their clients. */
 import * as ws from 'ws';
 
 import { Cluster } from '../../lib/cluster/in-process.mjs';
@@ -16,9 +16,9 @@ const { customEngine } = await loadFresh('engine.js');
 const IDS = ['a', 'b', 'c'];
 const enough = () => AbortSignal.abort(new Error('enough'));
 
-/** Tells a story with nodes of its own; `tell(cluster, option)` ends it. */
+/** Returns a scenario that runs `tell(cluster, option)` on its own nodes. */
 const among = (tell, options) => async (option) => {
-  // Young nodes refuse what they may have forgotten, for as long as clocks may differ.
+  // New nodes reject writes until `maxDrift` has passed, since they may have lost newer data.
   const cluster = new Cluster({ maxDrift: 1, ...options });
   try {
     return await tell(cluster, option);
@@ -27,7 +27,7 @@ const among = (tell, options) => async (option) => {
   }
 };
 
-/** The story of a client's option: `use(client)` ends it. */
+/** Returns the scenario for a client option. Its outcome is the result of `use(client)`. */
 const client = (value, use, { base = {}, ...options } = {}) =>
   among((cluster, option) => use(cluster.client({ ...base, ...option(value) }), cluster), options);
 
@@ -42,7 +42,7 @@ function unreachable(cluster, options) {
   return cluster.client({ nodes: [cluster.silent('a').node], timeout: '100ms', ...options });
 }
 
-/** Returns an address of a node that passes everything on, late once there is a delay. */
+/** Returns the address of a proxy to a node, which delays each message by `delay.ms`. */
 function slowAddress(cluster, id, delay) {
   const { far, node } = cluster.silent(id);
   const real = cluster.address(id).address;
@@ -63,7 +63,7 @@ const lifeOf = async (cache) => {
 
 const down = () => Promise.reject(new Error('down'));
 
-/** The story of a client's option on warm nodes, which store loaded values and markers. */
+/** Like `client`, but on warm nodes, which store loaded values and tag markers. */
 const warmClient = (value, use, base = {}) =>
   among(async (cluster, option) => {
     await cluster.warm();
@@ -140,7 +140,7 @@ const CLIENT = {
     const nodes = IDS.map((id) => slowAddress(cluster, id, delay));
     const cache = cluster.client({ nodes, timeout: '2s', ...option(false) });
     for (let at = 0; at < 60; at++) await cache.get(`k${at}`);
-    // Whichever nodes are asked are slower than usual now.
+    // From now on every node is slower than usual, whichever ones the client picks.
     delay.ms = 300;
     await Promise.all(Array.from({ length: 20 }, (_, at) => cache.get(`k${at}`)));
     return cache.getStats().hedges !== 0;
@@ -153,7 +153,7 @@ const CLIENT = {
   near: client(new TTLCache({ maxSize: 10 }), async (cache, cluster) => {
     await cluster.warm();
     await cache.set('k', 'v');
-    // Copies are used once the nodes have confirmed that they tell of changes.
+    // Near copies are used only once the nodes have confirmed that they push invalidations.
     for (let at = 0; at < 40 && cache.getStats().nearHits === 0; at++) {
       await cache.get('k', undefined, { consistency: 'one' });
       await elapse(at);
@@ -173,7 +173,7 @@ const CLIENT = {
   }),
 };
 
-/** Resolves with what happens to a client that comes by the network to a node of `options`. */
+/** Resolves with the result of a write over the network to a node with these `options`. */
 async function overNetwork(options, clientOptions) {
   const node = new CacheNode(options);
   const { url } = await node.listen();
@@ -206,7 +206,7 @@ const NETWORK = {
   },
 };
 
-/** What one call takes: `use(cache, options)` makes it. */
+/** Returns the scenarios for the options of every call. `use(cache, options)` makes the call. */
 const calls = (use) => ({
   timeout: among((cluster, option) => {
     const nodes = [cluster.silent('a').node];
@@ -221,7 +221,7 @@ const reads = (use) => ({
   consistency: among((cluster, option) => use(withoutOne(cluster), option('all'))),
 });
 
-/** What an entry takes: `use(cache, options)` stores `k`, and `view(cache)` has it. */
+/** Scenarios for entry options. `use(cache, options)` stores `k`, which is in `view(cache)`. */
 function entries(use, view = (cache) => cache) {
   const story = (value, end) =>
     among(async (cluster, option) => {
@@ -244,12 +244,12 @@ function entries(use, view = (cache) => cache) {
 const writes = (use) => ({
   ...calls(use),
   ...entries(use),
-  // Nodes cannot compare, and say so.
+  // Nodes do not support conditional writes, so these options cause an error.
   ifAbsent: among((cluster, option) => use(cluster.client(), option(true))),
   ifVersion: among((cluster, option) => use(cluster.client(), option('1'))),
 });
 
-/** What a load takes: `ask(cache, options, loader)` asks for the key `k`. */
+/** Returns the scenarios for load options. `ask(cache, options, loader)` loads the key `k`. */
 const loads = (ask) => ({
   ...entries(ask),
   consistency: reads(ask).consistency,
@@ -376,7 +376,7 @@ const METHODS = {
   ),
 };
 
-/** The story of a node's option: `use(client, node)` ends it. */
+/** Returns the scenario for a node option. Its outcome is the result of `use(client, node)`. */
 const node = (value, use) => async (option) => {
   const cluster = new Cluster({ ids: [] });
   try {
@@ -387,7 +387,7 @@ const node = (value, use) => async (option) => {
   }
 };
 
-/** Resolves with how many of a hundred entries are held, and whether the first is, which was used. */
+/** Sets 100 entries. Resolves with how many remain, and whether a frequently read one does. */
 async function crowd(cache) {
   await cache.connect();
   await cache.set('first', 'v'.repeat(2_000));
@@ -434,7 +434,7 @@ const NODE = {
   },
 };
 
-/** Resolves with whether a second client gets in. */
+/** Resolves with whether each of two clients can connect to one node. */
 async function overNetworkTwice(options) {
   const one = new CacheNode(options);
   const { url } = await one.listen();
@@ -481,5 +481,5 @@ const TABLE = {
   },
 };
 
-/** The stories of `tidecache/cluster`. */
+/** The scenarios for `tidecache/cluster`. */
 export const CLUSTER = { cluster: TABLE };

@@ -1,12 +1,12 @@
 /**
- * The options that a declaration file has, by the function or method that takes them: the members
- * that may be left out of an object that a call is given.
+ * Finds the options of each function and method in a declaration file. An option is an optional
+ * member of an object parameter.
  */
 import { createRequire } from 'node:module';
 
 const ts = createRequire(import.meta.url)('typescript');
 
-/** With no more types of the platform than those that make options of others: `Omit`. */
+/** Loads only the built-in types that derive options from other options, such as `Omit`. */
 const COMPILER_OPTIONS = { lib: ['lib.es5.d.ts'], types: [], strict: true };
 
 const has = ({ flags }, flag) => (flags & flag) !== 0;
@@ -42,12 +42,12 @@ export function declaredOptions(file) {
   const visitMembers = (symbol) => {
     for (const member of checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(symbol))) {
       const type = checker.getTypeOfSymbolAtLocation(member, source).getNonNullableType();
-      // What a class inherits is told of its base, unless nobody can import that.
+      // An inherited member is listed under its base class, unless that is not exported.
       const owner = symbols.find((one) => one === member.parent) ?? symbol;
       visit(`${owner.name}.${member.name}`, type.getCallSignatures());
     }
   };
-  // What nobody can call takes no options.
+  // Protected constructors are skipped, since applications cannot call them.
   const isOpen = ({ declaration }) =>
     (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Protected) === 0;
   for (const symbol of symbols) {

@@ -1,4 +1,4 @@
-/** Each option of the engines makes a difference in what their servers are sent. */
+/** Scenarios for the options of the engines. Each option changes what is sent to the server. */
 import { MapPool } from '../../lib/cluster/map-pool.mjs';
 import { load, loadFresh } from '../../lib/package.mjs';
 import { until } from '../../lib/wait.mjs';
@@ -11,7 +11,7 @@ const { customEngine } = await loadFresh('engine.js');
 const { postgresEngine } = await loadFresh('postgres.js');
 const { sqliteEngine } = await loadFresh('sqlite.js');
 
-/** Resolves with the first frame of this form that is sent by a cache that is used. */
+/** Makes a write, and resolves with the first sent frame that matches `form`. */
 async function frameOf(form, sent, options) {
   const cache = new DistributedCache(options);
   void cache.set('k', 'v').catch(() => undefined);
@@ -20,7 +20,7 @@ async function frameOf(form, sent, options) {
   return frame;
 }
 
-/** Returns a client of node-redis whose server says its version alone; `sent` is what it is asked. */
+/** Returns a fake node-redis client that answers only `INFO`, and records commands in `sent`. */
 function redisClient(sent) {
   const options = { socket: { host: 'a.example', port: 6379 } };
   const client = { isOpen: true, isReady: true, options, on: () => client };
@@ -54,7 +54,7 @@ const REDIS_NODE = {
   },
 };
 
-/** Returns a class of WebSockets that open, say `hello`, and write down in `sent` what they get. */
+/** Returns a fake WebSocket class that opens, emits `hello`, and records its traffic in `sent`. */
 const socketsOf = (sent, hello = '', whose = 'mine') =>
   class {
     readyState = 0;
@@ -98,7 +98,7 @@ const byGateway = (value) => (option) => {
   return frameOf(/^open/, sent, { engine: redisEngine({ ...gateway, ...option(value) }) });
 };
 
-/** The story of who opens connections: the class that is given, or the platform's. */
+/** Returns the scenario for the option `WebSocket`, which replaces the global class. */
 const bySocket = (make) => async (option) => {
   const sent = [];
   const { WebSocket } = globalThis;
@@ -134,7 +134,7 @@ const INFO = `INFO ${JSON.stringify({
   proto: 1,
 })}\r\n`;
 
-/** Nobody answers there: a connection is soon given up. */
+/** No server answers, so these options make the client give up quickly. */
 const GIVES_UP = { timeout: 100, reconnect: false };
 const SERVERS = { servers: 'ws://a.example', bucket: 'b', client: GIVES_UP };
 
@@ -144,7 +144,7 @@ const toServers = (value) => (option) => {
   return frameOf(/^CONNECT/, sent, { engine: natsEngine({ ...servers, ...option(value) }) });
 };
 
-/** A connection that answers that there is no bucket, and writes down what is asked. */
+/** Returns a scenario with a fake connection that records requests and reports a missing bucket. */
 const ofBucket = (value) => (option) => {
   const sent = [];
   const error = { code: 404, err_code: 10059, description: 'stream not found' };
@@ -286,7 +286,7 @@ const POSTGRES = {
   },
 };
 
-/** The stories, by entry. */
+/** The scenarios, by entry point. */
 export const ENGINES = {
   redis: REDIS,
   'redis-node': REDIS_NODE,

@@ -1,4 +1,4 @@
-/** Each option of what stands around a cache makes a difference: stores, channels, adapters. */
+/** Scenarios for the options of extensions: stores, channels and adapters. */
 import fs from 'node:fs/promises';
 import path from 'node:path';
 
@@ -18,7 +18,9 @@ const { unstorageDriver } = await loadFresh('unstorage.js');
 
 const never = () => new Promise(() => undefined);
 
-/** Resolves with whether a cache answers before its store or its channel does. */
+/**
+ * Races a read against a 100 ms timer, to show whether the cache waits for its store or channel.
+ */
 async function answers(options) {
   const cache = new TTLCache(options);
   cache.on('error', () => undefined);
@@ -72,7 +74,9 @@ const PERSIST = {
   },
 };
 
-/** The stories of caches that meet on a channel; `meet()` returns how they join one. */
+/**
+ * Returns the scenarios for channel options. `meet()` returns a function that joins a new channel.
+ */
 const channels = (meet) => ({
   warm: async (option) => {
     const join = meet();
@@ -106,7 +110,7 @@ const CHANNEL = {
   }),
 };
 
-/** Adapters ask a cache for all keys at once where it can do that. */
+/** The adapter uses the batch methods of a cache if it has them. */
 const KEYV = {
   keyvStore: {
     getMany: (option) => {
@@ -127,7 +131,7 @@ const KEYV = {
 };
 const NOT_ASKED = { getMany: 'it asks for one key at a time', deleteMany: 'the same' };
 
-/** Resolves with how long an entry lives that an adapter has set. */
+/** Resolves with the TTL of an entry that an adapter has set. */
 async function lifeBy(set) {
   const cache = new TTLCache({ clock: manualClock() });
   await set(cache);
@@ -158,7 +162,7 @@ const APOLLO = {
   },
 };
 
-/** Resolves with what a handler of Next.js finds after a tag was revalidated. */
+/** Resolves with whether a Next.js handler misses an entry after the tag `t` was revalidated. */
 async function revalidated(stored, asked) {
   const handler = new (nextCacheHandler(new TTLCache()))();
   await handler.set('a', { kind: 'FETCH' }, stored);
@@ -210,7 +214,7 @@ const ROUTES = {
   routeCache: { tags: ON_SOCKETS, ttl: ON_SOCKETS, isAnonymous: ON_SOCKETS, varyBy: ON_SOCKETS },
 };
 
-/** The stories, by entry. */
+/** The scenarios, by entry point. */
 export const AROUND = {
   persist: PERSIST,
   channel: CHANNEL,

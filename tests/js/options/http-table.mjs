@@ -1,4 +1,4 @@
-/** Each option of the response cache makes a difference. */
+/** Scenarios for the options of the HTTP cache. */
 import { readdir } from 'node:fs/promises';
 
 import { elapse } from '../../lib/time/virtual-time.mjs';
@@ -14,7 +14,7 @@ const MINUTE = 60_000;
 const made = (Strategy) => (options) => new Strategy(options);
 const all = (make) => ({ ...stores(make), ...looks(make), ...asks(make) });
 
-/** Resolves with what is served two minutes later, when an entry of one minute is stale. */
+/** Resolves with the body that is served after two minutes, when a one-minute response is stale. */
 const later = async (options, answer) => {
   const { clock, get } = world({}, answer);
   await get(new HttpSemantics(options));
@@ -92,13 +92,13 @@ const STRATEGIES = {
   },
 };
 
-/** Resolves with what a cache with these options serves when it is asked again. */
+/** Resolves with the body that a cache with these options serves for a second request. */
 const again = async (options, answer, init = {}) => {
   const { get } = world(options, answer);
   await get(new HttpSemantics(), '', init);
   return get(new HttpSemantics());
 };
-/** Resolves with which of three responses are held where two fit. */
+/** Resolves with which of three responses remain in a cache that holds two. */
 const crowd = async (options) => {
   const { get } = world({ maxEntries: 2, ...options });
   for (const name of ['1', '2', '1', '3']) await get(new HttpSemantics(), name);
@@ -164,7 +164,7 @@ const CACHE = {
   },
 };
 
-/** Resolves with what a handler with these options answers. */
+/** Resolves with the response body from a handler with these options. */
 const handled = async (handlerOf, options) => {
   const { cache, get } = world({ fetch: async () => new Response('the network') });
   await get(new HttpSemantics());
@@ -177,7 +177,7 @@ const purged = async (options) => {
   return cache.purge(options);
 };
 
-/** Resolves with what a navigation gets while there is no network. */
+/** Resolves with the response body for a navigation while offline. */
 const navigated = async (handlerOf, options) => {
   let isOnline = true;
   const fetch = async () => (isOnline ? new Response('kept') : Promise.reject(new Error('down')));
@@ -202,7 +202,7 @@ const routing = (handlerOf) => ({
   },
 });
 
-/** Says what a policy makes of a response that was modified a day ago. */
+/** Returns `storable()` and `maxAge()` of a policy for a response that was modified a day ago. */
 const policy = (options, headers = {}) => {
   const modified = new Date(Date.now() - 86_400_000).toUTCString();
   const response = { headers: { 'last-modified': modified, ...headers } };
@@ -271,5 +271,5 @@ const TABLE = {
   },
 };
 
-/** The stories of `tidecache/http`. */
+/** The scenarios for `tidecache/http`. */
 export const HTTP = { http: TABLE };

@@ -1,4 +1,4 @@
-/** Stories of the options of strategies, told with a network that is a function. */
+/** Scenarios for the options of strategies, with a function as the network. */
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { manualClock } from '../../lib/tools.mjs';
@@ -9,8 +9,8 @@ const { CacheOnly, HttpSemantics } = http;
 export const PAGE = 'https://a.example/page';
 
 /**
- * Returns a cache of responses in memory and a clock. `get(strategy, path)` resolves with the body,
- * which says how often the network was asked, unless `answer(request, count)` gives something else.
+ * Returns an in-memory HTTP cache and its clock. `get(strategy, path)` resolves with the body. That
+ * is the number of the network request, unless `answer(request, count)` returns a response.
  */
 export function world(options = {}, answer = () => undefined) {
   const clock = manualClock(1_700_000_000_000);
@@ -30,7 +30,7 @@ export function world(options = {}, answer = () => undefined) {
   return { cache, clock, asked, network, get };
 }
 
-/** What a strategy says of its cache; `make(options)` returns one. */
+/** Returns the scenarios for a strategy's cache limits. `make(options)` creates the strategy. */
 export const limits = (make) => ({
   maxEntries: async (option) => {
     const { cache, get } = world();
@@ -46,7 +46,7 @@ export const limits = (make) => ({
   },
 });
 
-/** What a strategy takes that stores. */
+/** Returns the scenarios for the options of a strategy that stores responses. */
 export const stores = (make) => ({
   ...limits(make),
   cacheName: async (option) => {
@@ -68,7 +68,7 @@ export const stores = (make) => ({
   opaque: async (option) => {
     const shown = { type: { value: 'opaque' }, status: { value: 0 } };
     const reasons = [];
-    // Memory cannot keep it, and says so when it may be kept.
+    // Memory cannot store an opaque response, and reports that once the option allows storing it.
     const { get } = world({ on: ({ reason }) => reasons.push(reason) }, () =>
       Object.defineProperties(new Response('1'), shown),
     );
@@ -77,10 +77,10 @@ export const stores = (make) => ({
   },
 });
 
-/** What a strategy takes that looks into the cache. */
+/** Returns the scenarios for the options of a strategy that reads the cache. */
 export const looks = (make) => ({
   maxAgeSeconds: async (option) => {
-    // `NetworkFirst` looks only where the network fails.
+    // `NetworkFirst` reads the cache only if the network fails.
     const isDown = make({}) instanceof http.NetworkFirst;
     const { clock, get } = world({}, (_, count) => isDown && count > 1 && Promise.reject('down'));
     await get(new HttpSemantics());
@@ -96,12 +96,12 @@ export const looks = (make) => ({
   },
 });
 
-/** What a strategy takes that asks the network. */
+/** Returns the scenarios for the options of a strategy that uses the network. */
 export const asks = (make) => ({
   networkTimeoutSeconds: async (option) => {
     const { asked, get } = world({}, () => elapse(50).then(() => undefined));
     const strategy = make(option(0.001));
-    // The second waits for the first, but no longer than that.
+    // The second request waits for the first, but no longer than the timeout.
     await Promise.allSettled([get(strategy), get(strategy)]);
     return asked.length;
   },

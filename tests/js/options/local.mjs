@@ -1,4 +1,4 @@
-/** Each option of the local caches makes a difference, at each method that takes it. */
+/** Scenarios for the options of the local caches, for each method that accepts them. */
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { caches, ofBytes, policies } from './caches.mjs';
@@ -14,7 +14,7 @@ const CLASSES = {
   TTLLRUCache: caches(TTLLRUCache),
 };
 
-/** What `getEntry` takes, of the object that `sideOf` returns for a cache. */
+/** Returns the scenarios for `getEntry` of the object that `sideOf` returns for a cache. */
 const entries = (sideOf) => ({
   ...IGNORED,
   touch: async (option, make) => {
@@ -108,11 +108,11 @@ const METHODS = {
     };
     return cache.getOrSet('a', loader, { fresh: true });
   }),
-  // That of a transaction; a cache has its own.
+  // The `set` of a transaction. The cache's own `set` has separate scenarios.
   'Operations.set': lives((cache, options) => cache.transaction((tx) => tx.set('a', '1', options))),
 };
 
-/** Held numbers, of which there are none in a cache of bytes. */
+/** Returns the scenario for a condition of `increment`. Bytes mode cannot store numbers. */
 const counts = (name) => async (option, make) => {
   const { cache } = make();
   await cache.set('a', 5);
@@ -128,16 +128,16 @@ const NUMBERS = {
   },
 };
 
-/** Of a class without hooks. */
+/** The scenarios for `cache.sync`, which works only in a class without hooks. */
 const SYNC = {
   'SyncCache.getEntry': entries((cache) => cache.sync),
   'SyncCache.set': lives(async (cache, options) => cache.sync.set('a', '1', options)),
 };
 
-/** The stories of the main entry. */
+/** The scenarios for the main entry point. */
 export const LOCAL = { index: { ...CLASSES, ...METHODS, ...NUMBERS, ...SYNC } };
 
-/** Declares their tests, in each kind of cache that has the method. */
+/** Declares a test for each scenario, in each kind of cache that has the method. */
 export function testLocalStories() {
   testStories(CLASSES);
   testStories({ TTLCache: ofBytes(TTLCache) }, ' in a cache of bytes');

@@ -1,8 +1,8 @@
-/** Each option of `LRUCache` makes a difference, at each method that takes it. */
+/** Scenarios for the options of `LRUCache`, for each method that accepts them. */
 import { elapse } from '../../lib/time/virtual-time.mjs';
 import { fetches, open, places, reads, stale, toCache, writes } from './lru.mjs';
 
-/** Returns the keys of a cache into which more was put than it may hold. */
+/** Overfills a cache, and returns the keys that remain. */
 function crowd(options) {
   const { cache } = open(options);
   for (const key of ['a', 'b', 'c', 'd']) {
@@ -12,7 +12,7 @@ function crowd(options) {
   return [...cache.keys()].sort();
 }
 
-/** The story of a callback: how often it is called. */
+/** The scenario for a callback option. Its outcome is the number of calls. */
 const called = (option) => {
   let calls = 0;
   const options = option(() => void calls++);
@@ -70,7 +70,7 @@ const CACHE = {
   },
 };
 
-/** The story of `status`: what `call(cache, options)` writes into it. */
+/** The scenario for `status`. Its outcome is the fields that `call(cache, options)` fills in. */
 const reported = (call) => async (option) => {
   const status = {};
   const { cache } = open({ memoMethod: () => 'new' });
@@ -78,7 +78,7 @@ const reported = (call) => async (option) => {
   return Object.keys(status);
 };
 
-/** The story of a method that fetches: with what is read, and with what is stored. */
+/** Returns the scenarios for a method that fetches, including its read and write options. */
 const fetching = (method) => {
   const fetch = (cache, options) => cache[method]('a', options);
   const renew = (cache, options) => fetch(cache, { forceRefresh: true, ...options });
@@ -88,7 +88,7 @@ const fetching = (method) => {
     return set(cache, options);
   };
   return {
-    // Without a method it is a read.
+    // Without a `fetchMethod`, a fetch is a plain read.
     ...reads(fetch),
     ...writes(withMethod(renew)),
     ...places(withMethod(renew)),
@@ -161,5 +161,5 @@ const METHODS = {
   },
 };
 
-/** The stories of `tidecache/lru`. */
+/** The scenarios for `tidecache/lru`. */
 export const LRU = { lru: { LRUCache: CACHE, ...METHODS } };

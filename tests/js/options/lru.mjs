@@ -1,6 +1,6 @@
 /**
- * Stories of the options of `LRUCache`. Many may be given to the cache or to a call: the same story
- * is told of both, by `split`, which says what the cache has and what the call.
+ * Shared scenarios for the options of `LRUCache`. Many options can be passed to the cache or to a
+ * call. One scenario covers both: `split` decides which of the two gets the option.
  */
 import { load } from '../../lib/package.mjs';
 import { elapse } from '../../lib/time/virtual-time.mjs';
@@ -11,7 +11,7 @@ const { LRUCache } = await load('tidecache/lru');
 export const toCall = (options) => ({ own: {}, call: options });
 export const toCache = (options) => ({ own: options, call: {} });
 
-/** Returns a cache whose entries live for ten milliseconds of a clock that stands still. */
+/** Returns a cache with a TTL of ten milliseconds, and its manual clock. */
 export function open(options = {}) {
   const clock = { time: 1_000, now: () => clock.time };
   const cache = new LRUCache({ max: 10, ttl: 10, ttlResolution: 0, perf: clock, ...options });
@@ -26,7 +26,7 @@ export function stale(options) {
   return { clock, cache };
 }
 
-/** How an entry is read, by `get(cache, options)`. */
+/** Returns the scenarios for read options. `get(cache, options)` makes the read. */
 export const reads = (get, split = toCall) => ({
   allowStale: (option) => {
     const { own, call } = split(option(true));
@@ -48,7 +48,7 @@ export const reads = (get, split = toCall) => ({
   },
 });
 
-/** How an entry is written, by `set(cache, options)`. */
+/** Returns the scenarios for write options. `set(cache, options)` makes the write. */
 export const writes = (set, split = toCall) => ({
   ttl: async (option) => {
     const { own, call } = split(option(5));
@@ -81,7 +81,7 @@ export const writes = (set, split = toCall) => ({
   },
 });
 
-/** What only a write itself may say. */
+/** Returns the scenarios for the options that only a write accepts, and not the constructor. */
 export const places = (set) => ({
   start: async (option) => {
     const { cache } = open();
@@ -98,7 +98,7 @@ export const places = (set) => ({
 const down = () => Promise.reject(new Error('down'));
 const never = () => deferred().promise;
 
-/** Resolves with what a fetch gives that is aborted, and what is held then. */
+/** Resolves with the result of an aborted fetch, and the value that the cache then holds. */
 async function abort(cache, fetch, options) {
   const controller = new AbortController();
   const fetched = fetch(cache, { ...options, signal: controller.signal }).catch(String);
@@ -106,7 +106,7 @@ async function abort(cache, fetch, options) {
   return [await fetched, cache.peek('a', { allowStale: true })];
 }
 
-/** How an entry is fetched where that fails, is aborted or slow; by `fetch(cache, options)`. */
+/** Returns the scenarios for a `fetch(cache, options)` that fails, is aborted or is slow. */
 export const fetches = (fetch, split = toCall) => ({
   noDeleteOnFetchRejection: async (option) => {
     const { own, call } = split(option(true));

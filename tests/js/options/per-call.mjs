@@ -1,4 +1,4 @@
-/** Stories of the options that one `set`, one load or one wrapped function takes. */
+/** Scenarios for the options of a single `set`, load or wrapped function. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
@@ -12,7 +12,7 @@ const { bytes } = await load('tidecache/bytes');
 
 const HOUR = 3_600_000;
 
-/** A class that overrides the hooks, which changes the way of most calls. */
+/** A class that overrides the hooks, so that most calls take a different code path. */
 class Hooked extends TTLCache {
   async preSet(_, value) {
     return value;
@@ -28,7 +28,7 @@ const worldOf = (open) => (options) => {
   return { clock, cache: open({ clock, ...options }) };
 };
 
-/** The kinds of caches in which a story is told: each makes a cache and its clock. */
+/** The kinds of caches in which each scenario runs. Each function returns a cache and its clock. */
 export const KINDS = {
   'a cache': worldOf((options) => new TTLCache(options)),
   'a cache of bytes': worldOf((options) => new TTLCache({ storage: bytes(), ...options })),
@@ -36,7 +36,7 @@ export const KINDS = {
   'a namespace': worldOf((options) => new TTLCache(options).namespace('inner')),
 };
 
-/** Resolves with what `work` does with a folder of its own, which goes afterwards. */
+/** Runs `work` with a temporary folder, which is deleted afterwards. */
 export async function inFolder(work) {
   const folder = await mkdtemp(path.join(os.tmpdir(), 'tidecache-'));
   try {
@@ -53,8 +53,8 @@ export const IGNORED = {
 };
 
 /**
- * What a `set` may ask for. `store(cache, options)` sets the key `a` by them, in the part of the
- * cache that `partOf` returns.
+ * Returns the scenarios for the options of `set`. `store(cache, options)` sets the key `a` in the
+ * part of the cache that `partOf` returns.
  */
 export const lives = (store, partOf = (cache) => cache) => ({
   ttl: async (option, make) => {
@@ -105,7 +105,7 @@ export const lives = (store, partOf = (cache) => cache) => ({
   ...IGNORED,
 });
 
-/** How a value is loaded; `ask(cache, loader, options)` asks for the key `a`. */
+/** Returns the scenarios for load options. `ask(cache, loader, options)` loads the key `a`. */
 export const loads = (ask) => ({
   ...lives((cache, options) => ask(cache, () => '1', { fresh: true, ...options })),
   refreshAhead: async (option, make) => {
@@ -158,7 +158,7 @@ export const loads = (ask) => ({
   },
 });
 
-/** What a function or a method may be wrapped with, by `wrap(cache, run, options)`. */
+/** Returns the scenarios for a function or method that `wrap(cache, run, options)` caches. */
 export const wraps = (wrap) => ({
   ...loads((cache, loader, options) => wrap(cache, loader, { key: () => 'a', ...options })()),
   key: async (option, make) => {

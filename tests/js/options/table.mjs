@@ -1,16 +1,16 @@
 /**
- * Tests that no option is without effect, in virtual time.
+ * Tests in virtual time that every option has an effect.
  *
- * A table has a story for each option of each function: a few steps that end in something to
- * compare. It is told with the option and without, and the ends must differ. An option without a
- * story fails in cache/option-names-packed.test.mjs.
+ * A table has a scenario (`story`) for each option of each function: a few steps that return an
+ * outcome. It runs with and without the option, and the outcomes must differ. An option without a
+ * scenario fails in cache/option-names-packed.test.mjs.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { inVirtualTime } from '../../lib/time/virtual-time.mjs';
 
-/** Resolves with the end of a story, or with the error that it ends in. */
+/** Resolves with the outcome of a scenario, or with its error. */
 function endOf(story, option, world) {
   const tell = async () => {
     try {
@@ -23,10 +23,11 @@ function endOf(story, option, world) {
 }
 
 /**
- * Declares a test for each story of a table: `{ 'TTLCache.set': { ttl: async (option) => … } }`.
+ * Declares a test for each scenario of a table: `{ 'TTLCache.set': { ttl: async (option) => … } }`.
  *
- * In a story `option(value)` is `{ ttl: value }` with the option and `{}` without. A text in place
- * of a story says why there is nothing to see. `world` is what stories are given besides.
+ * In a scenario, `option(value)` is `{ ttl: value }` with the option and `{}` without. A string
+ * instead of a scenario explains why the option has no visible effect. Each scenario gets `world`
+ * as its second argument.
  */
 export function testStories(table, where = '', world = undefined) {
   for (const [name, stories] of Object.entries(table)) {
