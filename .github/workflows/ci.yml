@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: rust:1.95.0-bookworm
-      # Tests wait for killed servers to be gone, and browsers need shared memory.
+      # `--init` reaps killed servers, which tests wait for. Browsers need the shared memory.
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v7

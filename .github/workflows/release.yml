@@ -7,7 +7,7 @@ jobs:
   publish:
     runs-on: ubuntu-latest
     timeout-minutes: 90
-    # Debian 12, so that the server needs no later glibc than its documentation says.
+    # Debian 12, so that the server needs no newer glibc than the documented version.
     container: rust:1.95.0-bookworm
     environment: release
     permissions:

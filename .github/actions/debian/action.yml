@@ -11,7 +11,7 @@ runs:
       run: |
         apt-get update
         apt-get install --yes --no-install-recommends procps python3-pip
-        # Firefox refuses to start as root in a home folder that is another user's.
+        # Firefox refuses to start as root if another user owns the home folder.
         chown root "$HOME"
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
     - uses: actions/setup-node@v7
