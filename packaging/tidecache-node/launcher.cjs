@@ -1,14 +1,14 @@
 #!/usr/bin/env node
 /**
- * The command `tidecache-node` of the npm package: runs the native server of this platform.
+ * The `tidecache-node` command of the npm package. It runs the native server for this platform.
  *
- * The server ends its drain at a second signal, so one request to stop must reach it once:
+ * A second signal cuts the server's drain short, so each request to stop must reach it only once:
  *
- * - Ctrl-C signals the whole process group. The server has a group of its own, and gets only what
- *   the launcher passes on.
- * - `npx` and `npm run` pass on a Ctrl-C that the launcher has got already. Requests to stop within
- *   `REPEAT_MS` of each other count as one.
- * - SIGKILL cannot be passed on. A watchdog kills the server if the launcher dies first. It needs
+ * - Ctrl-C signals the whole process group. The server has its own group, and receives only the
+ *   signals that the launcher forwards.
+ * - `npx` and `npm run` forward a Ctrl-C that the launcher has already received. Requests to stop
+ *   within `REPEAT_MS` of each other count as one.
+ * - SIGKILL cannot be forwarded. A watchdog kills the server if the launcher dies first. It needs
  *   the server's process id, so a SIGKILL between the two starts leaves the server running.
  */
 'use strict';
@@ -28,7 +28,7 @@ function main() {
   const program = findProgram();
   /** @type {import('node:child_process').ChildProcess} */
   let server;
-  // Before the server starts, so that no signal ends the launcher alone.
+  // Install the handlers before the server starts, so that no signal kills only the launcher.
   forwardSignals((signal) => server.kill(signal));
   try {
     server = spawn(program, process.argv.slice(2), { stdio: 'inherit', detached: true });
@@ -43,13 +43,14 @@ function main() {
     if (signal === null) process.exit(code);
     process.removeAllListeners(signal);
     process.kill(process.pid, signal);
-    // Node ignores some signals, and process 1 all that it does not handle.
+    // Reached if the signal was ignored: Node ignores some, and PID 1 ignores all unhandled
+    // signals.
     process.exit(128 + constants.signals[signal]);
   });
 }
 
 /**
- * Returns the path of the server, or exits with a sentence that says how to get one.
+ * Returns the path of the server, or exits with a message that explains how to install it.
  * @returns {string}
  */
 function findProgram() {
@@ -84,13 +85,13 @@ function findProgram() {
  */
 function findGlibc() {
   if (process.platform !== 'linux') return undefined;
-  // A report otherwise asks DNS for the names of open sockets.
+  // Otherwise `getReport` does DNS lookups for open sockets.
   process.report.excludeNetwork = true;
   return process.report.getReport().header.glibcVersionRuntime;
 }
 
 /**
- * Calls `send` for each signal that the server is to get.
+ * Calls `send` for each signal that must be forwarded to the server.
  * @param {(signal: NodeJS.Signals) => void} send
  */
 function forwardSignals(send) {
