@@ -1,5 +1,5 @@
-//! The parser of commands: no bytes make it panic; a request that it understands comes back from
-//! its own bytes; an error that it answers is one line.
+//! Fuzzes the command parser. No input causes a panic, a parsed request survives a round trip, and
+//! every error reply is one line.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -24,7 +24,7 @@ fuzz_target!(init: write_seeds(commands()), |bytes: &[u8]| {
     }
 });
 
-/// Returns the request after a walk over the wire.
+/// Encodes the request and parses it again.
 fn again(request: &Request) -> Request {
     let mut bytes = Vec::new();
     request.encode(&mut bytes).expect("what was parsed is within the limits");

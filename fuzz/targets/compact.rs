@@ -1,4 +1,4 @@
-//! The compact values that the Rust client reads. The check is in the crate, as for `values`.
+//! Fuzzes the Rust client's parser of compact values. The check is in the crate, as for `values`.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! The server's configuration file: no text makes it panic, and what is wrong is said in one line.
+//! Fuzzes the server's configuration file. No text causes a panic, and every error is one line.
 #![no_main]
 
 use std::{env, fs, process};
@@ -9,7 +9,8 @@ use tidecache_fuzz::write_seeds;
 
 fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| -> Corpus {
     let Ok(text) = str::from_utf8(input) else { return Corpus::Reject };
-    // It would read the files that a text names, such as a terminal. Escapes can spell "file".
+    // The parser would read any file that the text names, even a terminal. Escapes can spell
+    // "file".
     if ["file", "\\u", "\\U", "\\x"].iter().any(|word| text.contains(word)) {
         return Corpus::Reject;
     }
@@ -22,7 +23,7 @@ fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| -> Corpus {
     Corpus::Keep
 });
 
-/// Returns files that have each setting, except those that name files.
+/// Returns configurations that cover every setting, except the settings that name files.
 fn seeds() -> Vec<Vec<u8>> {
     let settings = [
         "ws = '127.0.0.1:5001'\nhttp = '[::1]:80'\norigins = ['https://app.example']\nlog = 'warn'",

@@ -1,4 +1,4 @@
-//! The envelopes that the Rust client reads. The parser is private, so the check is in the crate.
+//! Fuzzes the Rust client's envelope parser. The parser is private, so the check is in the crate.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,5 +1,5 @@
-//! The scanner of header blocks and every decision on it: no text makes one panic; what is kept of
-//! a block is not longer than the block; what is fresh after a 304 can be read again.
+//! Fuzzes the HTTP header parser and all caching rules. No text causes a panic, the stored headers
+//! are no longer than the original headers, and headers that a 304 has updated can be parsed again.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! The messages in a bucket of NATS. The parser is private, so the check is in the crate.
+//! Fuzzes the parser of the messages in a NATS bucket. It is private, so the check is in the crate.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,5 +1,5 @@
-//! Every policy: whatever an owner does, and in whatever order, what must hold of slots, lists,
-//! weights and ghosts does.
+//! Fuzzes every eviction policy. The invariants of slots, lists, weights and ghosts hold after any
+//! sequence of operations.
 #![no_main]
 
 use std::collections::HashMap;
@@ -9,7 +9,7 @@ use tidecache::store::{Capacity, Slots};
 use tidecache::{Instant, PolicyKind};
 use tidecache_fuzz::write_seeds;
 
-// The first three bytes choose the policy and the limits; then each two are one operation.
+// The first three bytes choose the policy and the limits. Each further pair is one operation.
 fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| {
     let &[kind, entries, weight, ref script @ ..] = input else { return };
     let capacity = Capacity {
@@ -63,7 +63,7 @@ fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| {
     }
 });
 
-/// Forgets the keys whose slots were given up.
+/// Removes the keys whose slots were freed from both maps.
 fn give_up(
     slots: &mut Slots<Instant>,
     slot_of: &mut HashMap<u8, u32>,

@@ -1,5 +1,5 @@
-//! The server's HTTP, over a socket: no bytes make it panic, and whoever has said all is answered by
-//! HTTP or by nothing, and soon.
+//! Fuzzes the HTTP server over a socket. No input causes a panic. Once the client has finished
+//! sending, the server soon sends an HTTP response or closes the connection without one.
 #![no_main]
 
 use std::io::{Read, Write};
@@ -12,7 +12,7 @@ use libfuzzer_sys::fuzz_target;
 use tidecache::node::{self, CliAction};
 use tidecache_fuzz::{commands, write_seeds};
 
-/// Where the server listens, in a thread of its own.
+/// The address of the server, which runs in a separate thread.
 static ADDRESS: LazyLock<String> = LazyLock::new(|| {
     let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
     let address = free.expect("there is a free port").to_string();
@@ -30,7 +30,7 @@ static ADDRESS: LazyLock<String> = LazyLock::new(|| {
 fuzz_target!(init: write_seeds(seeds()), |bytes: &[u8]| {
     let mut stream = TcpStream::connect(&*ADDRESS).expect("it listens");
     stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a time that is not zero");
-    // It may have refused, and be gone, before all is said.
+    // The server may reject the request and close the connection before everything is written.
     let _ = stream.write_all(bytes).and_then(|()| stream.shutdown(Shutdown::Write));
     let mut answer = Vec::new();
     if let Err(error) = stream.read_to_end(&mut answer) {

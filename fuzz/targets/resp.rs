@@ -1,5 +1,5 @@
-//! The decoder: no bytes make it panic or hold more than it may; however they are cut, the same
-//! values come out; and what comes out, encoded and decoded again, is the same.
+//! Fuzzes the RESP decoder. No input makes it panic or exceed its memory limit. It decodes the same
+//! values however the bytes are split, and these values survive a round trip.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -9,7 +9,7 @@ use tidecache::wire::{
 };
 use tidecache_fuzz::{commands, encoded, write_seeds};
 
-// The first byte says how to cut the others, and which kind of decoder gets them.
+// The first byte chooses the chunk size for the other bytes, and the kind of decoder.
 fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| {
     let Some((&how, bytes)) = input.split_first() else { return };
     let decoder = if how & 1 == 0 { Decoder::of_replies } else { Decoder::of_commands };
@@ -22,12 +22,12 @@ fuzz_target!(init: write_seeds(seeds()), |input: &[u8]| {
         value.0.encode(&mut Encoder::new(&mut out, Protocol::Resp3));
         value.0.encode(&mut Encoder::new(&mut Vec::new(), Protocol::Resp2));
     }
-    // What attributes took is gone, so that no limit can be in the way a second time.
+    // Decoding has dropped the attributes, so the encoded values cannot exceed a limit.
     let again = hear(Decoder::of_replies(), &out, out.len().max(1));
     assert_eq!(again, (whole.0, Ok(())), "the same values after another walk");
 });
 
-/// A value that is compared by its text: a double that is no number is not equal to itself.
+/// A value that is also compared by its debug text, because NaN is not equal to itself.
 struct Shown(Value);
 
 impl PartialEq for Shown {
@@ -42,7 +42,7 @@ impl std::fmt::Debug for Shown {
     }
 }
 
-/// Returns what is heard of `bytes` in parts of `part_bytes`, and how it ends.
+/// Decodes `bytes` in chunks of `part_bytes`. Returns the values and the decoder's final result.
 fn hear(
     mut decoder: Decoder,
     bytes: &[u8],
@@ -68,7 +68,8 @@ fn hear(
     (values, decoder.finish())
 }
 
-/// Returns commands, replies and the other types of RESP, each with the byte for its decoder.
+/// Returns commands, replies and the other RESP types, each after the byte that selects its
+/// decoder.
 fn seeds() -> Vec<Vec<u8>> {
     let (version, expires_at_ms) = (Version::new(1_000, 1, 2), 9_000);
     let record = ReplicaRecord { version, expires_at_ms, flags: 1, value: Some(b"value".into()) };

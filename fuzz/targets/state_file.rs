@@ -1,4 +1,4 @@
-//! The server's state file. The parser is private, so the check is in the crate.
+//! Fuzzes the parser of the server's state file. It is private, so the check is in the crate.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

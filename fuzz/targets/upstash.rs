@@ -1,4 +1,4 @@
-//! The JSON bodies of the Upstash route. The parser is private, so the check is in the crate.
+//! Fuzzes the JSON parser of the Upstash route. It is private, so the check is in the crate.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
