@@ -1,5 +1,5 @@
 /**
- * Holds the size of the smallest page with `cluster::Client` against its limit. The step
+ * Checks that the smallest page with `cluster::Client` is within its size limit. The step
  * `client-size` compiles it first.
  */
 import { execFileSync } from 'node:child_process';
@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 
-/** Bytes after gzip, of the module and its glue together. */
+/** The limit in gzipped bytes, for the module and its glue code together. */
 const LIMIT = 175_000;
 
 process.chdir(fileURLToPath(new URL('../../target', import.meta.url)));

@@ -1,9 +1,9 @@
 /**
- * Makes the site of the documentation, target/docs, which any static server can serve:
+ * Builds the documentation site in target/docs, which any static server can serve:
  *
- * 1. The reference is written anew (reference.mjs). docs/ and the README become pages (pages.mjs),
- *    listed beside each page (sidebar.mjs).
- * 2. VitePress makes HTML of them, with a search that runs in the page.
+ * 1. The reference is regenerated (reference.mjs). docs/ and the README become pages (pages.mjs),
+ *    which the sidebar lists (sidebar.mjs).
+ * 2. VitePress renders them to HTML, with a client-side search.
  * 3. rustdoc's pages go below rust/, the playground below play/.
  * 4. Every link is checked (links.mjs); a broken one fails.
  *
@@ -20,10 +20,10 @@ import { writeReference } from './reference.mjs';
 import { sidebar } from './sidebar.mjs';
 import { inRoot, run, tools } from './tools.mjs';
 
-/** Where the site is. */
+/** The output folder of the site. */
 export const site = inRoot('target/docs');
 
-/** Builds the site with these features of the crate; returns what the link check counted. */
+/** Builds the site with these crate features. Returns the numbers of checked links and files. */
 export async function build(features = 'client') {
   const pages = path.join(tools, 'pages');
   await rm(pages, { recursive: true, force: true });

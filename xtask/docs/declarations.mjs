@@ -15,7 +15,7 @@ const fileOf = (entry) => inRoot('src/ts/entry', `${entry.replace('/', '-') || '
 const isOurs = (node) => node?.getSourceFile().fileName.includes('/src/ts/') === true;
 const hasModifier = (node, flags) => (ts.getCombinedModifierFlags(node) & flags) !== 0;
 
-/** The declarations that some entries of the package reach. */
+/** The TypeScript declarations that are reachable from the given entry points of the package. */
 export class Declarations {
   #program;
   #checker;

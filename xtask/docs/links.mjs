@@ -1,8 +1,8 @@
 /**
- * Checks the links of the finished site, as a browser would follow them: every file and anchor that
- * a page links, loads or embeds has to be there, and nothing may be loaded from elsewhere.
+ * Checks the links of the built site as a browser would follow them. Every file and anchor that a
+ * page links to, loads or embeds must exist, and nothing may be loaded from another host.
  *
- * What rustdoc made is only a target: its own links are rustdoc's, which fails on broken ones.
+ * rustdoc's pages are only checked as link targets, since rustdoc itself fails on broken links.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -11,12 +11,14 @@ const TAG = /<(a|link|script|img|iframe|source)\b([^>]*)>/g;
 const ADDRESS = /\s(href|src)="([^"]*)"/g;
 const ID = /\sid="([^"]+)"/g;
 const STYLE = /(?:url\(\s*["']?|@import\s+["'])([^"')]+)/g;
-/** What begins with a slash is no anchor, but a panel of the playground. */
+/** Matches a URL fragment that is an anchor. One that starts with a slash is a playground panel. */
 const ANCHOR = /^[^/]/;
-/** Below these folders only the targets of links are looked at. */
+/** Files in these folders can be link targets, but their own links are not checked. */
 const GUESTS = ['rust/', 'play/', 'files/'];
 
-/** Returns what is wrong with the site in `folder`, served at the path `base`, one line each. */
+/**
+ * Checks the site in `folder`, served at the path `base`. Returns one complaint for each problem.
+ */
 export async function brokenLinks(folder, base = '/') {
   const found = await readdir(folder, { recursive: true, withFileTypes: true });
   const files = new Set(
@@ -65,7 +67,7 @@ export async function brokenLinks(folder, base = '/') {
   return { complaints: [...complaints].sort(), checked, pages: own.length };
 }
 
-/** Returns the file that a static server gives for a path. */
+/** Returns the file that a static server would serve for a path. */
 function fileOf(pathname, base, files) {
   if (!pathname.startsWith(base)) return undefined;
   const name = pathname.slice(base.length);

@@ -1,9 +1,8 @@
 /**
- * The pages of the site: docs/ as it is, and the few files elsewhere that people read.
+ * Collects the pages of the site: all of docs/, and a few Markdown files from elsewhere.
  *
- * The texts stay as they are in the repository. Only links are changed: what leaves docs/ leads to
- * the page that the file became, or to a copy of it below files/. A link whose text is the name of
- * a file gets the title of its page.
+ * Only links are rewritten. A link to a file outside docs/ points to that file's page, or to a copy
+ * under files/. A link whose text is a file name gets the title of the page as its text.
  */
 import { cpSync, statSync } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
@@ -22,7 +21,7 @@ const ELSEWHERE = {
   'tests/README.md': 'tests.md',
 };
 
-/** The settings of a page that the search leaves out. */
+/** Front matter that excludes a page from the search. */
 const UNSEARCHED = '---\nsearch: false\n---\n\n';
 
 const LINK = /(?:\[([^[\]]*))?\]\(([^()\s]+)\)/g;
@@ -32,7 +31,7 @@ const FILE_NAME = /^`?[\w./-]+\.md`?$/;
 export async function writePages(folder) {
   const found = await readdir(inRoot('docs'), { recursive: true, withFileTypes: true });
   const names = found
-    // VitePress takes along only pictures; a table of data is copied when a link leads to it.
+    // VitePress bundles only images. A CSV file is copied later, if a page links to it.
     .filter((one) => one.isFile() && !one.name.endsWith('.csv'))
     .map((one) => path.relative(inRoot('docs'), path.join(one.parentPath ?? one.path, one.name)))
     .map((name) => name.split(path.sep).join('/'));
@@ -63,7 +62,7 @@ function titleOf(text) {
   return /^# (.+)$/m.exec(text)?.[1].replaceAll('`', '') ?? '';
 }
 
-/** Returns how to install the package and its first example, as docs/start.md has them. */
+/** Returns the install command and the first example from docs/start.md. */
 export async function firstExample() {
   const text = await readFile(inRoot('docs/start.md'), 'utf8');
   const blocks = text.match(/^```(?:sh|js)\n.*?^```$/gms) ?? [];
@@ -71,7 +70,7 @@ export async function firstExample() {
   return `${blocks.slice(0, 2).join('\n\n')}\n`;
 }
 
-/** Returns `text` with its links as they have to be from `page`. */
+/** Returns `text` with its links rewritten for the location of `page`. */
 function withLinks(text, { file, page, pages, folder, titles }) {
   return text.replace(LINK, (link, label, url) => {
     const [address, hash = ''] = url.split('#');
@@ -88,10 +87,10 @@ function withLinks(text, { file, page, pages, folder, titles }) {
   });
 }
 
-/** Copies a file that is no page to where the site has it; returns its name there. */
+/** Copies a linked file that is not a page into the site, and returns its path there. */
 function copied(file, folder) {
   if (!statSync(inRoot(file), { throwIfNoEntry: false })?.isFile()) return undefined;
-  // As text, which browsers show.
+  // With `.txt`, browsers display the file.
   const name = `files/${file}.txt`;
   cpSync(inRoot(file), path.join(folder, 'public', name));
   return name;

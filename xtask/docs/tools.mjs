@@ -9,10 +9,10 @@ export const inRoot = (...parts) => path.join(root, ...parts);
 
 const execute = promisify(execFile);
 
-/** Runs a program; what it said is in the error if it fails. */
+/** Runs a program and returns its output. If it fails, the error contains the output. */
 export async function run(program, args, { cwd = root, env = {} } = {}) {
   const options = { cwd, env: { ...process.env, ...env }, maxBuffer: 2 ** 26 };
-  // The outer runner's channel is not for the programs it tests.
+  // Otherwise a child process would report to the outer `node:test` runner.
   delete options.env.NODE_TEST_CONTEXT;
   try {
     const { stdout, stderr } = await execute(program, args, options);
@@ -23,5 +23,5 @@ export async function run(program, args, { cwd = root, env = {} } = {}) {
   }
 }
 
-/** The folder in whose node_modules `cargo xtask docs` installs VitePress, apart from our own tools. */
+/** The folder where `cargo xtask docs` installs VitePress, separately from our other tools. */
 export const tools = inRoot('target/docs-site');

@@ -1,1 +1,1 @@
-//! Empty: the manifest turns on features.
+//! This crate is empty. Only its manifest matters, which enables features of dependencies.

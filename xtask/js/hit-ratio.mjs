@@ -19,7 +19,7 @@ const requests = readWords('requests');
 const weights = readWords('weights');
 const keys = JSON.parse(read('keys'));
 
-/** Reads every key, sets it if that was a miss, and counts. */
+/** Reads every key, sets it after a miss, and returns the number and the weight of the hits. */
 function replay(size, evictionPolicy, seed) {
   const { sync } = new TTLCache({
     evictionPolicy,

@@ -1,8 +1,8 @@
 /**
  * Makes both manifests of the package from pkg.json: the one in pkg/, which is published, and the
- * one in the root, by which npm installs the package from git.
+ * one in the root, which npm uses to install the package from git.
  *
- *     node xtask/js/manifest.mjs        writes the root's package.json anew
+ *     node xtask/js/manifest.mjs        regenerates the root's package.json
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -46,15 +46,15 @@ export async function rootManifest() {
   const { devDependencies: versions } = JSON.parse(await read('xtask/npm/package.json'));
   return write({
     ...manifest,
-    // Sources have side effects; pkg/package.json says that what is built has none.
+    // The sources have side effects. pkg/package.json declares that the bundles have none.
     sideEffects: undefined,
-    // What is published is pkg/.
+    // Only pkg/ is published, never the root.
     publishConfig: undefined,
     private: true,
     files: ['pkg'],
     scripts: {
       prepare: 'node xtask/js/prepare.mjs',
-      // Yarn from 2 on runs this one instead.
+      // Yarn 2 and later run `prepack` instead of `prepare`.
       prepack: 'node xtask/js/prepare.mjs',
       test: 'cargo xtask test --only js,js-twins,js-http,js-cluster,tsc,demo',
     },

@@ -1,4 +1,4 @@
-/** The licenses of the code of others in the binary of `tidecache-node`. */
+/** Collects the licenses of the third-party code in the `tidecache-node` binary. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 
-/** Crates that hold code of others have its licenses in subfolders. */
+/** Also matches in subfolders, where crates keep the licenses of vendored code. */
 const LICENSE_FILE = /(^|\/)(licen[sc]e|copying|copyright|notice)(?![^/]*\.rs$)[^/]*$/i;
 const RULE = '='.repeat(80);
 
 /**
- * Returns the text of LICENSE-THIRD-PARTY for the binary of a target of Rust. Equal texts stand
+ * Returns the text of LICENSE-THIRD-PARTY for the binary of a Rust target. Identical texts appear
  * once, below the names of all their crates.
  * @param {string} target
  * @returns {string}
@@ -46,7 +46,7 @@ function linkedCrates(target) {
       encoding: 'utf8',
       maxBuffer: 2 ** 26,
     });
-  // The graph of `cargo metadata` also has what only the features of tests bring.
+  // `cargo metadata` also lists crates that only test features enable, so filter with `cargo tree`.
   const edges = ['--edges', 'normal,no-proc-macro', '--prefix', 'none'];
   const tree = cargo('tree', '--package', 'tidecache', '--target', target, ...edges);
   const linked = new Set(tree.match(/^\S+ v\S+/gm));
@@ -66,7 +66,7 @@ function licensesOf(crate) {
   const folder = path.dirname(crate.manifest_path);
   const files = readdirSync(folder, { recursive: true }).filter((file) => LICENSE_FILE.test(file));
   if (files.length > 0) return files.sort().map((file) => read(folder, file));
-  // This is the one license whose text names no holder.
+  // Apache-2.0 is the only license whose text names no copyright holder.
   if (crate.license.split(' OR ').includes('Apache-2.0')) {
     return ['Under the Apache License, Version 2.0, which is in LICENSE-APACHE.'];
   }

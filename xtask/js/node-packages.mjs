@@ -30,12 +30,12 @@ const GLIBC = '2.34';
 
 /**
  * @typedef {object} Platform
- * @property {string} name as the launcher calls it
- * @property {string} target of Rust
- * @property {string} cpu of npm
- * @property {string} libc of npm
- * @property {string} compiler of C, for ring; also the linker where it is a cross compiler
- * @property {string} debian the packages that have the compiler on x64
+ * @property {string} name the name that the launcher uses
+ * @property {string} target the Rust target
+ * @property {string} cpu the `cpu` field of package.json
+ * @property {string} libc the `libc` field of package.json
+ * @property {string} compiler the C compiler, for ring; also the linker if it is a cross compiler
+ * @property {string} debian the Debian packages that provide the compiler on x64
  */
 
 /** @type {Platform[]} */
@@ -66,7 +66,9 @@ export const PLATFORMS = [
   },
 ];
 
-/** The names of all packages in the order of publication: the launcher needs the others. */
+/**
+ * The names of all packages in publishing order. The launcher is last, since it needs the others.
+ */
 export const PACKAGES = [...PLATFORMS.map(({ name }) => `${LAUNCHER}-${name}`), LAUNCHER];
 
 /**
@@ -74,7 +76,7 @@ export const PACKAGES = [...PLATFORMS.map(({ name }) => `${LAUNCHER}-${name}`), 
  * @param {Platform} platform
  * @param {string} binary
  * @param {string} folder
- * @param {{ level?: number }} [options] of gzip
+ * @param {{ level?: number }} [options] the gzip level
  * @returns {string}
  */
 export function packPlatform(platform, binary, folder, options) {
@@ -127,14 +129,14 @@ export function packLauncher(folder) {
 function manifestOf(name) {
   const { license, repository, publishConfig } = JSON.parse(fs.readFileSync(inRoot('pkg.json')));
   const git = (...words) => execFileSync('git', words, { cwd: root, encoding: 'utf8' }).trim();
-  // A release takes only packages of its own commit.
+  // A release accepts only packages that were built from its own commit.
   const gitHead = git('status', '--porcelain') === '' ? git('rev-parse', 'HEAD') : undefined;
   return { name, version, license, repository, publishConfig, gitHead };
 }
 
 /**
  * @param {{ name: string }} manifest
- * @param {Record<string, string | Buffer>} files beside the manifest and our licenses
+ * @param {Record<string, string | Buffer>} files in addition to the manifest and our licenses
  * @param {string} folder
  * @param {{ level?: number }} [options]
  * @returns {string}
@@ -183,7 +185,7 @@ function missingTools({ target, compiler, debian }) {
 function build({ target, compiler, libc }) {
   const name = target.replaceAll('-', '_');
   const env = { ...process.env, [`CC_${name}`]: compiler };
-  // Rust brings its own musl, which any linker for the processor links.
+  // Rust ships its own musl, so any linker for the CPU architecture works for a musl target.
   if (libc === 'glibc') env[`CARGO_TARGET_${name.toUpperCase()}_LINKER`] = compiler;
   const words = ['build', '--release', '--locked', '--features', 'node', '--bin', LAUNCHER];
   execFileSync('cargo', [...words, '--target', target], { cwd: root, env, stdio: 'inherit' });

@@ -1,4 +1,4 @@
-/** Makes pkg/; npm calls this when somebody installs the package from git, twice each time. */
+/** Builds pkg/. npm runs this script twice for each install of the package from git. */
 import { spawnSync } from 'node:child_process';
 
 /** Runs a program and returns whether it succeeded. */

@@ -1,10 +1,10 @@
 /**
- * What has to hold before a version is published; publishes nothing.
+ * Checks that a version is ready to be published. It publishes nothing.
  *
- *     node xtask/js/release.mjs              for a release: everything
- *     node xtask/js/release.mjs --dry-run    at any time: what only the day of a release decides is
- *                                            said, and fails nothing
- *     node xtask/js/release.mjs --list       writes packaging/npm-files.txt anew
+ *     node xtask/js/release.mjs              for a release: every check must pass
+ *     node xtask/js/release.mjs --dry-run    at any time: tasks for the day of the release are
+ *                                            listed, but do not fail the check
+ *     node xtask/js/release.mjs --list       regenerates packaging/npm-files.txt
  *
  * `cargo xtask release` calls it after a build; pkg/ and the tarball must be there.
  */
@@ -21,13 +21,13 @@ const inRoot = (...parts) => path.join(root, ...parts);
 const read = (name) => readFile(inRoot(name), 'utf8');
 const TARBALL = 'target/package/tidecache.tgz';
 const COMMANDS = 'target/package/publish.sh';
-/** What is published, so that npm and the repository have the same bytes. */
+/** The committed tarball. It is the one that is published, so npm has the same bytes. */
 const keptPackage = (version) => `packaging/releases/tidecache-${version}.tgz`;
 /** The file and the environment of the workflow that publishes. npm trusts it by these names. */
 const [WORKFLOW, ENVIRONMENT] = ['release.yml', 'release'];
 const NPM_LIST = 'packaging/npm-files.txt';
 
-/** What the crate holds beside its sources. */
+/** The files of the crate other than its sources. */
 const CRATE_PAPERS = [
   ...['.cargo_vcs_info.json', 'CHANGELOG.md', 'Cargo.lock', 'Cargo.toml', 'Cargo.toml.orig'],
   ...['LICENSE-APACHE', 'LICENSE-MIT', 'LICENSE-THIRD-PARTY'],
@@ -38,12 +38,12 @@ const CRATE_PAPERS = [
 const failures = [];
 const pending = [];
 
-/** Notes what is wrong unless `holds`. */
+/** Records a failure unless `holds` is true. */
 function check(holds, complaint) {
   if (!holds) failures.push(complaint);
 }
 
-/** Notes what is left to do on the day of the release unless `holds`. */
+/** Records a task for the day of the release unless `holds` is true. */
 function expect(holds, task) {
   if (!holds) pending.push(task);
 }
@@ -56,7 +56,7 @@ function run(program, ...words) {
   return execFileSync(program, words, { ...options, maxBuffer: 2 ** 26 });
 }
 
-/** Notes as a failure that `program` fails. */
+/** Runs `program`, and records a failure if it fails. */
 function checkRun(program, ...words) {
   try {
     return run(program, ...words);
@@ -67,7 +67,7 @@ function checkRun(program, ...words) {
   }
 }
 
-/** Versions: one, everywhere, with its lines in the changelog. */
+/** Checks that the version is the same everywhere, and that the changelog describes it. */
 async function checkVersions() {
   const cargo = await read('Cargo.toml');
   const version = /^version = "([^"]+)"$/m.exec(cargo)?.[1];
@@ -94,7 +94,7 @@ async function checkVersions() {
   return packed;
 }
 
-/** The manifests say who made the package, where, and how it is to be checked. */
+/** Checks the manifests (license, repository, provenance), the workflow and the README. */
 async function checkManifests(packed) {
   const cargo = await read('Cargo.toml');
   const { publishConfig } = packed;
@@ -108,7 +108,7 @@ async function checkManifests(packed) {
   }
   check(cargo.includes('\nlicense = "MIT OR Apache-2.0"\n'), 'Cargo.toml: the license');
   check(/^rust-version = "1\.\d+"$/m.test(cargo), 'Cargo.toml: rust-version');
-  // npm refuses a provenance whose repository is not the one that the build ran in.
+  // npm rejects a provenance whose repository differs from the one that ran the build.
   expect(packed.repository !== undefined, 'pkg.json: repository, which provenance needs');
   expect(/^repository = /m.test(cargo), 'Cargo.toml: repository');
   const workflow = await read(`.github/workflows/${WORKFLOW}`);
@@ -122,7 +122,7 @@ async function checkManifests(packed) {
   );
 }
 
-/** What is packed is what is listed, for npm and for crates.io. */
+/** Checks that the packed files match the expected lists, for npm and for crates.io. */
 async function checkContents() {
   const files = listTarball();
   const listed = (await read(NPM_LIST)).trimEnd().split('\n');
@@ -141,7 +141,7 @@ async function checkContents() {
 }
 
 /**
- * The packages of the native server are there, and were made from this commit.
+ * Checks that the packages of the native server exist and were built from this commit.
  * @param {string} version
  */
 function checkNodePackages(version) {
@@ -157,14 +157,14 @@ function checkNodePackages(version) {
 }
 
 /**
- * Returns the commands that publish, in their order, each with one that succeeds if that is done.
- * The launcher follows its binaries, since npm leaves out an optional dependency that is not there
- * yet; and the crate, which its messages name.
+ * Returns the publish commands in order, each with a command that succeeds if it is already done.
+ * The launcher comes after its binaries, since npm skips an optional dependency that does not exist
+ * yet. It also comes after the crate, which its error messages mention.
  * @param {string} version
  */
 function publishing(version) {
   const byNpm = (name, tarball) => ({
-    // The package's `publishConfig` asks for provenance.
+    // The package's `publishConfig` enables provenance.
     command: `npm publish ./${tarball}`,
     takesFlags: true,
     isDone: `npm view ${name}@${version} version | grep -q .`,
@@ -182,14 +182,14 @@ function publishing(version) {
  * @param {string} version
  */
 function scriptOf(version) {
-  // A registry takes a version once, so a second run goes on where the first has failed.
+  // A registry accepts a version only once, so a second run resumes where the first one failed.
   const lineOf = ({ command, isDone, takesFlags }) =>
     `${isDone} || ${command}${takesFlags ? ' "$@"' : ''}\n`;
   return publishing(version).map(lineOf).join('');
 }
 
 /**
- * Prints what the workflow runs, and what docs/internals/maintaining.md leaves to a person.
+ * Prints the workflow's commands, and the manual steps of docs/internals/maintaining.md.
  * @param {string} version
  */
 function printCommands(version) {

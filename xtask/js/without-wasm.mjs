@@ -1,24 +1,24 @@
 /**
- * Makes JavaScript of a module and its glue, for runtimes without WebAssembly.
+ * Translates a module and its glue code to JavaScript, for runtimes without WebAssembly.
  *
  *     node xtask/js/without-wasm.mjs MODULE.wasm GLUE.js
  *
- * The module is one that needs no more of WebAssembly than its first version had; binaryen's
- * wasm2js translates it. The glue has it inside afterwards, and `initSync` makes an instance of it.
+ * The module must use only the first version of WebAssembly (the MVP). binaryen's wasm2js
+ * translates it. The result is appended to the glue code, and `initSync` instantiates it.
  *
- * WebAssembly's memory detaches its views when it grows; this one is copied, and its old views would
- * go on showing what was. So `onGrowth` reports it.
+ * WebAssembly memory detaches its views when it grows. This memory is copied instead, so old views
+ * would show stale data. `onGrowth` therefore reports each such copy.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 
-/** Its memory, which it copies for each page of 64 KiB that is wanted. */
+/** Matches the memory functions of wasm2js, which copy the memory for each new page of 64 KiB. */
 const MEMORY =
   / function __wasm_memory_size\(\) \{\n[^]*?\n \}\n \n function __wasm_memory_grow\([^]*?\n \}\n/;
 
-/** The same with room to spare, and a refusal where there is none. */
+/** Their replacement, which reserves spare capacity and returns -1 if the allocation fails. */
 const ROOMY_MEMORY = `
  var pages = buffer.byteLength / 65536;
  function __wasm_memory_size() {
@@ -78,7 +78,7 @@ function instantiator(translation) {
 }
 
 async function main([moduleFile, glueFile]) {
-  // A function of this size is more than what a pipe of execFile holds by default.
+  // The output of wasm2js exceeds the default `maxBuffer` of execFile.
   const options = { maxBuffer: 2 ** 26 };
   const words = [createRequire(import.meta.url).resolve('binaryen/bin/wasm2js'), '-O', moduleFile];
   const { stdout } = await promisify(execFile)(process.execPath, words, options);

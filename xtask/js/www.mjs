@@ -1,8 +1,8 @@
 /**
- * Builds the playground, www/dist, on the package in pkg/. Vite bundles the page, then the service
- * worker, which is told what to keep.
+ * Builds the playground in www/dist, using the package in pkg/. Vite bundles the page, and then the
+ * service worker with its list of files to precache.
  *
- * Prints a line of sizes at the end: the first load is what index.html asks for by itself.
+ * The last line of output has the sizes. The first load is index.html with its static imports.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -17,10 +17,10 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const inRoot = (name) => path.join(root, name);
 const dist = inRoot('www/dist');
 
-/** Puts the package where the bundler looks for it, and its declarations where tsc does. */
+/** Copies the package to where the bundler resolves it, and its declarations to where tsc does. */
 async function install() {
   await copyPackage(inRoot('target/www/node_modules/tidecache'), () => true);
-  // A development bundle has no declarations, and tsc would take its scripts for them.
+  // A development bundle has no declarations, and tsc would infer types from its scripts instead.
   await copyPackage(inRoot('target/www/types'), (file) => !file.endsWith('.js'));
 }
 
@@ -30,7 +30,7 @@ async function copyPackage(folder, filter) {
   await cp(inRoot('pkg'), folder, { recursive: true, filter });
 }
 
-/** Finds the package where it was installed, by its exports map, as for any program. */
+/** A Vite plugin that resolves `tidecache` to the installed copy, through its exports map. */
 const packed = {
   name: 'packed-package',
   enforce: 'pre',
@@ -58,7 +58,7 @@ async function buildPage() {
   });
 }
 
-/** Returns what the worker keeps: every file, each with its hash. */
+/** Returns the service worker's precache list: every file with its hash. */
 function filesToKeep() {
   const files = readdirSync(dist, { recursive: true, withFileTypes: true });
   const names = files
@@ -88,7 +88,7 @@ async function buildWorker() {
   });
 }
 
-/** Returns the files that index.html asks for by itself, itself included. */
+/** Returns index.html and the scripts and style sheets that it loads statically. */
 export function firstLoad(folder = dist) {
   const seen = new Set();
   const add = (name) => {
@@ -106,7 +106,7 @@ export function firstLoad(folder = dist) {
   return [...seen];
 }
 
-/** Returns the size of files as servers send them. */
+/** Returns the total gzipped size of the files. */
 export function gzipBytes(names, folder = dist) {
   const size = (name) => gzipSync(readFileSync(path.join(folder, name)), { level: 9 }).length;
   return names.reduce((sum, name) => sum + size(name), 0);

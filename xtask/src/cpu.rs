@@ -1,20 +1,20 @@
-//! The CPU time of programs, which other work on the machine changes far less than elapsed time.
+//! Measures the CPU time of programs, which depends far less on machine load than elapsed time.
 //!
-//! It is read from Linux's `/proc`, and unknown elsewhere. A program's time includes that of the
-//! programs that it has waited for, so a process that outlives its parent is not counted.
+//! It is read from Linux's `/proc`, and is unknown elsewhere. A program's time includes the
+//! children that it has waited for, so a process that outlives its parent is not counted.
 
 use std::fs;
 use std::process::{Child, ExitStatus};
 
-/// How a program has ended.
+/// The exit status and CPU time of a finished program.
 pub(crate) struct Ended {
     pub(crate) status: ExitStatus,
     pub(crate) cpu_seconds: Option<f64>,
 }
 
-/// Returns how `child` has ended, or nothing while it runs.
+/// Returns the result of `child`, or `None` while it is still running.
 pub(crate) fn try_wait(child: &mut Child) -> Option<Ended> {
-    // Waiting removes the record, so it is read first.
+    // Waiting removes the entry in `/proc`, so read it first.
     let record = Record::of(&child.id().to_string());
     if record.as_ref().is_some_and(|record| !record.has_ended) {
         return None;
@@ -23,12 +23,12 @@ pub(crate) fn try_wait(child: &mut Child) -> Option<Ended> {
     Some(Ended { status, cpu_seconds: record.map(|record| record.cpu_seconds) })
 }
 
-/// Returns the CPU time of xtask and of its programs that have ended.
+/// Returns the CPU time of xtask and its finished child processes.
 pub(crate) fn own_seconds() -> Option<f64> {
     Record::of("self").map(|record| record.cpu_seconds)
 }
 
-/// What `/proc/PID/stat` says.
+/// The fields of `/proc/PID/stat` that xtask uses.
 #[derive(Debug, PartialEq)]
 struct Record {
     has_ended: bool,

@@ -1,5 +1,5 @@
-//! `cargo xtask demo`: the demonstrations, on the package in `packaging/releases` if it was made
-//! from this checkout's sources, and else on the development bundle.
+//! `cargo xtask demo`: runs the demos. They use the package in `packaging/releases` if it was built
+//! from this checkout's sources, and otherwise the development bundle.
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
@@ -10,9 +10,9 @@ use crate::setup::{self, NodeUse, Packages, Prerequisite};
 use crate::shell::{Tool, last_lines};
 use crate::stamp::Stamp;
 
-/// Runs the demonstration in Node, caches first and then a cluster, and serves the pages until
-/// interrupted, unless `--once`. With `--engine` it is that of an existing engine, with `--page` it
-/// is the page in Rust, with `--board` that of Rust and JavaScript in one cluster.
+/// Runs the Node demo, first of the caches and then of a cluster. Unless `--once` is passed, it
+/// then serves the pages until interrupted. `--engine` runs the demo of an engine instead, `--page`
+/// the Rust page, and `--board` the demo of Rust and JavaScript in one cluster.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let options = parse(arguments)?;
     if options.page {
@@ -41,7 +41,7 @@ fn prepare(project: &Project, options: &Options<'_>) -> Result<(), Failure> {
     let has_playground = !options.board && options.engine.is_none();
     let node = if has_playground { NodeUse::Playground } else { NodeUse::Package };
     node.require(project)?;
-    // The examples of engines use clients of Redis.
+    // The engine examples need Redis clients.
     let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
     if release::unpack_if_current(project)? {
         setup::node_packages(project, packages)?;
@@ -56,7 +56,7 @@ fn prepare(project: &Project, options: &Options<'_>) -> Result<(), Failure> {
 /// Builds the playground on the unpacked package.
 fn playground(project: &Project) -> Result<(), Failure> {
     run_step(project, "build: playground", || {
-        // What is built here must not pass for the playground of a build of the sources.
+        // Clear the stamp, so that a later build from source does not reuse this playground.
         Stamp::of(project, "playground").write("")?;
         let printed = Tool::new(project, "node").arg("xtask/js/www.mjs").logged(project, "www")?;
         Ok(last_lines(&printed, 1))

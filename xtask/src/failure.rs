@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::{fmt, io};
 
-/// Why a command could not do its work, in words for the person who called it.
+/// A message for the user that explains why a command failed.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure(String);
 
 impl Failure {
-    /// Returns a failure that says `message`.
+    /// Creates a failure with this message.
     pub(crate) fn new(message: impl Into<String>) -> Self {
         Self(message.into())
     }
 
-    /// Returns the failure to write `path`.
+    /// Creates the failure for an error while writing `path`.
     pub(crate) fn writing(path: &Path, error: &io::Error) -> Self {
         Self(format!("cannot write {}: {error}", path.display()))
     }

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::project::Project;
 use crate::shell::{Printed, Tool, find, last_lines, require_unix};
 
-/// The longest run of a target. A program that computes for 20 minutes is killed as hanging.
+/// The maximum run time of a target. xtask kills a program as hanging after 20 minutes of CPU.
 const SECONDS_MAX: u32 = 1_000;
 
 /// Runs each target for `seconds`. `only` names targets, separated by commas; empty for all.

@@ -1,7 +1,7 @@
-//! `cargo xtask`: every chore of this repository, as one program that needs nothing but cargo.
+//! `cargo xtask`: all development tasks of this repository, in one program that needs only cargo.
 //!
-//! [`USAGE`] lists the commands. All programs are started by `shell.rs`. A part that has nothing to
-//! do takes milliseconds: `stamp.rs` remembers what was made from what, under `target/xtask/`.
+//! [`USAGE`] lists the commands. `shell.rs` starts all child processes. A step that is up to date
+//! takes milliseconds, because `stamp.rs` records the inputs of each output under `target/xtask/`.
 
 mod build;
 mod cpu;
@@ -86,7 +86,7 @@ fn build_release(project: &Project, packages: Packages) -> Result<(), Failure> {
     build::with_playground(project, Flavour::Release, packages)
 }
 
-/// Builds the release, and runs a script of Node that uses it.
+/// Builds the release, and runs a Node script that uses it.
 fn on_release(project: &Project, script: &str, arguments: &[String]) -> Result<(), Failure> {
     build_release(project, Packages::All)?;
     Tool::new(project, "node").arg(script).args(arguments).inherited()

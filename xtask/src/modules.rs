@@ -1,19 +1,19 @@
-//! The WebAssembly modules that the package is made of, and how each is compiled. Each is a part of
-//! the crate with glue of its own, so that nobody downloads what they do not import.
+//! The WebAssembly modules of the package, and how each is compiled. Each is a part of the crate
+//! with its own glue code, so that users download only what they import.
 
 /// One WebAssembly module.
 pub(crate) struct Module {
     /// Its folder below `target/wasm` and the name of its files.
     pub(crate) name: &'static str,
-    /// The feature of the crate that it is built with, beside `bare`.
+    /// The crate feature that it is built with, in addition to `bare`.
     pub(crate) feature: &'static str,
-    /// How rustc optimises, as Cargo.toml writes it.
+    /// The `opt-level` of rustc, in the syntax of Cargo.toml.
     pub(crate) opt_level: &'static str,
-    /// What else rustc is told.
+    /// Extra flags for rustc.
     pub(crate) flags: &'static str,
-    /// How wasm-opt optimises it for a release.
+    /// The wasm-opt passes for a release.
     pub(crate) passes: &'static [&'static str],
-    /// What it becomes.
+    /// The form in which the package uses it.
     pub(crate) form: Form,
 }
 
@@ -22,9 +22,9 @@ pub(crate) struct Module {
 pub(crate) enum Form {
     /// With the glue of wasm-bindgen.
     Glued,
-    /// Without glue: numbers go in and out.
+    /// Without glue code. Its functions take and return only numbers.
     Bare,
-    /// Translated to JavaScript, inside its glue; only a release has it.
+    /// Translated to JavaScript and embedded in its glue code. Only a release has this form.
     Script,
 }
 
@@ -32,15 +32,15 @@ pub(crate) enum Form {
 #[rustfmt::skip] // One module, one row.
 pub(crate) const MODULES: &[Module] = &[
     module("core",   "js-core",   "'s'", LESS_INLINING, &[ALONE, SMALL, CONVERGED], Form::Glued),
-    // All of an operation but the coding of strings happens here: speed before size.
+    // Everything except string encoding runs in this module, so optimise for speed.
     module("bytes",  "js-bytes",  "3",   "",            &["-O3"],            Form::Glued),
-    // Every page with a service worker downloads it: size before speed.
+    // Every page with a service worker downloads this module, so optimise for size.
     module("http",   "js-http",   "'z'", LESS_INLINING, &[SMALL, CONVERGED], Form::Glued),
     module("slots",  "js-slots",  "'z'", LESS_INLINING, &[SMALL, CONVERGED], Form::Glued),
-    // These two wait for networks: most of the speed for some of the size.
+    // These two mostly wait for the network. `s` keeps most of the speed and saves some size.
     module("client", "js-client", "'s'", LESS_INLINING, &[SMALL, FLATTENED], Form::Glued),
     module("node",   "js-node",   "'s'", LESS_INLINING, &[SMALL],            Form::Glued),
-    // Decodes the text in which entries carry the others.
+    // Decodes the other modules, which the entries embed as text.
     module("digits", "js-digits", "'z'", SMALL_STACK,   &[SMALL, FLATTENED], Form::Bare),
     // The core again, for runtimes without WebAssembly.
     module("js",     "js-core",   "'s'", "-Ctarget-cpu=mvp", &[LOWERED, "-O3"], Form::Script),
@@ -61,28 +61,28 @@ const fn module(
 const LESS_INLINING: &str = "-Cllvm-args=-inline-threshold=10";
 const SMALL_STACK: &str = "-Clink-arg=-zstack-size=32768";
 
-/// Inlines less than `-Oz` alone, which is what gzip likes.
+/// Inlines less than plain `-Oz`, which makes the gzipped module smaller.
 const SMALL: &str =
     "-Oz --always-inline-max-function-size=6 --one-caller-inline-max-function-size=20 --dealign";
 
-/// Removes the imports. The core has one that reports a misuse of its glue before it traps, and one
-/// that fills an unused table. For an import V8 starts its optimising compiler: 3 MB and 2 ms.
+/// Removes the core's two imports: one reports a misuse of the glue before a trap, and one fills an
+/// unused table. Any import makes V8 start its optimising compiler, which costs 3 MB and 2 ms.
 const ALONE: &str = "--remove-exports=__wbindgen_* --remove-imports";
 
-/// Makes the small modules smaller still; the large ones grow by it.
+/// Shrinks the small modules further, but makes the large ones larger.
 const CONVERGED: &str = "--converge --reorder-functions";
 
-/// Flat in between: what was nested by hand folds into less.
+/// Flattens the control flow and optimises again, which shrinks deeply nested code.
 const FLATTENED: &str = "--flatten --rereloop -Oz -Oz";
 
-/// wasm2js knows the first version of WebAssembly alone, and the standard library is compiled for a
-/// later one.
+/// Lowers newer instructions. wasm2js supports only the first version of WebAssembly, but the
+/// standard library is compiled for a later one.
 const LOWERED: &str =
     "--llvm-memory-copy-fill-lowering --signext-lowering --llvm-nontrapping-fptoint-lowering";
 
-/// What wasm-opt is told of every module. Nothing of Rust's lies in the first kilobyte of memory,
-/// where the stack ends. The features are those that rustc compiles with for this target; once
-/// stripped, a module does not say so itself.
+/// The wasm-opt flags for every module. Rust keeps no data in the first kilobyte of memory, where
+/// the stack ends. The features are the ones that rustc uses for this target, which a stripped
+/// module no longer declares.
 pub(crate) const WASM_OPT: &str = "--low-memory-unused --enable-bulk-memory \
     --enable-bulk-memory-opt --enable-multivalue --enable-mutable-globals \
     --enable-nontrapping-float-to-int --enable-reference-types --enable-sign-ext \

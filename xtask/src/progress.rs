@@ -1,8 +1,8 @@
-//! What a person sees while a command works: a line for each part that has ended, and in between
-//! which parts run and for how long.
+//! Progress output: a line for each finished step, and a status that shows which steps are running
+//! and for how long.
 //!
-//! On a terminal that status is one line, drawn again each second. In a log it is a line now and
-//! then, less often as the command goes on.
+//! On a terminal, the status is one line that is redrawn every second. In a log, it is printed
+//! occasionally, and less often the longer the command runs.
 
 use std::io::{IsTerminal as _, Write as _, stdout};
 use std::panic::resume_unwind;
@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 use crate::failure::Failure;
 use crate::project::Project;
 
-/// Runs a part of the set-up or the build, and prints its name, its result and its seconds.
+/// Runs a step of the set-up or the build, and prints its name, result and duration.
 ///
-/// A part runs once at a time in a checkout, also across processes: two would write the same files.
+/// A lock keeps a step from running twice concurrently in a checkout, even in different processes,
+/// because both runs would write the same files.
 pub(crate) fn run_step(
     project: &Project,
     name: &str,
@@ -25,7 +26,7 @@ pub(crate) fn run_step(
     let outcome = running(name, || project.lock(name).and_then(|_lock| work()));
     let result = outcome.as_deref().unwrap_or("failed");
     say(&format!("{name}: {result} ({:.1} s)", started.elapsed().as_secs_f64()));
-    // Other parts may go on for minutes before the command ends with this failure.
+    // Print the failure now, since other steps may run for minutes before the command exits.
     outcome.map(drop).inspect_err(|failure| say(&format!("  {failure}")))
 }
 
@@ -78,7 +79,7 @@ impl Status {
         }
     }
 
-    /// Shows what runs, if it is time to.
+    /// Shows the running steps, if an update is due.
     fn show(&mut self, started: Instant) {
         if self.running.is_empty() {
             return;
@@ -87,9 +88,9 @@ impl Status {
             |(name, since): &(String, Instant)| format!("{name} {} s", since.elapsed().as_secs());
         let parts: Vec<String> = self.running.iter().map(describe).collect();
         let line = format!("  running: {}", parts.join(", "));
-        // The classic console of Windows would print the escape sequences.
+        // The classic Windows console would print the escape sequences literally.
         if cfg!(unix) && stdout().is_terminal() {
-            // Without wrapping, so that it stays one line however narrow the terminal is.
+            // Turn off line wrapping, so that the status stays one line on a narrow terminal.
             print!("\r\u{1b}[K\u{1b}[?7l{line}\u{1b}[?7h");
             let _ = stdout().flush();
             self.is_drawn = true;
@@ -114,6 +115,6 @@ fn status() -> MutexGuard<'static, Status> {
     STATUS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How long a log stays silent.
+/// The shortest and the longest silence in a log before the status is printed.
 const LEAST_GAP: Duration = Duration::from_secs(10);
 const MOST_GAP: Duration = Duration::from_mins(1);

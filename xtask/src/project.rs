@@ -1,4 +1,4 @@
-//! Where things are: the repository's root and the folders that xtask writes to.
+//! Paths: the repository's root and the folders that xtask writes to.
 
 use std::fs::{self, File};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
@@ -12,10 +12,10 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    /// Returns the checkout, wherever in it cargo was called.
+    /// Returns the checkout, no matter in which of its folders cargo was called.
     ///
-    /// `cargo run` says where it is now. What was compiled in may be another one: a folder that was
-    /// renamed or copied with its target/ is not compiled again.
+    /// `cargo run` passes the current location. The compiled-in path may be outdated, because a
+    /// checkout that was renamed or copied with its target/ is not recompiled.
     pub(crate) fn locate() -> Self {
         let running = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
         let manifest_folder = running.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
@@ -23,7 +23,7 @@ impl Project {
         Self { root: root.to_path_buf() }
     }
 
-    /// Returns a folder that stands in for a checkout.
+    /// Treats the folder `root` as a checkout, for tests.
     #[cfg(test)]
     pub(crate) fn at(root: PathBuf) -> Self {
         Self { root }
@@ -44,12 +44,12 @@ impl Project {
         &self.root
     }
 
-    /// Returns the folder of everything xtask keeps for itself: stamps, logs, tools.
+    /// Returns a path in xtask's working folder, which holds stamps, logs and tools.
     pub(crate) fn work_dir(&self, relative: &str) -> PathBuf {
         self.path(&format!("target/xtask/{relative}"))
     }
 
-    /// Returns the log called `name`.
+    /// Returns the path of the log called `name`.
     pub(crate) fn log(&self, name: &str) -> PathBuf {
         self.work_dir("logs").join(format!("{name}.log"))
     }
@@ -59,7 +59,7 @@ impl Project {
         self.with_lock_file(name, |file| file.lock().map(|()| file))
     }
 
-    /// Like [`Self::lock`], but any number of processes may hold the lock in this way.
+    /// Like [`Self::lock`], but takes a shared lock, which any number of processes can hold.
     pub(crate) fn lock_shared(&self, name: &str) -> Result<File, Failure> {
         self.with_lock_file(name, |file| file.lock_shared().map(|()| file))
     }
@@ -87,7 +87,7 @@ impl Project {
             .map_err(|error| Failure::new(format!("cannot read {relative}: {error}")))
     }
 
-    /// Returns the version of `package` that the lock file `file` settled on.
+    /// Returns the version of `package` in the lock file `file`.
     pub(crate) fn locked_version(&self, file: &str, package: &str) -> Result<String, Failure> {
         locked_version(&self.read(file)?, package)
             .ok_or_else(|| Failure::new(format!("{file} has no package `{package}`")))

@@ -1,12 +1,12 @@
 //! `cargo xtask release`, and the packages in `packaging/releases`.
 //!
-//! Users install those packages, so that of the current version must not be outdated. Its bytes
-//! depend on the toolchain, and cannot be compared with a new build. So a hash of the files that it
-//! was made from is recorded beside it. Between releases the sources move on, which a dry run
-//! accepts if the changelog says so. A second hash leaves out the documents, since a corrected word
-//! in one of them needs no entry in the changelog.
+//! Users install these packages, so the package of the current version must not be outdated. Its
+//! bytes depend on the toolchain, and cannot be compared with a new build. So a hash of its input
+//! files is recorded next to it. Between releases the sources change, which a dry run accepts if
+//! the changelog lists a change. A second hash leaves out the documents, since a corrected word in
+//! one of them needs no entry in the changelog.
 //!
-//! A package may be kept again until its version is in `tests/released`. Then it never changes.
+//! `--keep` may replace a package until its version is in `tests/released`. Then it never changes.
 
 use std::fs;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use crate::setup::Packages;
 use crate::shell::Tool;
 use crate::stamp::Stamp;
 
-/// Builds the package, and does with it what `arguments` ask for.
+/// Builds the package, and then checks it, or with `--keep` saves it in `packaging/releases`.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let is_keeping = arguments == ["--keep"];
     if !(arguments.is_empty() || arguments == ["--dry-run"] || is_keeping) {
@@ -27,7 +27,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     }
     let kept = Kept::of(project)?;
     if is_keeping {
-        // Before the build, which takes minutes.
+        // Check before the build, which takes minutes.
         kept.check_unreleased()?;
         check_gzip(project)?;
     } else if arguments == ["--dry-run"] {
@@ -42,12 +42,12 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
     Tool::new(project, "node").arg("xtask/js/release.mjs").args(arguments).inherited()
 }
 
-/// Unpacks the package of the current version to `pkg/` if it was made from today's code, and
-/// returns whether it did. While tests run it does not, since they test what `pkg/` holds.
+/// Unpacks the package of the current version to `pkg/` if it was built from the current code, and
+/// returns whether it did. It does nothing while tests are running, since they use `pkg/`.
 pub(crate) fn unpack_if_current(project: &Project) -> Result<bool, Failure> {
     let kept = Kept::of(project)?;
     let package = kept.file("tgz");
-    // A download without git has no hash, and is built.
+    // Without git, as in a source download, there is no hash, so the package is built.
     if !(project.path(&package).exists() && kept.has_todays(Inputs::Code).unwrap_or(false)) {
         return Ok(false);
     }
@@ -84,7 +84,7 @@ impl Inputs {
     }
 }
 
-/// The package of the current version in `packaging/releases`, whether it is there or not.
+/// The package of the current version in `packaging/releases`, which may not exist yet.
 struct Kept<'a> {
     project: &'a Project,
     version: String,
@@ -133,7 +133,7 @@ impl<'a> Kept<'a> {
         Err(Failure::new(format!("the inputs of {} have changed; {remedy}", self.file("tgz"))))
     }
 
-    /// Returns whether the package is there and was made from other files than today's.
+    /// Returns whether the package exists and its inputs have changed since it was built.
     fn is_outdated(&self, inputs: Inputs) -> Result<bool, Failure> {
         Ok(self.project.path(&self.file("tgz")).exists() && !self.has_todays(inputs)?)
     }
@@ -144,7 +144,7 @@ impl<'a> Kept<'a> {
         Ok(recorded.lines().any(|line| line == hash))
     }
 
-    /// Keeps the package of the last build in place of an earlier one, and records its inputs.
+    /// Saves the package of the last build, replacing an earlier one, and records its inputs.
     fn write(&self) -> Result<(), Failure> {
         self.check_unreleased()?;
         let (all, code) = (self.hash_of(Inputs::All)?, self.hash_of(Inputs::Code)?);
@@ -156,7 +156,7 @@ impl<'a> Kept<'a> {
         Ok(())
     }
 
-    /// Hashes by git: the fingerprints of stamps may change with the compiler.
+    /// Hashes the inputs with git, because the fingerprints of stamps may change with the compiler.
     fn hash_of(&self, inputs: Inputs) -> Result<String, Failure> {
         let git = || Tool::new(self.project, "git");
         let listed =
@@ -173,13 +173,13 @@ impl<'a> Kept<'a> {
     }
 }
 
-/// With `--rsyncable` a change in the tar has only a local effect, so git stores a package that is
-/// kept again as a small difference.
+/// With `--rsyncable`, a change in the tar has only a local effect on the compressed bytes, so git
+/// stores a replaced package as a small delta.
 const GZIP_OPTIONS: [&str; 2] = ["-9n", "--rsyncable"];
 
-/// Fails unless there is a gzip that knows [`GZIP_OPTIONS`].
+/// Fails unless the installed gzip supports [`GZIP_OPTIONS`].
 fn check_gzip(project: &Project) -> Result<(), Failure> {
-    // It compresses its empty input.
+    // This compresses an empty stdin.
     Tool::new(project, "gzip").args(GZIP_OPTIONS).output().map(drop).map_err(|failure| {
         Failure::new(format!(
             "release --keep needs a gzip with --rsyncable; put GNU gzip 1.7 or later first in \
@@ -255,7 +255,7 @@ fn keep_replaces_the_package_until_its_version_is_released() {
 fn keep_compresses_so_that_an_early_change_leaves_the_later_bytes() {
     let project = scratch("kept-bytes");
     let kept = Kept { project: &project, version: "9.0.0".into() };
-    // gzip starts anew at certain sums of the last bytes, so those have to vary as in real files.
+    // gzip resynchronizes at certain rolling sums, so the bytes must vary as in real files.
     let line = |number: usize| format!("{number}{}", "z".repeat(number % 40));
     let lines: Vec<String> = (0..20_000).map(|at| line(at * at % 99_991)).collect();
     let [one, other] = [0, 1_000].map(|removed| {
@@ -272,7 +272,7 @@ fn keep_says_before_the_build_which_gzip_it_needs() {
     let project = scratch("other-gzip");
     put(&project, "Cargo.lock", "[[package]]\nname = \"tidecache\"\nversion = \"9.0.0\"\n");
     assert!(check_gzip(&project).is_ok());
-    // It is found first, and cannot be started.
+    // This empty file comes first in PATH, and cannot be executed.
     put(&project, "node_modules/.bin/gzip", "");
     let failure = run(&project, &["--keep".into()]).expect_err("there is no gzip");
     assert!(failure.to_string().contains("GNU gzip 1.7 or later"), "{failure}");
@@ -296,7 +296,7 @@ fn unpack_if_current_uses_the_kept_package_only_for_its_inputs_and_while_no_test
     put("src/ts/a.ts", "first");
     let tests = project.lock_shared(TESTS_LOCK).expect("nobody has the lock");
     assert_eq!(unpack(), Ok(false), "tests are running");
-    // Not by closing it: a process that another test is starting may have the file open too.
+    // Closing the file is not enough: a process that another test is spawning may have it open.
     tests.unlock().expect("it is locked");
 
     let stamp = Stamp::of(&project, "package");

@@ -17,11 +17,11 @@ use crate::stall;
 /// A program about to be started in the repository's root.
 pub(crate) struct Tool {
     command: Command,
-    /// As a person would type it, for messages.
+    /// The command line, for error messages.
     shown: String,
 }
 
-/// What a program printed, both streams together, and whether it succeeded.
+/// The combined stdout and stderr of a program, and whether it succeeded.
 pub(crate) struct Printed {
     pub(crate) text: String,
     pub(crate) success: bool,
@@ -36,7 +36,7 @@ impl Tool {
         Self { command, shown: program.to_string() }
     }
 
-    /// Like [`Self::new`], but `node` is the Node to start, also by scripts and child processes.
+    /// Like [`Self::new`], but the program and its child processes use the Node binary at `node`.
     pub(crate) fn on_node(project: &Project, program: &str, node: &Path) -> Self {
         let (folder, usual) = (node.parent().map(Path::to_path_buf), search_path(project));
         let path = env::join_paths(folder.into_iter().chain(env::split_paths(&usual)));
@@ -84,7 +84,7 @@ impl Tool {
         self
     }
 
-    /// Returns what it printed to stdout, trimmed; an error if it fails or cannot be started.
+    /// Runs the program and returns its trimmed stdout. Fails if the program fails or cannot start.
     pub(crate) fn output(mut self) -> Result<String, Failure> {
         let output = self
             .command
@@ -132,22 +132,22 @@ impl Tool {
         Ok(Printed { text, success: ended.is_ok_and(|ended| ended.status.success()), cpu_seconds })
     }
 
-    /// Runs it with our own terminal until it ends and returns its exit code, 1 if it has none.
+    /// Runs the program on xtask's terminal, and returns its exit code, or 1 if it has none.
     pub(crate) fn code(mut self) -> Result<u8, Failure> {
         let status = self.command.status().map_err(|error| cannot_start(&self.shown, &error))?;
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
     }
 
-    /// Runs it with our own terminal; an error unless it succeeds.
+    /// Runs the program on xtask's terminal. Fails unless the program succeeds.
     pub(crate) fn inherited(self) -> Result<(), Failure> {
         let failure = Failure::new(format!("`{}` failed", self.shown));
         if self.code()? == 0 { Ok(()) } else { Err(failure) }
     }
 }
 
-/// Returns where `program` lies, or `None` when it is nowhere.
+/// Returns the path of `program`, or `None` if it is not found.
 pub(crate) fn find(project: &Project, program: &str) -> Option<PathBuf> {
-    // On Windows npm's programs are batch files, each beside a shell script without an ending.
+    // On Windows, npm's programs are batch files, each next to a shell script without an extension.
     let endings: &[&str] = if cfg!(windows) { &[".exe", ".cmd"] } else { &[""] };
     env::split_paths(&search_path(project))
         .flat_map(|folder| endings.iter().map(move |end| folder.join(format!("{program}{end}"))))
@@ -164,7 +164,7 @@ pub(crate) fn require_unix() -> Result<(), Failure> {
     ))
 }
 
-/// Returns whether this process may change the machine.
+/// Returns whether this process runs as root.
 pub(crate) fn is_root(project: &Project) -> bool {
     Tool::new(project, "id").arg("-u").output().is_ok_and(|id| id == "0")
 }

@@ -1,10 +1,10 @@
-//! Long runs of tests, which read their length and seed from environment variables.
+//! Soak tests: long runs, which read their length and seed from environment variables.
 //!
-//! `cargo xtask soak WHAT` runs one of [`SOAKS`]; `soak seeds` runs the searches at their full
-//! length, `soak coverage` reports the coverage of `src/ts`, `soak mutants` breaks its lines,
-//! `soak fuzz` runs the targets of `fuzz/`, and `soak matrix` is a tier of the test steps.
-//! `cargo xtask sim` runs seeds of the cluster's simulator, or with `--states` every state of its
-//! model.
+//! `cargo xtask soak WHAT` runs one of [`SOAKS`]. `soak seeds` runs the randomized tests at full
+//! length, `soak coverage` reports the coverage of `src/ts`, `soak mutants` runs mutation tests on
+//! it, `soak fuzz` runs the targets of `fuzz/`, and `soak matrix` is a tier of the test steps.
+//! `cargo xtask sim` runs seeds of the cluster simulator, or with `--states` explores every state
+//! of the cluster model.
 
 use crate::build::{self, Flavour};
 use crate::failure::Failure;
@@ -21,9 +21,9 @@ const SEED: Setting = ("--seed", "1");
 
 struct Soak {
     what: &'static str,
-    /// The option that says how much to run.
+    /// The option that sets the length of the run.
     length: Setting,
-    /// Whether its tests are of the package, which is built before.
+    /// Whether its tests need the npm package, which is then built first.
     has_package: bool,
     files: &'static [&'static str],
 }
@@ -68,7 +68,7 @@ const SOAKS: &[Soak] = &[
             "tests/released/data/writes.test.mjs",
         ],
     },
-    // Walks over real tabs that share a cache, in Chromium and Firefox.
+    // Takes random actions in real tabs that share a cache, in Chromium and Firefox.
     Soak {
         what: "tabs",
         length: ("--seeds", "10"),
@@ -92,7 +92,7 @@ const SOAKS: &[Soak] = &[
         has_package: true,
         files: &["tests/soak/outages.mjs"],
     },
-    // Runs random programs of loads and of requests on a release and on today's build.
+    // Runs random sequences of loads and requests on a released version and on the current build.
     Soak {
         what: "released",
         length: ("--seeds", "500"),
@@ -115,21 +115,21 @@ const SOAKS: &[Soak] = &[
             "tests/origins/table.test.mjs",
         ],
     },
-    // Watches the memory during many loads.
+    // Checks memory usage during many loads.
     Soak {
         what: "loads",
         length: ("--loads", "10000000"),
         has_package: true,
         files: &["tests/js/local/cache/loads-memory.test.mjs"],
     },
-    // Gives every link every fault.
+    // Injects every kind of network fault into every kind of connection.
     Soak {
         what: "links",
         length: ("--only", "."),
         has_package: true,
         files: &["tests/soak/links.mjs"],
     },
-    // Watches the memory of a busy `tidecache-node`.
+    // Checks the memory usage of a busy `tidecache-node`.
     Soak {
         what: "node",
         length: ("--minutes", "10"),
@@ -138,7 +138,7 @@ const SOAKS: &[Soak] = &[
     },
 ];
 
-/// Runs what `arguments` ask for.
+/// Runs the soak test that `arguments` select.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let what = arguments.first().map(String::as_str);
     if what == Some("coverage") {
@@ -194,7 +194,7 @@ fn coverage(project: &Project, arguments: &[String]) -> Result<(), Failure> {
         .inherited()
 }
 
-/// Lists the breaks of `src/ts` that no test notices; xtask/js/mutants/README.md has the options.
+/// Lists the mutants of `src/ts` that no test kills. xtask/js/mutants/README.md has the options.
 fn mutants(project: &Project, arguments: &[String]) -> Result<(), Failure> {
     let needs = [Prerequisite::Npm, Prerequisite::Frameworks, Prerequisite::Engines];
     in_parallel(&needs, |need| need.install(project))?;
@@ -212,7 +212,7 @@ pub(crate) const SEARCHING_STEPS: &[&str] = &[
     "http-conformance", "docs", "webkit",
 ];
 
-/// Runs those steps at the length, and with the files and combinations, that CI has no time for.
+/// Runs [`SEARCHING_STEPS`] with the lengths, files and combinations that CI has no time for.
 pub(crate) fn seeds(project: &Project) -> Result<(), Failure> {
     let steps = SEARCHING_STEPS.join(",");
     let test = Tool::new(project, "cargo").args(["xtask", "test", "--all", "--only", &steps]);

@@ -1,9 +1,9 @@
-//! Waits for a program, and ends it if it hangs.
+//! Waits for a program, and kills it if it hangs.
 //!
-//! No clock limits work that computes: on a busy machine it only takes longer. A program hangs when
-//! for minutes it has printed nothing and none of xtask's programs has computed. All of them count,
-//! because one may wait for cargo's lock while another compiles. An endless loop is found by
-//! its CPU time, which other work on the machine does not change.
+//! There is no wall-clock limit, because work only takes longer on a busy machine. A program counts
+//! as hanging if for minutes it has printed nothing and none of xtask's child processes has used
+//! the CPU. All of them count, because one may wait for cargo's lock while another compiles. An
+//! endless loop is detected by its CPU time, which does not depend on the machine's load.
 
 use std::fs;
 use std::path::Path;
@@ -13,14 +13,14 @@ use std::time::{Duration, Instant};
 
 use crate::cpu::{self, Ended};
 
-/// How long a program may neither print nor compute.
+/// How long a program may go without output or CPU use.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(4);
 
-/// Ten times what the longest compiler or search takes.
+/// The CPU limit of a process: ten times the longest compilation or randomized test.
 const MOST_CPU_SECONDS: f64 = 1_200.0;
 
-/// Returns how `child` has ended. If it hangs for `patience`, kills it and its descendants,
-/// and returns their command lines as the error.
+/// Waits for `child` to exit. If it hangs for `patience`, kills it and its descendants, and returns
+/// their command lines as the error.
 pub(crate) fn wait(
     child: &mut Child,
     log: &Path,
@@ -38,7 +38,7 @@ pub(crate) fn wait(
             continue;
         }
         next_look = Instant::now() + patience / 4;
-        // Where there is no `ps` nothing is known, and nothing is ended.
+        // Without `ps`, hangs cannot be detected, so nothing is killed.
         let Some(all) = processes() else { continue };
         let mut own =
             all.iter().filter(|one| one.pid == child.id()).chain(descendants(&all, child.id()));
@@ -63,7 +63,7 @@ fn poll_interval(age: Duration) -> Duration {
     (age / 50).clamp(Duration::from_millis(10), Duration::from_millis(250))
 }
 
-/// What changes while programs work.
+/// A snapshot of the signs of progress: output, process ids and CPU time.
 struct Activity {
     printed_bytes: u64,
     pids: Vec<u32>,
@@ -80,7 +80,7 @@ impl Activity {
     }
 
     fn is_idle_since(&self, before: &Self) -> bool {
-        // Idle servers and browsers compute a little, too.
+        // Even idle servers and browsers use a little CPU.
         let has_computed = self.cpu_seconds - before.cpu_seconds > 5.0;
         self.printed_bytes == before.printed_bytes && self.pids == before.pids && !has_computed
     }
@@ -104,7 +104,7 @@ impl Process {
     }
 }
 
-/// Returns the processes of the machine, without those that list them.
+/// Returns the machine's processes, except the `ps` calls that list them.
 fn processes() -> Option<Vec<Process>> {
     let columns = ["pid=", "ppid=", "time=", "args="].map(|column| ["-o", column]);
     let listed = Command::new("ps").arg("-A").args(columns.as_flattened()).output().ok()?;
@@ -118,13 +118,13 @@ fn descendants(all: &[Process], pid: u32) -> Vec<&Process> {
     children.flat_map(|child| [vec![child], descendants(all, child.pid)].concat()).collect()
 }
 
-/// Kills `child` and its descendants; returns the command lines of those.
+/// Kills `child` and its descendants, and returns the command lines of the descendants.
 fn kill(child: &mut Child, all: &[Process]) -> Vec<String> {
     let started = descendants(all, child.id());
     let _ = child.kill();
     let _ = child.wait();
     let pids = started.iter().map(|process| process.pid.to_string());
-    // Some have ended with their parent.
+    // This may fail, since some of them have exited with their parent.
     let _ = Command::new("kill").arg("-9").args(pids).output();
     started.iter().map(|process| process.command.chars().take(160).collect()).collect()
 }

@@ -1,8 +1,8 @@
-//! Stamps: small files under `target/xtask/stamps/` that say what a part was made from.
+//! Stamps: small files in `target/xtask/stamps/` that record the inputs of a build step.
 //!
-//! A part is skipped when its stamp equals what it would write now. Fingerprints hash contents and
-//! not times, because a fresh checkout gives every file a new time. The hash is std's `SipHash`
-//! with fixed keys: it need not survive a new compiler, which only means to make the part again.
+//! A step is skipped if its stamp matches its current inputs. Fingerprints hash contents instead of
+//! modification times, because a fresh checkout gives every file a new time. The hash is std's
+//! `SipHash` with fixed keys. It may change with a new compiler, which only causes a rebuild.
 
 use std::collections::hash_map::DefaultHasher;
 use std::fs;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use crate::failure::Failure;
 use crate::project::Project;
 
-/// The record of what one part was made from.
+/// The record of one build step's inputs.
 pub(crate) struct Stamp {
     file: PathBuf,
 }
@@ -28,13 +28,13 @@ impl Stamp {
         fs::read_to_string(&self.file).ok().map(|text| text.trim_end().to_string())
     }
 
-    /// Returns whether the last thing written is `content`.
+    /// Returns whether the stamp holds `content`.
     pub(crate) fn is(&self, content: &str) -> bool {
         self.read().as_deref() == Some(content)
     }
 
-    /// Runs `work` unless the stamp is `wanted` and all of `outputs` exist. Returns what `work`
-    /// says, or "unchanged".
+    /// Runs `work` unless the stamp is `wanted` and all of `outputs` exist. Returns the summary
+    /// from `work`, or "unchanged".
     pub(crate) fn make(
         &self,
         wanted: &str,
@@ -44,14 +44,14 @@ impl Stamp {
         if self.is(wanted) && outputs.iter().all(|output| output.exists()) {
             return Ok("unchanged".into());
         }
-        // Outputs that are half written must not pass for those of the old inputs.
+        // Clear the stamp first, so that half-written outputs do not count as up to date.
         self.write("")?;
         let said = work()?;
         self.write(wanted)?;
         Ok(said)
     }
 
-    /// Records `content`; call it after the part has succeeded, so that a crash repeats the part.
+    /// Records `content`. Call it after the step has succeeded, so that a crashed step is repeated.
     pub(crate) fn write(&self, content: &str) -> Result<(), Failure> {
         let folder = self.file.parent().expect("a stamp lies in stamps/");
         fs::create_dir_all(folder)
@@ -60,8 +60,8 @@ impl Stamp {
     }
 }
 
-/// Returns a fingerprint of the names and contents of `inputs`, files or folders below the root,
-/// and of `settings`. A missing input counts as missing, so creating it changes the fingerprint.
+/// Returns a fingerprint of `settings`, and of the names and contents of `inputs`, which are files
+/// or folders under the root. Creating a missing input changes the fingerprint.
 pub(crate) fn fingerprint(project: &Project, inputs: &[&str], settings: &[&str]) -> String {
     let mut hasher = DefaultHasher::new();
     settings.hash(&mut hasher);

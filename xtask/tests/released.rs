@@ -1,7 +1,7 @@
-//! Command lines of released versions are taken: scripts, notes and CI have them.
+//! xtask still accepts the command lines of released versions, which scripts, notes and CI use.
 //!
-//! Nothing is done: they are called where there is no repository and no program to start. What is
-//! taken ends for that reason, and what is refused as it is with an argument that nobody knows.
+//! No command does any work, because it runs without a repository or programs to start. An accepted
+//! command line fails for that reason. A rejected one prints the same as with an unknown argument.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::process::Command;
 
 const STRANGE: &str = "--no-such-argument";
 
-/// Whose arguments are another program's.
+/// The commands that pass their arguments on to another program.
 const OTHERS: [&str; 2] = ["bench", "hit-ratio"];
 
 #[test]
@@ -32,13 +32,13 @@ fn command_lines_of_released_versions_are_taken() {
 #[test]
 fn arguments_of_hit_ratio_of_released_versions_are_taken() {
     each_line(|words| {
-        // Arguments are read in their order: the last is what is wrong.
+        // Arguments are parsed in order, so an error about the last one shows the others are valid.
         let said = || said(env!("CARGO_BIN_EXE_hit-ratio"), &[&words[1..], &[STRANGE]].concat());
         words[0] != "hit-ratio" || said().text.contains(STRANGE)
     });
 }
 
-/// Fails with the lines of all lists that are not taken.
+/// Checks the command lines of every released version, and fails with the rejected ones.
 fn each_line(is_taken: impl Fn(&[&str]) -> bool) {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released");
     let mut versions = 0;
@@ -59,13 +59,13 @@ fn each_line(is_taken: impl Fn(&[&str]) -> bool) {
     assert!(versions > 0, "no list of a released version was found");
 }
 
-/// How a program ended, and what it said.
+/// The exit status and the output of a program.
 struct Said {
     is_success: bool,
     text: String,
 }
 
-/// Calls a program where it finds nothing.
+/// Runs a program in an empty folder, with no other programs in its PATH.
 fn said(program: &str, arguments: &[&str]) -> Said {
     let nowhere = Path::new(env!("CARGO_TARGET_TMPDIR")).join("nowhere");
     fs::create_dir_all(nowhere.join("xtask")).expect("a folder");

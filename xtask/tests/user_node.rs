@@ -1,6 +1,6 @@
-//! xtask uses the Node that is first in the user's PATH, and says early if that cannot work.
+//! xtask uses the first Node in the user's PATH, and fails early if that version cannot work.
 //!
-//! The programs here are scripts that only print. `tests/soak/machines.test.mjs` has real ones.
+//! The programs here are stub scripts. `tests/soak/machines.test.mjs` uses real ones.
 
 #![cfg(unix)]
 

@@ -1,15 +1,15 @@
 import { withBase } from 'vitepress';
-// The system's own fonts: nothing to fetch, from here or elsewhere.
+// Uses system fonts, so that no font is downloaded.
 import DefaultTheme from 'vitepress/theme-without-fonts';
 import { h } from 'vue';
 
-// Both are written here by build.mjs.
+// build.mjs writes first-example.md and palette.css to this folder.
 import FirstExample from './first-example.md';
 import './palette.css';
 
 import './own.css';
 
-/** The playground inside a page; where Markdown is shown elsewhere, its element shows nothing. */
+/** Embeds the playground in a page. Other Markdown viewers show nothing for this element. */
 const LivePlayground = {
   render() {
     const src = withBase('/play/index.html');
@@ -20,7 +20,7 @@ const LivePlayground = {
   },
 };
 
-/** A link to a panel of the playground; where Markdown is shown elsewhere, it is plain text. */
+/** A link to a panel of the playground. Other Markdown viewers show it as plain text. */
 const PanelLink = {
   props: ['to'],
   render() {
@@ -29,7 +29,7 @@ const PanelLink = {
   },
 };
 
-/** The first example beside the words of the home page. */
+/** The first example, shown next to the headline of the home page. */
 const firstExample = () => h('div', { class: 'vp-doc first-example' }, h(FirstExample));
 
 export default {

@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 
-/** Some tests bundle parts of src/ts by themselves, so the tests have to lie beside it. */
+/** Some tests bundle parts of src/ts themselves, so the tests must be copied along with it. */
 const COPIED = ['src/ts', 'tests', 'xtask/js', 'examples', 'target/wasm'];
 const LINKED = ['target/xtask/engines'];
 /** Projects in which tests install the package. Only their other packages are linked. */
 const PROJECTS = ['target/adapters', 'target/database'];
-/** What the copy makes anew, or does not need. */
+/** Paths that are not linked, because the copy rebuilds them or does not need them. */
 const NOT_LINKED = /^(pkg|\.git)$|\/\.?tidecache[^/]*$/;
 
 /** Fills the empty folder `copy` with the project, and builds pkg/ and the tarball there. */
@@ -45,7 +45,7 @@ function copyProject(root, copy) {
 
 /** Returns the text of a file with a call of switch.js around each of its mutants. */
 function instrument(text, mutants, switchFile) {
-  // At one place brackets close from the inside, and then open from the outside.
+  // At the same position, parentheses close innermost first, and then open outermost first.
   const edits = mutants.flatMap(({ id, wrapper, start, end, sign }) => {
     const opening = wrapper === 'skip' ? `$skip(${id}) || (` : `$${wrapper}(${id}, `;
     return [

@@ -1,4 +1,4 @@
-/** Finds the mutants of src/ts: the small breaks that a test should notice. */
+/** Finds the mutants of src/ts: small code changes that should make a test fail. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -39,7 +39,7 @@ function visit(node, found) {
   // An operand is dropped by giving it the value that leaves the decision to the other.
   const neutral = parent && AND_OR[operatorOf(parent)];
   if (neutral && node !== parent.operatorToken && operatorOf(bare(node)) !== operatorOf(parent)) {
-    // In `a && b` the value of `b` may be more than a truth value, and has to go too.
+    // In `a && b`, `b` is also the result and need not be a boolean, so replace any value.
     const isResult = neutral === 'true' && node === parent.right;
     found(node, isResult ? 'justTrue' : neutral, 'drop operand');
   }
@@ -58,7 +58,7 @@ function visit(node, found) {
   ts.forEachChild(node, (child) => visit(child, found));
 }
 
-/** Returns all mutants. `key` names one without its line, and so outlasts most edits. */
+/** Returns all mutants. A mutant's `key` has no line number, so it survives most edits. */
 export function findMutants(root) {
   const mutants = [];
   const names = readdirSync(path.join(root, 'src/ts'), { recursive: true });
@@ -91,7 +91,7 @@ export function findMutants(root) {
   return mutants;
 }
 
-/** Returns the mutant of a key, also if its file or its function has got another name. */
+/** Returns the mutant with this key, even if its file or its function has been renamed. */
 export function findAgain(mutants, key) {
   const without = (text, part) => text.split(' | ').toSpliced(part, 1).join(' | ');
   const only = (part) => {

@@ -10,12 +10,12 @@
 import { inParallel } from './parallel.mjs';
 import { tryTests } from './test-file.mjs';
 
-/** In step 1, the files for each mutant, and the seconds for the tests of each file. */
+/** In step 1: the number of files tried for each mutant, and the time budget for each file. */
 const LIKELY_FILES = 3;
 const QUICK_SECONDS = 0.5;
-/** A file that takes more seconds even then waits for step 2. */
+/** A file whose quick tests take longer than this is left to step 2. */
 const SLOW_SECONDS = 2.5;
-/** Mutants within so many lines are usually killed by the same file. */
+/** Mutants within this many lines of each other are usually killed by the same file. */
 const NEAR_LINES = 25;
 
 const costOf = ({ cpu, idle }) => cpu + idle / 4;
@@ -56,12 +56,12 @@ class TestFile {
   async tryAll(mutants) {
     const group = mutants.filter(isAlive);
     const reached = await this.try(this.#usual.tests, group);
-    // One mutant may have barred the way to others.
+    // One mutant may have kept the tests from reaching others.
     const barred = group.filter(({ id }) => !reached.has(id));
     if (barred.length < group.length) await this.tryAll(barred);
   }
 
-  /** Tries those of `tests` that reach one of `mutants`. Returns the ids of the reached ones. */
+  /** Runs the `tests` that reach one of `mutants`. Returns the ids of the reached mutants. */
   async try(tests, mutants, reached = new Set()) {
     const group = mutants.filter(isAlive);
     const reaching = tests.filter((test) => reachesAny(test, group));
@@ -87,7 +87,9 @@ class TestFile {
     return reached;
   }
 
-  /** Kills those of `mutants` with which `tests` fail, given that they fail with all together. */
+  /**
+   * Finds and kills the `mutants` that make `tests` fail, given that they fail with all enabled.
+   */
   async #blame(tests, mutants) {
     // A mutant that few tests reach is the likeliest, so a small part of the rarest is tried first.
     const sorted = mutants.toSorted((one, other) => one.reachedBy - other.reachedBy);
@@ -122,7 +124,10 @@ class TestFile {
     this.#onKill(mutant);
   }
 
-  /** Resolves with `test` and the tests that it needs to pass without mutants, if it ever does. */
+  /**
+   * Resolves with `test` and the earlier tests it needs, or `undefined` if it fails without
+   * mutants.
+   */
   #neededFor(test) {
     if (!this.#needed.has(test)) this.#needed.set(test, this.#findNeeded(test));
     return this.#needed.get(test);
@@ -138,7 +143,7 @@ class TestFile {
   }
 }
 
-/** Returns groups in which no mutant lies within another, which would overrule it. */
+/** Splits mutants into groups without nesting, since an outer mutant would mask an inner one. */
 function apart(mutants) {
   const groups = [];
   for (const mutant of mutants) {
@@ -156,7 +161,7 @@ function halves(mutants) {
   return [0, 1].map((half) => mutants.filter((_, at) => at % 2 === half));
 }
 
-/** Returns the files that reach `mutant`. Cheap ones that reach much of the code near it lead. */
+/** Returns the files that reach `mutant`, with cheap ones that cover much nearby code first. */
 function likeliest(mutant, all, files) {
   const near = all.filter(
     ({ file, line }) => file === mutant.file && Math.abs(line - mutant.line) < NEAR_LINES,

@@ -1,6 +1,6 @@
 /**
- * Breaks src/ts in one small way at a time, and lists the breaks that no test notices.
- * README.md has the options. The exit code is 1 if a mutant is left, and 2 without a result.
+ * Mutation testing: changes src/ts in one small way at a time, and lists the changes that no test
+ * notices. README.md has the options. The exit code is 1 if a mutant is left, and 2 on an error.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -109,7 +109,7 @@ function testFiles(pattern) {
 
 /** Prints the result for each mutant, and returns how many are left. */
 async function tryMutants(copy, mutants, all, files) {
-  // The other mutants of these sources show which tests are about them.
+  // The other mutants in these source files show which tests cover them.
   const sources = new Set(mutants.map(({ file }) => file));
   const switched = all.filter(({ file }) => sources.has(file));
   copyWith(root, copy, switched);

@@ -7,7 +7,7 @@ const { promiseHooks } = require('node:v8');
 const { isMainThread } = require('node:worker_threads');
 
 const { MUTANTS_FILE, MUTANTS_LOG, MUTANTS_ON } = process.env;
-// Tests replace these.
+// Save these functions, because some tests replace them.
 const { cpuUsage, uptime } = process;
 const { stringify } = JSON;
 
@@ -29,7 +29,7 @@ function isMutantOn(id) {
   return states[id] === ON;
 }
 
-/** Notes the start of the test `name`, or without a name the end of the last one. */
+/** Logs the start of the test `name`. Without a name, it logs the end of the last test. */
 function noteStart(name) {
   const { user, system } = cpuUsage();
   note({ name, cpu: (user + system) / 1e6, seconds: uptime() });

@@ -1,4 +1,4 @@
-/** Runs tests of one file with some mutants on. It needs Linux: a hang is told by /proc. */
+/** Runs tests of one file with some mutants enabled. It needs Linux, whose /proc reveals a hang. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,11 +8,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 
 const FAILED = /^\s*not ok \d+ - (?!.*# TODO)(.*)$/;
 const PRELOAD = path.join(import.meta.dirname, 'preload.cjs');
-/** The seconds of CPU and of waiting after which a test hangs, if its usual times are unknown. */
+/** CPU and idle seconds after which a test counts as hanging, if its usual times are unknown. */
 const FIRST_LIMIT = { cpu: 120, idle: 240 };
 
 let runs = 0;
-/** They have groups of their own, so Ctrl+C does not reach them, and a mutant may loop for ever. */
+/** Killed on exit: Ctrl+C does not reach their process groups, and a mutant may loop forever. */
 const children = new Set();
 process.on('exit', () => children.forEach(end));
 
@@ -83,7 +83,7 @@ async function run(root, file, { on, names, limitOf }) {
   clearInterval(watch);
   end(child);
   children.delete(child);
-  // A server of the test may have left the group, and hold the pipe.
+  // A server that the test started may have left the process group and keep the pipe open.
   await Promise.race([closed, pause(500)]);
   lines.close();
   child.stdout.destroy();
@@ -117,16 +117,18 @@ function escaped(name) {
   return name.replace(/[^\w ]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, 0)}`);
 }
 
-/** Ends a process with all that it has started. */
+/** Kills a process and its process group. */
 function end(child) {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch {
-    // They have all ended.
+    // All processes of the group have already exited.
   }
 }
 
-/** Returns what preload.cjs has noted: the part before the first test, and one for each test. */
+/**
+ * Parses the log of preload.cjs into the part before the first test, and one part for each test.
+ */
 function readLog(log) {
   const parts = [{ cpu: 0, idle: 0, reached: [] }];
   let before = { cpu: 0, seconds: 0 };
@@ -144,7 +146,7 @@ function readLog(log) {
   return { start: parts[0], tests: parts.slice(1) };
 }
 
-/** Returns a function that says whether the running test has passed its limit. */
+/** Returns a function that checks whether the running test has exceeded its time limit. */
 function watchFor(pid, runningTest, limitOf) {
   let name;
   let atStart = timesOf(pid);
@@ -160,7 +162,7 @@ function watchFor(pid, runningTest, limitOf) {
   };
 }
 
-/** Returns two clocks of a main thread, in seconds. Neither runs while it waits for a core. */
+/** Returns a main thread's CPU and idle clocks in seconds. Neither counts waiting for a core. */
 function timesOf(pid) {
   try {
     const [ran, queued] = readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ').map(Number);

@@ -12,9 +12,9 @@ use std::collections::BinaryHeap;
 pub(crate) fn hits(requests: &[u32], size: u64) -> u64 {
     let next = next_uses(requests);
     let keys = requests.iter().max().map_or(0, |&key| key as usize + 1);
-    // When each held key is asked for next.
+    // For each cached key, the index of its next request.
     let mut held: Vec<Option<usize>> = vec![None; keys];
-    // The same, the last first; entries of keys that were asked for since are stale.
+    // The next requests again, latest first. An item is stale once its key has been requested.
     let mut queue: BinaryHeap<(usize, u32)> = BinaryHeap::new();
     let (mut count, mut hits) = (0, 0);
     for (&key, &coming) in requests.iter().zip(&next) {
@@ -44,7 +44,7 @@ pub(crate) fn hits(requests: &[u32], size: u64) -> u64 {
     hits
 }
 
-/// Returns for each request when its key is asked for again.
+/// Returns for each request the index of the next request for the same key.
 fn next_uses(requests: &[u32]) -> Vec<usize> {
     let keys = requests.iter().max().map_or(0, |&key| key as usize + 1);
     let (mut next, mut seen) = (vec![NEVER; requests.len()], vec![NEVER; keys]);
@@ -63,7 +63,7 @@ mod tests {
 
     use super::hits;
 
-    /// Every choice at every miss, by the keys that are held (a bit each).
+    /// Brute force: tries every choice at every miss. `held` is a bit set of the cached keys.
     fn best(requests: &[u32], size: u32, held: u32, known: &mut HashMap<(usize, u32), u64>) -> u64 {
         let Some((&key, rest)) = requests.split_first() else { return 0 };
         let memo = (requests.len(), held);

@@ -1,8 +1,8 @@
-//! The miss ratio by size, as CSV or as a picture with a panel for each trace.
+//! Miss ratio curves, as CSV or as an SVG chart with a panel for each trace.
 //!
-//! In the picture the size is on a logarithmic scale, in per cent of the different keys, so that
-//! traces compare; the miss ratio is on a linear one. Lines differ by dashes as well as by colour,
-//! and are readable in light and in dark.
+//! The chart shows the cache size on a logarithmic scale, as a percentage of the distinct keys, so
+//! that traces are comparable. The miss ratio is on a linear scale. Lines differ in dash pattern as
+//! well as colour, and are readable in light and dark mode.
 
 use std::fmt::Write;
 
@@ -18,7 +18,7 @@ pub(crate) struct Panel {
 
 struct Point {
     size: u64,
-    /// Of the different keys, or of their weight.
+    /// The size as a percentage of the distinct keys, or of their weight.
     percent: f64,
     miss: f64,
 }
@@ -40,7 +40,7 @@ impl Panel {
     }
 }
 
-/// Returns a line for each point.
+/// Returns CSV with a line for each point.
 pub(crate) fn csv(panels: &[Panel]) -> String {
     let mut text = String::from("trace,size,percent,policy,miss_ratio\n");
     for Panel { name, lines } in panels {
@@ -55,7 +55,7 @@ pub(crate) fn csv(panels: &[Panel]) -> String {
     text
 }
 
-/// Returns the picture of `panels`.
+/// Returns the SVG chart of `panels`.
 pub(crate) fn svg(panels: &[Panel]) -> String {
     let columns = panels.len().clamp(1, COLUMNS);
     let rows = panels.len().div_ceil(columns).max(1);
@@ -138,7 +138,7 @@ fn draw(text: &mut String, panel: &Panel) {
     }
 }
 
-/// Where things are in a panel.
+/// The ranges of a panel's axes, which map points to coordinates.
 struct Scale {
     first: f64,
     last: f64,
@@ -153,7 +153,7 @@ impl Scale {
         let last = points().map(|point| point.percent).fold(0.0, f64::max);
         let lowest = points().map(|point| point.miss).fold(1.0, f64::min);
         let highest = points().map(|point| point.miss).fold(0.0, f64::max);
-        // Steps of a quarter are whole per cents.
+        // Round to multiples of 4 %, so that the grid lines at each quarter are whole percentages.
         let lowest = (lowest * 25.0).floor() / 25.0;
         let highest = (highest * 25.0).ceil().max(lowest * 25.0 + 1.0) / 25.0;
         Self { first, last: last.max(first * 1.01), lowest, highest }
@@ -170,7 +170,7 @@ impl Scale {
     }
 }
 
-/// Returns the class of a policy's line: its place among all policies, whichever are shown.
+/// Returns the CSS class of a policy's line. It does not depend on which policies are shown.
 fn class_of(name: &str) -> String {
     let at = POLICIES.iter().position(|policy| policy.name() == name).unwrap_or(0);
     format!("line p{at}")

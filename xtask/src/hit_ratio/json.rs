@@ -1,8 +1,8 @@
-//! Strings in JSON.
+//! Escapes strings for JSON.
 
 use std::fmt::Write;
 
-/// Returns `text` as a string of JSON; no other JSON here needs a library.
+/// Returns `text` as a JSON string. The other JSON here is simple enough to need no library.
 pub(crate) fn json_string(text: &str) -> String {
     let mut quoted = String::from("\"");
     for character in text.chars() {

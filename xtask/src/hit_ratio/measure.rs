@@ -14,24 +14,24 @@ use crate::options::{Options, Size};
 use crate::reference::Reference;
 use crate::trace::{Trace, root};
 
-/// The sizes of a trace that reference.csv does not have, per cent.
+/// The default cache sizes in percent, for a trace that is not in reference.csv.
 const USUAL: [f64; 5] = [1.0, 5.0, 10.0, 25.0, 50.0];
 
-/// The points of a curve, per cent.
+/// The cache sizes of a curve, in percent.
 const CURVE: [f64; 14] =
     [0.1, 0.2, 0.5, 1.0, 2.0, 3.5, 5.0, 7.5, 10.0, 15.0, 25.0, 40.0, 60.0, 80.0];
 
 /// The results of all chosen policies on a trace at one size.
 pub(crate) struct Row<'a> {
     pub(crate) trace: &'a Trace,
-    /// Entries, or weight where the trace has weights.
+    /// The cache size in entries, or in weight if the trace has weights.
     pub(crate) size: u64,
     /// False for a size that only the curve needs.
     pub(crate) is_in_table: bool,
     pub(crate) cells: Vec<Cell>,
 }
 
-/// The result of one policy: means over its seeds.
+/// The result of one policy, averaged over its seeds.
 pub(crate) struct Cell {
     pub(crate) policy: PolicyKind,
     pub(crate) hit_ratio: f64,
@@ -39,7 +39,7 @@ pub(crate) struct Cell {
     pub(crate) byte_hit_ratio: Option<f64>,
 }
 
-/// One replay.
+/// The parameters of one replay.
 pub(crate) struct Job {
     pub(crate) size: u64,
     pub(crate) policy: PolicyKind,
@@ -49,7 +49,7 @@ pub(crate) struct Job {
 /// The hits of a replay, and their weight.
 type Hits = (u64, u64);
 
-/// Replays `trace` as `options` ask, and returns a row for each size, the smallest first.
+/// Replays `trace` according to `options`, and returns a row for each size, the smallest first.
 pub(crate) fn rows<'a>(
     options: &Options,
     trace: &'a Trace,
@@ -87,7 +87,7 @@ pub(crate) fn rows<'a>(
     Ok(sizes.into_iter().map(row).collect())
 }
 
-/// Returns the sizes of the table, and these with those of the curve.
+/// Returns the cache sizes for the table, and their union with the sizes for the curve.
 fn sizes(options: &Options, trace: &Trace, reference: &Reference) -> (Vec<u64>, BTreeSet<u64>) {
     let of_percent = |percent| Size::Percent(percent).on(trace);
     let given: Vec<u64> = options.sizes.iter().map(|size| size.on(trace)).collect();
@@ -101,7 +101,7 @@ fn sizes(options: &Options, trace: &Trace, reference: &Reference) -> (Vec<u64>, 
     (in_table, all)
 }
 
-/// Returns the seed of this number: 32 bits mixed by Murmur3's finalizer.
+/// Derives a 32-bit seed from `number` with Murmur3's finalizer.
 fn spread(number: u32) -> u32 {
     let mut bits = number.wrapping_add(1).wrapping_mul(0x9e37_79b1);
     bits = (bits ^ bits >> 16).wrapping_mul(0x85eb_ca6b);
@@ -113,7 +113,7 @@ fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Maps `items` by `work` on every core.
+/// Applies `work` to all `items` in parallel, on every core.
 pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
     items: &[T],
     work: impl Fn(&T) -> R + Sync,
@@ -133,11 +133,11 @@ pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
     results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
-/// Replays through the crate.
+/// Replays a trace through the Rust crate.
 pub(crate) fn replay(trace: &Trace, &Job { size, policy, seed }: &Job) -> Hits {
     let builder = CacheBuilder::new().policy(policy).hasher(BuildHasherDefault::<KeyHasher>::new());
     let builder = if trace.weights.is_some() {
-        // Scaled as for JavaScript, where weights may be fractions, so that both round alike.
+        // Scale the weights as the package does, which allows fractions, so that both round alike.
         let shift = 52 - size.ilog2();
         let weigh = move |_: &Key, &weight: &u32| u64::from(weight) << shift;
         builder.max_weight(size << shift).weigher(weigh)
@@ -200,12 +200,13 @@ impl Hasher for KeyHasher {
     }
 
     fn finish(&self) -> u64 {
-        // The cache multiplies by a number of which this is the inverse, and folds the product.
+        // The cache multiplies by this constant's modular inverse, and folds the product to 32
+        // bits.
         (u64::from(self.0) << 32).wrapping_mul(0x1283_9abe_f774_70bd)
     }
 }
 
-/// Replays through the package, by xtask/js/hit-ratio.mjs, which reads the trace from files.
+/// Replays through the npm package with xtask/js/hit-ratio.mjs, which reads the trace from files.
 fn replay_in_node(trace: &Trace, jobs: &[Job]) -> Result<Vec<Hits>, String> {
     let folder = root().join(format!("target/xtask/hit-ratio/{}", process::id()));
     let words = |all: &[u32]| all.iter().flat_map(|word| word.to_le_bytes()).collect::<Vec<_>>();
@@ -216,7 +217,7 @@ fn replay_in_node(trace: &Trace, jobs: &[Job]) -> Result<Vec<Hits>, String> {
         .and_then(|()| fs::write(folder.join("weights"), words(weights)))
         .and_then(|()| fs::write(folder.join("keys"), format!("[{}]", keys.join(","))))
         .map_err(|error| format!("cannot write {}: {error}", folder.display()))?;
-    // The jobs of a batch are arguments, and a command line is limited.
+    // Jobs are passed as arguments, so batch them to stay within the limit of a command line.
     let batches: Vec<&[Job]> = jobs.chunks(jobs.len().div_ceil(cores()).min(1000)).collect();
     let hits = in_parallel(&batches, |batch| run_node(&folder, batch));
     fs::remove_dir_all(&folder)

@@ -1,8 +1,8 @@
-//! `cargo xtask hit-ratio`: the hit ratio of each policy on traces.
+//! `cargo xtask hit-ratio`: measures the hit ratio of each policy on traces.
 //!
-//! xtask itself depends on std alone, so that a fresh machine and a library that does not compile
-//! cannot stop it. The replay needs the library and speed: it is a program of its own
-//! (`replay.rs`, feature `replay` of this package), built in release and given all arguments.
+//! xtask itself depends only on std, so it works on a fresh machine and when the library does not
+//! compile. The replay needs the library and must be fast, so it is a separate binary (`replay.rs`,
+//! feature `replay` of this package). It is built in release mode and receives all arguments.
 
 use std::process::ExitCode;
 
@@ -12,8 +12,8 @@ use crate::project::Project;
 use crate::setup::{self, Packages};
 use crate::shell::Tool;
 
-/// Runs the replay with `arguments` as they are and returns its exit code: 0, 1 if a policy that
-/// must equal the reference does not, 2 if it was asked for what it cannot do.
+/// Runs the replay with `arguments` and returns its exit code: 0 on success, 1 if a policy that
+/// must equal the reference does not, and 2 for invalid arguments or input.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, Failure> {
     let through_npm = arguments.windows(2).any(|pair| pair == ["--through", "npm"]);
     if through_npm {
@@ -21,7 +21,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     } else if arguments.iter().any(|one| one == "--traces")
         && !project.path("node_modules/papaparse").exists()
     {
-        // For logs in CSV. Traces of numbers need no Node, so they go on without it.
+        // Only CSV logs need these packages. Numeric traces need no Node, so a failure is ignored.
         let _ = setup::node_packages(project, Packages::Basic);
     }
     let built = ["build", "--quiet", "--release", "--package=xtask", "--features=replay"];

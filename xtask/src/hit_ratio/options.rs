@@ -1,4 +1,5 @@
-//! The command line. It is parsed by hand: a parser crate would compile longer than all the rest.
+//! Parses the command line by hand, since a parser crate would take longer to compile than the
+//! rest.
 
 use std::path::PathBuf;
 
@@ -11,23 +12,23 @@ use crate::trace::Trace;
 pub(crate) const POLICIES: [PolicyKind; PolicyKind::ALL.len()] =
     [Fifo, Lru, Lfu, Sieve, S3Fifo, WTinyLfu, Adaptive];
 
-/// The arguments, checked.
+/// The validated arguments.
 #[derive(Debug, Default)]
 pub(crate) struct Options {
     /// A folder of traces, or one file. Either this or `generators` is given.
     pub(crate) traces: Option<PathBuf>,
     pub(crate) generators: Vec<Generator>,
-    /// Whether the uses of `tests/policy/uses.rs` run instead.
+    /// Whether to run the workloads of `tests/policy/uses.rs` instead of traces.
     pub(crate) uses: bool,
-    /// The column of logs that has the key; `None` for the likely one.
+    /// The column of a log that holds the key. With `None`, the likeliest column is used.
     pub(crate) key: Option<String>,
-    /// Only the traces of these names; empty for all.
+    /// The names of the traces to replay. Empty means all.
     pub(crate) only: Vec<String>,
     pub(crate) policies: Vec<PolicyKind>,
-    /// Empty: those of reference.csv, or the usual ones.
+    /// The cache sizes. Empty means the sizes in reference.csv, or else the default sizes.
     pub(crate) sizes: Vec<Size>,
     pub(crate) seeds: u32,
-    /// Whether the package replays in Node, and not the crate.
+    /// Whether to replay through the npm package in Node instead of the crate.
     pub(crate) through_npm: bool,
     pub(crate) json: Option<PathBuf>,
     pub(crate) curve: Option<PathBuf>,
@@ -111,13 +112,13 @@ fn curve_file(value: &str) -> Result<PathBuf, String> {
 /// The size of a cache.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Size {
-    /// Entries, or weight where a trace has weights.
+    /// A number of entries, or a weight if the trace has weights.
     Entries(u64),
-    /// Per cent of the different keys, or of their weight.
+    /// A percentage of the distinct keys, or of their weight.
     Percent(f64),
 }
 
-/// More than any trace that fits memory, and less than what the caches can count.
+/// The maximum size. It exceeds any trace that fits in memory, and is within the caches' limits.
 const MAX: u64 = 1 << 28;
 
 impl Size {
@@ -132,7 +133,7 @@ impl Size {
         ))
     }
 
-    /// Returns it in entries or weight for `trace`, at least 1.
+    /// Converts the size to entries or weight for `trace`. The result is at least 1.
     pub(crate) fn on(self, trace: &Trace) -> u64 {
         match self {
             Self::Entries(entries) => entries,

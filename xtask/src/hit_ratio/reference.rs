@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The lines of reference.csv; none where there is no such file.
+/// The contents of reference.csv. Empty if the file does not exist.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Reference {
     columns: Vec<String>,
-    /// By trace and size, one value a column; `None` in `best_by`, which holds names.
+    /// The value of each column, by trace and size. It is `None` for `best_by`, which holds names.
     rows: BTreeMap<(String, u64), Vec<Option<f64>>>,
 }
 
@@ -61,7 +61,7 @@ impl Reference {
         *self.rows.get(&(trace.to_string(), size))?.get(at)?
     }
 
-    /// Returns the sizes of a trace.
+    /// Returns the cache sizes that the file lists for a trace.
     pub(crate) fn sizes(&self, trace: &str) -> Vec<u64> {
         self.rows.keys().filter(|(name, _)| name == trace).map(|&(_, size)| size).collect()
     }

@@ -7,8 +7,8 @@
 //! selection  the traces to replay          json             strings in JSON
 //! ```
 //!
-//! A request is a read; a miss is followed by an insert of the key. The first requests count,
-//! too: nothing is warmed up. Policies that know keys by hash are replayed with several seeds, the
+//! A request is a read, and a miss is followed by an insert of the key. There is no warm-up, so
+//! the first requests count too. Policies that hash keys are replayed with several seeds, the
 //! others once, and every figure is the mean. The crate and the package give the same hits for the
 //! same keys and seed, because `measure.rs` hashes keys as the package does. Under `adaptive` that
 //! holds for keys of up to five characters, since the package hashes only part of longer ones.
@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Does what `arguments` ask for; false if a policy that must equal the reference does not.
+/// Runs the command. Returns false if a policy that must equal the reference does not.
 fn run(arguments: &[String]) -> Result<bool, String> {
     let Some(options) = options::parse(arguments)? else {
         println!("{}", options::USAGE);
@@ -73,7 +73,7 @@ fn run(arguments: &[String]) -> Result<bool, String> {
     Ok(is_equal)
 }
 
-/// Prints a table for each size: the hits of each use under each policy, and in a shared cache.
+/// Prints a table for each size: each workload's hit ratio under each policy and in `sync::Cache`.
 fn print_uses(options: &Options) -> Result<(), String> {
     let policies: Vec<_> = options.policies.iter().copied().map(Some).chain([None]).collect();
     let sizes = if options.sizes.is_empty() { &[Size::Entries(2000)] } else { &options.sizes[..] };

@@ -1,4 +1,4 @@
-//! Prints the results beside those of other caches, and writes them as JSON.
+//! Prints the results next to the results of other caches, and writes them as JSON.
 
 use tidecache::PolicyKind::{self, Fifo, Lru, Sieve};
 
@@ -7,7 +7,7 @@ use crate::json::json_string;
 use crate::measure::{Cell, Job, Row, replay};
 use crate::reference::Reference;
 
-/// Columns of reference.csv that stand beside ours.
+/// The columns of reference.csv that are printed next to our results.
 const OTHERS: [&str; 6] = ["lru", "sieve", "s3-fifo", "caffeine", "best", "opt"];
 
 /// The policies that have no parameters, and so must equal their columns in reference.csv.
@@ -51,10 +51,10 @@ fn other(reference: &Reference, row: &Row<'_>, column: &str) -> Option<f64> {
     })
 }
 
-/// Whether the cell is to the last digit what reference.csv has; `None` if it need not be.
+/// Whether the cell equals reference.csv to the last digit. `None` if it is not required to.
 fn equals(reference: &Reference, row: &Row<'_>, cell: &Cell) -> Option<bool> {
     let wanted = known(reference, row, cell.policy.name())?;
-    // Six digits, rounded; what lies in the middle may have gone either way.
+    // The file has six decimals, and an exact half may have been rounded either way.
     EXACT.contains(&cell.policy).then_some((wanted - cell.hit_ratio).abs() < 0.500_001e-6)
 }
 

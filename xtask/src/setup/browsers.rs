@@ -1,9 +1,9 @@
-//! Chromium, Firefox and WebKitGTK with their drivers, for the tests only.
+//! Installs Chromium, Firefox and WebKitGTK with their drivers. Only the tests need them.
 //!
-//! `CHROME`, `CHROMEDRIVER`, `FIREFOX`, `GECKODRIVER`, `WEBKITDRIVER` and `XVFB` name other
-//! programs than those found here.
+//! The variables `CHROME`, `CHROMEDRIVER`, `FIREFOX`, `GECKODRIVER`, `WEBKITDRIVER` and `XVFB`
+//! override the programs that are found here.
 //!
-//! A browser that cannot be had is no failure of set-up: the steps that need it fail by themselves,
+//! A browser that cannot be installed does not fail the set-up. The steps that need it fail later,
 //! and the line printed here says what to install.
 
 use std::env;
@@ -13,7 +13,7 @@ use super::system_programs;
 use crate::project::Project;
 use crate::shell::find;
 
-/// Brings the browsers and drivers. That of Firefox, which Debian lacks, is one of the tools.
+/// Installs the browsers and drivers. Debian lacks geckodriver, so `tools.rs` installs it.
 pub(super) fn ensure(project: &Project) -> String {
     let bring = |programs: &[Program], packages| {
         let is_there = || programs.iter().all(|program| program.locate(project).is_some());
@@ -25,7 +25,8 @@ pub(super) fn ensure(project: &Project) -> String {
     );
     let firefox = bring(&[FIREFOX], &["firefox-esr"]);
     let webkit = if cfg!(target_os = "linux") {
-        // It has no headless mode. Its window is tests/webkit/lib/window.py.
+        // WebKitGTK has no headless mode, so it needs Xvfb. tests/webkit/lib/window.py is its
+        // window.
         bring(&[WEBKITDRIVER, XVFB], &["webkit2gtk-driver", "xvfb", "python3"])
     } else {
         "is tested on Linux only".into()
@@ -33,7 +34,7 @@ pub(super) fn ensure(project: &Project) -> String {
     format!("Chromium {chromium}; Firefox {firefox}; WebKit {webkit}")
 }
 
-/// Returns the variables of the programs, as far as they are here.
+/// Returns the environment variable and the path of each program that was found.
 pub(crate) fn environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
     [CHROME, CHROMEDRIVER, FIREFOX, GECKODRIVER, WEBKITDRIVER, XVFB]
         .into_iter()
@@ -41,7 +42,7 @@ pub(crate) fn environment(project: &Project) -> Vec<(&'static str, PathBuf)> {
         .collect()
 }
 
-/// One program: the variable that overrides it and the names it goes by.
+/// A program: the environment variable that overrides its path, and its possible file names.
 #[derive(Clone, Copy)]
 struct Program {
     variable: &'static str,
@@ -59,7 +60,7 @@ impl Program {
 
 const CHROME: Program = Program {
     variable: "CHROME",
-    // The shell opens a page in a third of the time. The driver starts the whole browser.
+    // The headless shell opens a page in a third of the time. chromedriver starts the full browser.
     names: &[
         "chromium-headless-shell",
         "chromium",

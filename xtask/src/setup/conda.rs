@@ -1,4 +1,4 @@
-//! Programs as conda-forge has built them.
+//! Installs prebuilt programs from conda-forge.
 
 use std::fs;
 use std::path::Path;
@@ -7,14 +7,14 @@ use std::sync::{Mutex, PoisonError};
 use crate::project::Project;
 use crate::shell::{Tool, find};
 
-/// Two at once would write to one cache of packages.
+/// Serializes installs, because concurrent ones would write to the same package cache.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// The programs that install packages of conda-forge, the smallest first.
+/// The package managers for conda-forge, the smallest first.
 const MANAGERS: [&str; 3] = ["micromamba", "mamba", "conda"];
 
-/// Puts `packages` into `folder` and returns whether that went well. Where it did not, the folder
-/// is gone, and the log of that name says why.
+/// Installs `packages` in `folder`, and returns whether that succeeded. On failure, the folder is
+/// removed, and the log called `log` has the reason.
 pub(super) fn install(project: &Project, folder: &Path, packages: &[&str], log: &str) -> bool {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let _ = fs::remove_dir_all(folder);

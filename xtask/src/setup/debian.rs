@@ -1,13 +1,13 @@
-//! std for wasm32 from Debian's own compiler, for machines whose rustup reaches no server.
+//! Builds std for wasm32 with Debian's compiler, for machines where rustup cannot reach its server.
 //!
 //! Debian has a compiler with the wasm back end (rustc-web) and the source of std with its
-//! dependencies, but no std built for wasm32-unknown-unknown. So we build one: an empty crate with
-//! `-Zbuild-std` leaves all of std's rlibs in `deps/`, and copied into the compiler's sysroot they
-//! are a target like any other; no later build needs a flag. `test` is among them because
-//! wasm-bindgen-test needs it. The commit hash kept beside the rlibs tells when apt has brought
-//! another compiler, which refuses the old ones.
+//! dependencies, but no std built for wasm32-unknown-unknown. Building an empty crate with
+//! `-Zbuild-std` leaves all of std's rlibs in `deps/`. Once they are copied into the compiler's
+//! sysroot, they work like any other target, and later builds need no flag. `test` is included
+//! because wasm-bindgen-test needs it. A commit hash is saved next to the rlibs, to detect when apt
+//! has installed another compiler, which would reject them.
 //!
-//! rustup then knows a folder of links to Debian's programs as the toolchain `web`.
+//! A folder of links to Debian's programs is then registered with rustup as the toolchain `web`.
 
 use std::fs;
 use std::io;
@@ -19,20 +19,20 @@ use crate::failure::Failure;
 use crate::project::Project;
 use crate::shell::{Tool, find};
 
-/// The name by which rustup knows Debian's compiler.
+/// The rustup toolchain name of Debian's compiler.
 pub(super) const TOOLCHAIN: &str = "web";
 
-/// Returns whether the toolchain is linked and its std was built by that very compiler.
+/// Returns whether the toolchain is linked and its std was built by the installed compiler.
 pub(super) fn is_current(project: &Project) -> bool {
     let linked = debian_tool(project, "rustc").env("RUSTUP_TOOLCHAIN", TOOLCHAIN);
     let Ok(version) = linked.arg("-vV").output() else { return false };
-    // The linker is a link into another package: it is there only if both are.
+    // rust-lld is a symlink into another package, so it exists only if both are installed.
     has_std(Path::new(SYSROOT))
         && Path::new("/usr/bin/rust-lld").exists()
         && fs::read_to_string(commit_file()).ok().as_deref() == field(&version, "commit-hash")
 }
 
-/// Installs Debian's packages, builds std and links the toolchain; about two minutes.
+/// Installs Debian's packages, builds std and links the toolchain. This takes about two minutes.
 pub(super) fn install(project: &Project) -> Result<(), Failure> {
     if find(project, "rustup").is_none() {
         return Err(Failure::new("rustup is not here, and Debian's compiler is used through it"));
@@ -41,7 +41,7 @@ pub(super) fn install(project: &Project) -> Result<(), Failure> {
         apt_install(project, PACKAGES)?;
     }
     let version = Tool::new(project, "/usr/bin/rustc").arg("-vV").output()?;
-    // rust-web-llvm calls the linker of its own LLVM rust-lld, but does not bring it.
+    // rust-web-llvm links rust-lld to the lld of its LLVM version, but does not install that lld.
     let llvm = field(&version, "LLVM version").unwrap_or_default();
     let linker = format!("lld-{}", llvm.split('.').next().unwrap_or_default());
     if missing(project, &[&linker]) {
@@ -70,7 +70,7 @@ fn missing(project: &Project, packages: &[&str]) -> bool {
 fn build_std(project: &Project) -> Result<PathBuf, Failure> {
     let folder = project.work_dir("debian-std");
     let write = || -> io::Result<()> {
-        // What an older compiler left there would be copied too.
+        // Remove the output of an older compiler, which would otherwise be copied too.
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
@@ -92,8 +92,8 @@ fn build_std(project: &Project) -> Result<PathBuf, Failure> {
     Ok(folder.join("target/wasm32-unknown-unknown/release/deps"))
 }
 
-/// Replaces the target's libraries by those in `built`, unless somebody else has put them there.
-/// The commit is written last, so that a crash in between repeats the work.
+/// Replaces the target's libraries with the ones in `built`. Fails if xtask did not install the
+/// existing ones. The commit hash is written last, so the work is repeated after a crash.
 fn put_into_sysroot(built: &Path, commit: &str) -> io::Result<()> {
     let target = target_folder(Path::new(SYSROOT)).join("lib");
     if target.exists() {
@@ -123,7 +123,7 @@ fn link_programs(folder: &Path) -> Result<(), Failure> {
     link(Path::new("/usr/lib/rustlib"), &folder.join("lib/rustlib"))
 }
 
-/// Returns a tool without the variables by which the calling rustup would choose the compiler.
+/// Returns a tool without the environment variables through which rustup selects its compiler.
 fn debian_tool(project: &Project, program: &str) -> Tool {
     Tool::new(project, program).without_env("RUSTUP_TOOLCHAIN").without_env("LD_LIBRARY_PATH")
 }
@@ -165,7 +165,7 @@ path = \"lib.rs\"
 panic = \"abort\"
 ";
 
-/// The dependencies of std come with its source.
+/// Cargo configuration that uses the vendored dependencies in Debian's source of std.
 const VENDORED: &str = "\
 [source.crates-io]
 replace-with = \"debian\"

@@ -1,22 +1,22 @@
-//! Which versions of Node can do what. A command rejects only those on which it cannot work.
+//! Checks the version of Node. A command rejects only the versions on which it cannot work.
 
 use crate::failure::Failure;
 use crate::project::Project;
 use crate::shell::Tool;
 
-/// What a command uses Node for.
+/// The purpose for which a command needs Node.
 #[derive(Clone, Copy)]
 pub(crate) enum NodeUse {
     /// To build the package, and for the linters.
     Tools,
-    /// Also to run the package, whose `engines` leave out 21 to 22.2.
+    /// Also to run the package, whose `engines` field excludes Node 21 to 22.2.
     Package,
     /// Also to run Vite, which builds the playground.
     Playground,
 }
 
 impl NodeUse {
-    /// Returns the version of the user's Node, or says which one to install.
+    /// Returns the version of the user's Node, or fails with the versions to install.
     pub(crate) fn require(self, project: &Project) -> Result<String, Failure> {
         let found = match node_version(project) {
             Some(version) if self.works_on(&version) => return Ok(version),
@@ -42,7 +42,7 @@ pub(crate) fn node_version(project: &Project) -> Option<String> {
     Tool::new(project, "node").arg("--version").output().ok()
 }
 
-/// Returns the 20 and the 1 of `v20.1.0`.
+/// Parses a version such as `v20.1.0` to `(20, 1)`.
 fn major_and_minor(version: &str) -> Option<(u32, u32)> {
     let mut numbers = version.strip_prefix('v')?.split('.').map(|number| number.parse().ok());
     Some((numbers.next()??, numbers.next()??))

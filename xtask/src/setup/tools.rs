@@ -1,6 +1,6 @@
-//! Programs below `target/xtask/tools/bin`, in the versions that the project needs, whatever the
-//! machine has elsewhere: wasm-bindgen's, and for the tests wasm-pack, cargo-deny and Firefox's
-//! WebDriver. What is compiled is a debug build, which takes a fraction of the time.
+//! Installs pinned tools in `target/xtask/tools/bin`, regardless of the versions that the machine
+//! has: the wasm-bindgen programs, and for the tests wasm-pack, cargo-deny and Firefox's WebDriver.
+//! Tools that must be compiled get a debug build, which takes a fraction of the time.
 
 use std::env::{self, consts::EXE_EXTENSION};
 use std::path::PathBuf;
@@ -11,7 +11,8 @@ use crate::project::Project;
 use crate::shell::{Tool, find};
 use crate::stamp::{Stamp, fingerprint};
 
-/// Compiles `bind`, which makes the glue of a module, or `with_runner` wasm-bindgen's programs.
+/// Compiles `bind`, which generates a module's glue code. If `with_runner`, it compiles the
+/// wasm-bindgen CLI and test runner instead.
 pub(super) fn bindgen(project: &Project, with_runner: bool) -> Result<String, Failure> {
     let version = project.locked_version("Cargo.lock", "wasm-bindgen")?;
     if project.locked_version("xtask/bindgen/Cargo.lock", "wasm-bindgen-cli")? != version {
@@ -47,7 +48,8 @@ const RUNNER: [&str; 2] = ["wasm-bindgen", "wasm-bindgen-test-runner"];
 const PROGRAMS: [(&str, &str); 3] =
     [("wasm-pack", "0.14.0"), ("cargo-deny", "0.19.0"), ("geckodriver", "0.37.1")];
 
-/// Brings them as conda-forge has built them; without conda each is compiled, a minute a piece.
+/// Installs [`PROGRAMS`] from conda-forge. Without conda it compiles them, which takes a minute
+/// each.
 pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
     let is_given = |name| name == "geckodriver" && env::var_os("GECKODRIVER").is_some();
     let needed: Vec<_> = PROGRAMS.into_iter().filter(|(name, _)| !is_given(*name)).collect();
@@ -70,7 +72,7 @@ pub(super) fn ensure(project: &Project) -> Result<String, Failure> {
     })
 }
 
-/// Brings a program from conda-forge, unless the machine has one.
+/// Installs a program from conda-forge, unless the machine already has it.
 pub(super) fn prebuilt(project: &Project, name: &str, version: &str) -> Result<String, Failure> {
     if find(project, name).is_some() {
         return Ok("is there".into());
@@ -85,8 +87,8 @@ pub(super) fn prebuilt(project: &Project, name: &str, version: &str) -> Result<S
     Ok("installed".into())
 }
 
-/// Links what `wasm-pack test` starts into cargo's folder of programs, so that it works as typed.
-/// A program that the machine has already is left alone.
+/// Links the programs that `wasm-pack test` needs into cargo's `bin` folder, so that the command
+/// works outside xtask. A program that the machine already has is left alone.
 pub(super) fn put_in_path(project: &Project) -> Result<String, Failure> {
     let path = env::var_os("PATH").unwrap_or_default();
     let is_in_path = |name: &str| env::split_paths(&path).any(|one| one.join(name).is_file());

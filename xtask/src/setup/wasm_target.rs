@@ -1,11 +1,11 @@
-//! The wasm32-unknown-unknown target, in the first of three ways that works:
+//! Provides the wasm32-unknown-unknown target, in the first of three ways that works:
 //!
-//! 1. the pinned toolchain has its std already;
-//! 2. rustup adds it, as on everybody's laptop;
-//! 3. Debian's compiler, where rustup's server cannot be reached (`debian.rs`).
+//! 1. The pinned toolchain already has its std.
+//! 2. rustup adds it, which is the usual way.
+//! 3. Debian's compiler is used, if rustup's server is unreachable (`debian.rs`).
 //!
-//! `TIDECACHE_WASM_TARGET=debian` goes straight to the third. Once the third has been taken it is
-//! preferred to the second, whose time-out nobody wants to sit through on every call.
+//! `TIDECACHE_WASM_TARGET=debian` goes straight to the third way. Once that is set up, it is
+//! preferred to the second, so that later calls do not wait for rustup's timeout.
 
 use std::env;
 use std::path::Path;
@@ -17,12 +17,12 @@ use crate::progress::say;
 use crate::project::Project;
 use crate::shell::Tool;
 
-/// The compiler that builds for wasm32. Native work is always the pinned one's.
+/// The compiler that builds for wasm32. Native builds always use the pinned toolchain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WasmCompiler {
     /// The toolchain that rust-toolchain.toml pins.
     Pinned,
-    /// Debian's, linked into rustup by the name `web`.
+    /// Debian's compiler, linked into rustup as `web`.
     Debian,
 }
 
@@ -46,15 +46,15 @@ impl WasmCompiler {
     }
 }
 
-/// Keeps the user's compiler flags from a program that compiles for wasm32: they are meant for the
-/// machine's own processor and linker. Even if it is empty, this variable overrides `RUSTFLAGS`,
+/// Removes the user's compiler flags from a program that compiles for wasm32, since they are meant
+/// for the host's CPU and linker. Even when empty, this variable overrides `RUSTFLAGS`,
 /// `CARGO_BUILD_RUSTFLAGS` and cargo's configuration.
 pub(crate) fn without_host_flags(tool: Tool) -> Tool {
     tool.env("CARGO_ENCODED_RUSTFLAGS", "")
 }
 
-/// Returns the compiler to use and, in words, how it came to have the target. Debian's is installed
-/// only if `may_install`: not for somebody who installs the package from git.
+/// Returns the compiler to use, and a description of how it got the target. Debian's compiler is
+/// installed only if `may_install`, which is false for an install of the package from git.
 pub(super) fn ensure(
     project: &Project,
     may_install: bool,
@@ -98,11 +98,11 @@ fn pinned_has_target(project: &Project) -> Result<bool, Failure> {
     Ok(has_std(Path::new(&sysroot)))
 }
 
-/// Asks rustup for the target. It gives up by itself on a server that is out of reach.
+/// Adds the target with rustup, which times out by itself if its server is unreachable.
 fn rustup_add(project: &Project) -> Result<(), Failure> {
     let rustup = Tool::new(project, "rustup").args(["target", "add", "wasm32-unknown-unknown"]);
     rustup.logged(project, "rustup-target-add").map(drop)
 }
 
-/// What a person can do when neither way works from here.
+/// The advice for the user when the target cannot be installed on this machine.
 const ADVICE: &str = "elsewhere, with a network: rustup target add wasm32-unknown-unknown";

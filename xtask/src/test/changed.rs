@@ -8,11 +8,11 @@ use crate::project::Project;
 use crate::shell::Tool;
 use crate::stamp::fingerprint;
 
-/// Returns the steps that can break by what has changed since `base`: a commit, or what git takes
-/// for one. Files that git does not know yet count.
+/// Returns the steps that the changes since the git revision `base` can break. Untracked files
+/// count as changes.
 ///
 /// # Errors
-/// When git does not answer, as where `base` is no commit.
+/// When git fails, for example because `base` is not a commit.
 pub(super) fn steps(project: &Project, base: &str) -> Result<Vec<&'static Step>, Failure> {
     let git = |words: &[&str]| Tool::new(project, "git").args(words).output();
     let known = git(&["diff", "--name-only", "--no-renames", base, "--"])?;
@@ -33,8 +33,8 @@ pub(super) fn state(project: &Project, step: &Step, settings: &[String]) -> Opti
     Some(fingerprint(project, &files, &[&settings.join("\n")]))
 }
 
-/// Returns whether `step` depends on `file`: whether in one of its groups, or in [`SHARED`], the
-/// last path that fits the file has no `!` before it.
+/// Returns whether `step` depends on `file`. It does if, in one of its groups or in [`SHARED`], the
+/// last pattern that matches the file does not start with `!`.
 fn can_break(file: &str, step: &Step) -> bool {
     let fits = |path: &str| match path.strip_prefix('*') {
         Some(ending) => file.ends_with(ending),
@@ -42,7 +42,7 @@ fn can_break(file: &str, step: &Step) -> bool {
             file.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         }
     };
-    // `npm test` has no files of its own: it stands for other steps.
+    // Some steps list no files, such as `npm test`, which only runs other steps.
     !step.affected_by.is_empty()
         && step.affected_by.iter().chain([&SHARED]).any(|group| {
             let last = group.iter().rfind(|path| fits(path.trim_start_matches('!')));

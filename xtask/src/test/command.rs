@@ -1,17 +1,17 @@
-//! One command of the table, made ready to run.
+//! Parses and expands a command of the step table.
 //!
-//! A command is words between blanks, without quotes. Leading words `NAME=VALUE` are environment
+//! A command is space-separated words, without quoting. Leading `NAME=VALUE` words are environment
 //! variables. Words in braces are replaced:
 //!
 //! - `{CHROMEDRIVER}`, `{GECKODRIVER}`: that program's path;
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
-//!   begin so (Node 20 and Node 22 disagree on what a folder after `--test` means); after a `!`
-//!   come beginnings of names, with commas between them, that are left to other steps. Files
+//!   start with PATH (Node 20 and Node 22 disagree on what a folder after `--test` means). After a
+//!   `!` come comma-separated prefixes of file names that are left to other steps. Files
 //!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release, and
-//!   [`SOAK_FILES`] of one without `LONG_SEARCHES`;
-//! - `{plain-tests:PATH}`: those of these files that `npm test` runs whole, as they are neither
+//!   [`SOAK_FILES`] out of a run without `LONG_SEARCHES`;
+//! - `{plain-tests:PATH}`: the files among these that `npm test` runs in full, as they are neither
 //!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
-//! - `{built:NAME}`: that program or example, as cargo has left it;
+//! - `{built:NAME}`: the path of that binary or example in cargo's target folder;
 //! - the names of [`SHORTHANDS`].
 //!
 //! A command that compiles for wasm32 runs under the compiler that has the target.
@@ -26,7 +26,7 @@ use crate::setup::{WasmCompiler, browser_environment, without_host_flags};
 use crate::shell::Tool;
 use crate::stamp::files_below;
 
-/// A command with everything replaced.
+/// A command with all its placeholders expanded.
 #[derive(Debug)]
 pub(super) struct Invocation {
     variables: Vec<(String, String)>,
@@ -35,11 +35,11 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
-    /// Returns the command that `line` of the table means on this machine. `compiler` is asked only
-    /// if the command compiles for wasm32. `has_release` says what `pkg/` is.
+    /// Expands a `line` of the step table for this machine. `compiler` is called only if the
+    /// command compiles for wasm32. `has_release` is whether `pkg/` holds a release build.
     ///
     /// # Errors
-    /// When it needs a browser's driver or test files that are not here.
+    /// When a browser driver or the test files that it needs are missing.
     pub(super) fn parse(
         project: &Project,
         compiler: impl FnOnce() -> Result<WasmCompiler, Failure>,
@@ -77,15 +77,15 @@ impl Invocation {
         &self.shown
     }
 
-    /// Returns it ready to run; every step sees the paths of the browsers and of
-    /// our own programs. `node` replaces the first Node in `PATH`.
+    /// Returns the command ready to run. Every step gets the paths of the browsers and of our own
+    /// programs in its environment. `node` replaces the first Node in `PATH`.
     pub(super) fn tool(&self, project: &Project, node: Option<&Path>) -> Tool {
         let tool = match node {
             Some(node) => Tool::on_node(project, &self.words[0], node),
             None => Tool::new(project, &self.words[0]),
         };
         let tool = tool.args(&self.words[1..]);
-        // It changes what npm installs, and how bundlers and frameworks behave.
+        // `NODE_ENV` changes what npm installs, and how bundlers and frameworks behave.
         let tool = tool.without_env("NODE_ENV");
         let tool = if compiles_for_wasm(&self.shown) { without_host_flags(tool) } else { tool };
         let tool = own_programs(project)
@@ -93,8 +93,8 @@ impl Invocation {
             .fold(tool, |tool, (name, path)| tool.env(name, path));
         let tool = browser_environment(project)
             .into_iter()
-            // The test runner starts the first driver that its environment names, so each of its
-            // steps names one.
+            // wasm-bindgen's test runner starts the first driver in its environment, so hide them
+            // all. Each of its steps sets the one that it needs.
             .fold(tool, |tool, (name, path)| {
                 let is_hidden = name.ends_with("DRIVER") && compiles_for_wasm(&self.shown);
                 if is_hidden { tool.without_env(name) } else { tool.env(name, path) }
@@ -143,15 +143,15 @@ fn is_for_soak(file: &str) -> bool {
     SOAK_FILES.iter().any(|name| file == format!("tests/{name}.test.mjs"))
 }
 
-/// Returns whether `npm test` runs all of a file. With these functions of tests/lib/random.mjs,
-/// a file does more in `--all`.
+/// Returns whether `npm test` runs a file in full. A file that calls one of these functions of
+/// tests/lib/random.mjs does more with `--all`.
 fn is_plain(project: &Project, file: &str) -> bool {
     let calls = ["amount(", "longer(", "atScale("];
     let goes_further = |text: String| calls.iter().any(|call| text.contains(call));
     !(is_packed(file) || is_long(file) || project.read(file).is_ok_and(goes_further))
 }
 
-/// Returns the command `line` for the test file `file` alone, if that is one of its files.
+/// Narrows the command `line` to the test file `file`. Returns `None` if it does not run that file.
 pub(super) fn for_file(project: &Project, line: &str, file: &str) -> Option<String> {
     let (lists, others): (Vec<&str>, _) =
         line.split(' ').partition(|word| tests_of(word).is_some());
@@ -174,16 +174,16 @@ fn program(project: &Project, word: &str) -> Result<String, Failure> {
         .ok_or_else(|| Failure::new(format!("{name} is not here; cargo xtask setup says more")))
 }
 
-/// Returns where cargo puts a program of the tests' profile.
+/// Returns the path of a binary that cargo builds in the test profile.
 fn built(project: &Project, name: &str) -> PathBuf {
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     project.root().join(target).join("debug").join(name)
 }
 
-/// Returns our programs that tests start, by the variables that name them. Without its variable a
-/// test calls cargo, and waits for whatever else compiles.
+/// Returns our binaries that tests start, with their environment variables. Without the variable, a
+/// test calls cargo, and has to wait for any other compilation.
 fn own_programs(project: &Project) -> impl Iterator<Item = (&'static str, PathBuf)> {
-    // A test program has a hash in its name; the newest is that of today's sources.
+    // A test binary has a hash in its name. The newest one was built from the current sources.
     let is_checker = |file: &PathBuf| {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         name.starts_with("history-") && file.extension().is_none()
@@ -206,7 +206,7 @@ fn test_files(project: &Project, which: &str) -> Result<Vec<String>, Failure> {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         others.iter().any(|other| name.starts_with(other))
     };
-    // A folder may have the name that files begin with.
+    // Search the parent, since `start` may be both a folder and a prefix of file names.
     let path = project.path(start);
     let files: Vec<String> = files_below(path.parent().unwrap_or(&path))
         .iter()
@@ -226,7 +226,7 @@ fn is_test_file(path: &Path) -> bool {
     !inside_packages && TEST_ENDINGS.iter().any(|ending| name.ends_with(ending))
 }
 
-/// Returns a word as a shell takes it.
+/// Quotes a word for a shell, if necessary.
 fn quoted(word: &str) -> String {
     let plain = |letter: char| !"*{}$'\" ".contains(letter);
     if word.chars().all(plain) { word.to_string() } else { format!("'{word}'") }

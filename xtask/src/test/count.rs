@@ -1,11 +1,11 @@
-//! How many tests a command ran, read from what it printed.
+//! Counts the passed and failed tests in the output of a command.
 //!
-//! A skipped, ignored, cancelled or to-do test counts as failed: it is a rule that nobody checks.
+//! A skipped, ignored, cancelled or to-do test counts as failed, because it checks nothing.
 
-/// By which summary a step's tests are counted.
+/// The format of the summary from which a step's tests are counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Counting {
-    /// There is none: the step is one test.
+    /// No summary: the step counts as one test, and its exit code is the result.
     ExitCode,
     /// `test result: ok. 3 passed; 0 failed; 0 ignored; …`, also by wasm-bindgen's runner.
     Libtest,
@@ -29,7 +29,7 @@ impl Tally {
         self.failed += other.failed;
     }
 
-    /// Returns one test.
+    /// Returns the tally of a single test.
     pub(super) fn of_one(passed: bool) -> Self {
         Self { passed: u64::from(passed), failed: u64::from(!passed) }
     }
@@ -54,7 +54,7 @@ pub(super) fn tally(counting: Counting, text: &str, success: bool) -> Tally {
     sum
 }
 
-/// Returns the tests of a line of libtest, if it is a summary.
+/// Parses a summary line of libtest. Returns `None` for other lines.
 fn libtest(line: &str) -> Option<Tally> {
     let line = without_colour(line);
     let (_, numbers) = line.strip_prefix("test result: ")?.split_once(". ")?;
@@ -65,14 +65,15 @@ fn libtest(line: &str) -> Option<Tally> {
         match name {
             "passed" => tally.passed += number,
             "failed" | "ignored" => tally.failed += number,
-            // "measured" are benchmarks; "filtered out" is what --test left to others.
+            // "measured" counts benchmarks, and "filtered out" counts tests that other commands
+            // run.
             _ => {}
         }
     }
     Some(tally)
 }
 
-/// Returns the tests of a line of node:test, if it is one of the summary's.
+/// Parses a summary line of node:test. Returns `None` for other lines.
 fn node_test(line: &str) -> Option<Tally> {
     let line = without_colour(line);
     let (name, number) =
@@ -85,7 +86,7 @@ fn node_test(line: &str) -> Option<Tally> {
     }
 }
 
-/// Returns the tests of a line of xtask, if it is the sum.
+/// Parses xtask's line with the totals. Returns `None` for other lines.
 fn xtask(line: &str) -> Option<Tally> {
     let (passed, failed) = line.strip_suffix(" failed")?.split_once(" passed, ")?;
     Some(Tally { passed: passed.parse().ok()?, failed: failed.parse().ok()? })

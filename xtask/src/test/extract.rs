@@ -26,8 +26,8 @@ pub(super) fn failures(counting: Counting, text: &str) -> Vec<String> {
     kept.into_iter().take(MOST_LINES).cloned().collect()
 }
 
-/// Returns each part from `failures:` to the summary below it, and each summary that counts ignored
-/// tests: these have failed, too.
+/// Returns each section from `failures:` to the summary below it, and each summary with ignored
+/// tests, which count as failures too.
 fn libtest(lines: &[String]) -> Vec<&String> {
     let mut inside = false;
     let mut kept = Vec::new();
@@ -43,7 +43,7 @@ fn libtest(lines: &[String]) -> Vec<&String> {
     kept
 }
 
-/// Returns the files of Node's tests that `failures` name, in lines like `test at FILE:1:1`.
+/// Returns the Node test files that `failures` mention, in lines like `test at FILE:1:1`.
 pub(super) fn files(failures: &[String]) -> BTreeSet<&str> {
     let places = failures.iter().filter_map(|line| line.strip_prefix("test at "));
     places.filter_map(|place| place.split(':').next()).collect()

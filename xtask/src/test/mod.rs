@@ -1,9 +1,9 @@
-//! `cargo xtask test`: the steps of the table, several at once, also after a failure.
+//! `cargo xtask test`: runs the test steps concurrently, and continues after a failure.
 //!
-//! The tests of all steps are summed in one last line: `N passed, N failed`. Two things
-//! that other runners let through are failures here: a skipped test, and a step that should count
-//! tests and ran none. A step prints one line; all that it says is in
-//! `target/xtask/logs/test-NAME.log`, and what it says of failures is printed at the end.
+//! The last line sums up the tests of all steps: `N passed, N failed`. Unlike in other runners, a
+//! skipped test is a failure, and so is a step that should count tests but ran none. Each step
+//! prints one line. Its full output is in `target/xtask/logs/test-NAME.log`, and its failures are
+//! printed at the end.
 
 mod changed;
 mod command;
@@ -67,7 +67,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     };
     let states = request.steps.iter().filter_map(|step| Some((step.name, state(step)?)));
     let run = Run { project, states: states.collect(), request, outcome: Mutex::default() };
-    // More than there are cores: many steps wait for servers, browsers and cargo's lock.
+    // Run more steps than there are cores: many wait for servers, browsers or cargo's lock.
     let most = available_parallelism().map_or(1, NonZero::get) + 2;
     let left =
         schedule::run(&run.request.steps, most, |wait| run.bring(wait), |step| run.step(step));
@@ -96,7 +96,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     Ok(ExitCode::from(u8::from(total.failed > 0)))
 }
 
-/// Returns the steps of `cargo xtask soak matrix`, as `--only` takes them.
+/// Returns the steps of `cargo xtask soak matrix`, as a list for `--only`.
 pub(crate) fn matrix() -> String {
     names(STEPS.iter().filter(|step| step.tier == Tier::Matrix)).replace(' ', "")
 }
@@ -114,14 +114,14 @@ fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
 struct Run<'a> {
     project: &'a Project,
     request: Request,
-    /// By the name of a step whose result is remembered: what it runs on.
+    /// The fingerprint of each step's inputs, by name, for the steps whose result is remembered.
     states: HashMap<&'static str, String>,
     /// The tests so far, and the lines that describe their failures.
     outcome: Mutex<(Tally, Vec<String>)>,
 }
 
 impl Run<'_> {
-    /// Brings what steps wait for, and returns whether they can run.
+    /// Provides a prerequisite of steps, and returns whether that succeeded.
     fn bring(&self, wait: Wait) -> bool {
         let brought = match wait {
             Wait::Cargo => Ok(()),
@@ -137,7 +137,7 @@ impl Run<'_> {
         if self.request.needs_release() {
             build::with_playground(self.project, Flavour::Release, Packages::All)?;
         } else if needs.any(|need| *need == Wait::Setup(setup::Prerequisite::Npm)) {
-            // Installing them later would take node_modules from under the tests.
+            // Install all packages now. A later install would replace node_modules during tests.
             build::package(self.project, Flavour::Development, Packages::All)?;
         } else {
             build::package(self.project, Flavour::Development, Packages::Basic)?;
@@ -161,7 +161,7 @@ impl Run<'_> {
             lines = lines.iter().map(|line| line.replace("{tests:", "{further-tests:")).collect();
         }
         let tally = self.commands(step, &lines);
-        // Without the stamp the step only runs again.
+        // If the stamp cannot be written, the step merely runs again next time.
         let _ = stamp.write(&state.filter(|_| tally.failed == 0).unwrap_or_default());
     }
 
@@ -188,13 +188,13 @@ impl Run<'_> {
             failures.extend(said);
         }
         if step.counting == Counting::ExitCode {
-            // Several commands of one step that counts no tests are one test.
+            // A step without a test summary counts as one test, even with several commands.
             tally = Tally::of_one(tally.failed == 0);
         }
         let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
         let cpu = cpu_seconds.map(|cpu| format!(", {cpu:.1} s of CPU time")).unwrap_or_default();
         say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s{cpu})", step.name));
-        // The whole failure is printed at the end, which may be minutes away.
+        // Print the command to repeat it now, since the full failure may be minutes away.
         failures.iter().filter(|line| line.starts_with("  to repeat")).for_each(|line| say(line));
         self.record(tally, failures);
         tally
@@ -210,7 +210,7 @@ impl Run<'_> {
         let (project, is_all) = (self.project, self.request.is_all);
         let has_all_seeds = step.tier.is_thorough() || (step.tier == Tier::Npm && is_all);
         let compiler = || setup::wasm_compiler(project, true);
-        // A later variable of the line itself overrules it.
+        // The line itself can override `ALL_SEEDS`, since the later variable wins.
         let seeded = if has_all_seeds { format!("ALL_SEEDS=1 {line}") } else { line.to_string() };
         let invocation =
             Invocation::parse(project, compiler, &seeded, self.request.needs_release())?;
@@ -219,7 +219,7 @@ impl Run<'_> {
         Ok((invocation, printed))
     }
 
-    /// Returns the tests of a command that has run, and the lines that describe its failures.
+    /// Returns the test counts of a finished command, and the lines that describe its failures.
     fn judge(
         &self,
         step: &Step,

@@ -1,4 +1,4 @@
-//! Which steps the arguments of `cargo xtask test` choose, and how they run.
+//! Parses the arguments of `cargo xtask test` into the steps to run and their options.
 
 use std::env;
 
@@ -9,22 +9,22 @@ use super::steps::STEPS;
 use crate::failure::Failure;
 use crate::project::Project;
 
-/// What a run does.
+/// The parsed arguments of a test run.
 pub(super) struct Request {
-    /// In the order of the table.
+    /// The steps to run, in the order of the step table.
     pub(super) steps: Vec<&'static Step>,
-    /// `--all`: on the release, with all seeds.
+    /// `--all`: test the release build, with all seeds.
     pub(super) is_all: bool,
-    /// Whether the steps are a whole tier, not a choice.
+    /// Whether the steps are a whole tier instead of a selection.
     pub(super) is_whole: bool,
-    /// Whether changes have chosen the steps, so that no file of them may be left out.
+    /// Whether `--changed` selected the steps, in which case none of their files may be skipped.
     is_by_changes: bool,
-    /// The test files of Node that run instead of all that their steps have.
+    /// If not empty, only these Node test files of the steps run.
     files: Vec<String>,
 }
 
 impl Request {
-    /// Returns what `arguments` ask for. Files overrule `--only`, which `npm test` always gives.
+    /// Parses `arguments`. Test files override `--only`, which `npm test` always passes.
     pub(super) fn parse(project: &Project, arguments: &[String]) -> Result<Self, Failure> {
         let is_all = arguments.iter().any(|word| word == "--all");
         let words = arguments.iter().map(String::as_str).filter(|word| *word != "--all");
@@ -62,28 +62,28 @@ impl Request {
             || self.files.iter().any(|file| is_packed(file))
     }
 
-    /// Returns a fingerprint of what `step` runs on, if `--all` may rely on its result. `node` is
-    /// the version of Node, which counts for the steps of `npm test`.
+    /// Returns a fingerprint of the inputs of `step`, if `--all` may reuse its result. `node` is
+    /// the version of Node, which is an input of the steps of `npm test`.
     pub(super) fn state(&self, project: &Project, step: &Step, node: &str) -> Option<String> {
         let is_remembered =
             !step.tier.is_thorough() && !step.affected_by.is_empty() && self.files.is_empty();
-        // A long search also lengthens files that `--all` does not repeat, by their helpers.
+        // Through shared helpers, `LONG_SEARCHES` also lengthens files that `--all` would skip.
         let is_remembered = is_remembered && env::var_os("LONG_SEARCHES").is_none();
         let mut settings = self.commands(project, step);
         settings.extend((step.tier == Tier::Npm).then(|| node.to_string()));
         is_remembered.then(|| changed::state(project, step, &settings))?
     }
 
-    /// Returns the commands to run of `step`.
+    /// Returns the commands of `step` that this request runs.
     pub(super) fn commands(&self, project: &Project, step: &Step) -> Vec<String> {
         if self.files.is_empty() {
-            // Clippy makes `cargo test` slower, and a warning shall not fail a user's first run.
+            // Clippy slows down `cargo test`, and a warning must not fail a user's first run.
             let lints =
                 self.is_all || self.is_by_changes || env::var_os("TIDECACHE_LINT").is_some();
             let linted = if lints { "{linted}" } else { "" };
             return step.commands.iter().map(|it| it.replace("{linted-in-ci}", linted)).collect();
         }
-        // What a step does before its tests, they need.
+        // The tests need the commands that come before them in the step, so keep those.
         let before = step.commands.iter().take_while(|line| !line.contains("{tests:"));
         let own = self.files.iter().filter_map(|file| command_for(project, step, file));
         before.map(ToString::to_string).chain(own).collect()
@@ -108,12 +108,12 @@ fn of_files(project: &Project, files: &[String]) -> Result<Vec<&'static Step>, F
     named(&files.iter().map(name_of).collect::<Result<Vec<_>, _>>()?)
 }
 
-/// Returns the command by which `step` runs `file`, if it does.
+/// Returns the command with which `step` runs `file`, if it does.
 fn command_for(project: &Project, step: &Step, file: &str) -> Option<String> {
     step.commands.iter().find_map(|line| for_file(project, line, file))
 }
 
-/// Returns the path of `file` from the root, however it was given.
+/// Converts a path or a `file://` URL to a path relative to the root.
 pub(super) fn relative(project: &Project, file: &str) -> String {
     let whole = std::path::absolute(file.trim_start_matches("file://")).unwrap_or_default();
     project.relative(&whole).filter(|_| whole.exists()).unwrap_or_else(|| file.to_string())

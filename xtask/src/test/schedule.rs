@@ -1,7 +1,7 @@
-//! Which step runs when.
+//! Schedules the test steps.
 //!
-//! All that the steps wait for is started at once. Steps start in the order given as soon as they
-//! have it, up to a number at a time.
+//! All prerequisites are started immediately. Steps start in the given order as soon as their
+//! prerequisites are ready, up to a concurrency limit.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::channel;
@@ -9,8 +9,8 @@ use std::thread;
 
 use super::step::{Step, Wait};
 
-/// Runs `bring` once for all that `steps` wait for, and `work` for each step, at most `most` of
-/// these at a time. Returns the steps that did not run because `bring` returned false.
+/// Calls `bring` once for each prerequisite of `steps`, and `work` for each step, with at most
+/// `most` steps at a time. Returns the steps that did not run because `bring` returned false.
 pub(super) fn run<'a>(
     steps: &[&'a Step],
     most: usize,
@@ -31,7 +31,7 @@ pub(super) fn run<'a>(
                         true
                     }
                 }));
-                // Nobody listens if another job has panicked.
+                // The receiver is gone if another job has panicked.
                 let _ = sender.send((job, succeeded));
             });
         };
@@ -53,7 +53,8 @@ pub(super) fn run<'a>(
     })
 }
 
-/// One step compiles while another runs its tests; a third would only wait for cargo's lock.
+/// The limit on concurrent cargo steps. One compiles while another runs its tests, and a third
+/// would only wait for cargo's lock.
 const CARGO_TURNS: usize = 2;
 
 #[derive(Clone, Copy)]
@@ -85,9 +86,9 @@ impl<'a> Queue<'a> {
         self.there.extend(succeeded.then_some(wait));
     }
 
-    /// Returns the step to start now, if there is one and room for it.
+    /// Returns the next step to start, if one is ready and the limit `most` allows it.
     fn start_next(&mut self, most: usize) -> Option<&'a Step> {
-        // What compiles the programs has both turns, so that the steps behind it start early.
+        // Compiling the native programs takes both cargo turns, so that their steps start early.
         let programs = if self.coming.contains(&Wait::Programs) { CARGO_TURNS } else { 0 };
         let with_cargo = self.running.iter().filter(|step| step.needs.contains(&Wait::Cargo));
         let has_turn = programs + with_cargo.count() < CARGO_TURNS;

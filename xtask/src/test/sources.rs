@@ -1,11 +1,11 @@
-//! Groups of files that steps depend on, for `--changed`. Of the paths of a group the last that
-//! fits a file decides: `!` says no, `*` stands for any beginning.
+//! Groups of files that steps depend on, for `--changed`. In each group, the last pattern that
+//! matches a file decides. A leading `!` excludes the file, and a leading `*` matches any prefix.
 
-/// The Rust of the crate, and what decides how it compiles.
+/// The crate's Rust sources and build configuration.
 pub(super) const RUST: &[&str] =
     &["src", "!src/ts", "Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
 
-/// What the npm package is made from.
+/// The inputs of the npm package.
 pub(super) const PACKAGE: &[&str] = &[
     "src",
     "!src/cluster/engine",
@@ -40,10 +40,10 @@ pub(super) const PACKAGE: &[&str] = &[
 pub(super) const JS_TESTS: &[&str] =
     &["tests/js", "tests/golden", "tests/released", "packaging/releases", "examples/demo"];
 
-/// The packages that users install, and the pages that say how.
+/// The packages that users install, and the pages that explain the installation.
 pub(super) const INSTALL: &[&str] = &["packaging/releases", "README.md", "docs/start.md"];
 
-/// What every step depends on: how steps are run, and the helpers that the tests share.
+/// The files that every step depends on: the test runner, its settings and the shared test helpers.
 pub(super) const SHARED: &[&str] = &[
     ".cargo",
     ".ci",

@@ -1,11 +1,11 @@
-//! What a line of the table of test steps holds.
+//! The definition of a test step.
 
 use super::count::Counting;
 use crate::setup::Prerequisite;
 
-/// One line of the table.
+/// One row of the step table in `steps.rs`.
 pub(super) struct Step {
-    /// What `--only` calls it.
+    /// The name for `--only`.
     pub(super) name: &'static str,
     /// One line for `--list`.
     pub(super) about: &'static str,
@@ -13,12 +13,12 @@ pub(super) struct Step {
     pub(super) tier: Tier,
     /// How its tests are counted.
     pub(super) counting: Counting,
-    /// What it waits for.
+    /// Its prerequisites.
     pub(super) needs: &'static [Wait],
-    /// Which files can break it: groups of paths, of which the last that fits decides; `!` says no,
-    /// `*` stands for any beginning.
+    /// The files that can break it, as groups of patterns. In each group, the last match decides. A
+    /// leading `!` excludes a file, and a leading `*` matches any prefix.
     pub(super) affected_by: &'static [&'static [&'static str]],
-    /// Its commands, all of which run.
+    /// Its commands. All of them run, even after a failure.
     pub(super) commands: &'static [&'static str],
 }
 
@@ -27,13 +27,13 @@ pub(super) struct Step {
 pub(super) enum Tier {
     /// `cargo xtask test`. It needs Rust and Node only.
     Quick,
-    /// `npm test`, with a few seeds on the development bundle; `--all` runs it with all seeds on
-    /// the release, but leaves out what has just passed and would be the same.
+    /// `npm test`, with a few seeds on the development bundle. `--all` runs these steps with all
+    /// seeds on the release, but skips tests that have just passed and would not differ.
     Npm,
-    /// `cargo xtask test --all` alone.
+    /// Only `cargo xtask test --all`.
     Wide,
-    /// `cargo xtask soak matrix`: sets of features and profiles that compile the crate once more
-    /// each, and what repeats a test of `--all` with another runtime, client or thread count.
+    /// `cargo xtask soak matrix`: feature sets and profiles that each recompile the crate, and
+    /// steps that repeat a test of `--all` with another runtime, client or thread count.
     Matrix,
 }
 
@@ -44,14 +44,14 @@ impl Tier {
     }
 }
 
-/// What a step waits for.
+/// A prerequisite that a step waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     /// The package in `pkg/`; with a release also the playground.
     Package,
-    /// The native server, tests and examples with all features, which are compiled once for all.
+    /// The native server, tests and examples with all features, compiled once for all steps.
     Programs,
-    /// Its turn with cargo, which compiles one thing at a time.
+    /// A turn to use cargo, which runs only one compilation at a time.
     Cargo,
     /// A part of the set-up.
     Setup(Prerequisite),

@@ -1,5 +1,5 @@
-//! The table of test steps. To add one, add its line; `test/command.rs` says what a command may
-//! hold besides words, `test/count.rs` how tests are counted.
+//! The table of test steps. To add a step, add a row. `test/command.rs` explains the placeholders
+//! in commands, and `test/count.rs` how tests are counted.
 
 use super::count::Counting::{ExitCode, Libtest, NodeTest, Xtask};
 use super::sources::{INSTALL, JS_TESTS, PACKAGE, RUST};
@@ -19,8 +19,8 @@ const TOOLS: Wait = Wait::Setup(Prerequisite::Tools);
 /// The pages whose code runs in browsers.
 const BROWSER_GUIDES: &[&str] = &["docs/http/browser-cache.md", "docs/http/browser-sessions.md"];
 
-/// Every step, in the order in which they start where there is room: those that take turns with
-/// cargo first, then the longest, so that none is alone at the end.
+/// Every step, in starting order: first the steps that take turns with cargo, then the longest, so
+/// that no step runs alone at the end.
 ///
 /// No step of the matrix depends on [`PACKAGE`]: after an edit in src/ts, `--changed` runs no more
 /// than CI does.
@@ -44,7 +44,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Programs, Cargo],
         affected_by: &[RUST, &["*.rs"]],
         commands: &[
-            // It is also the compiler of `rust`, `rust-features` and the native programs.
+            // Clippy also compiles, and so lints, `rust`, `rust-features` and the native programs.
             "{linted} cargo build --quiet {programs} --test client --bench *",
         ],
     },
@@ -56,12 +56,12 @@ pub(super) const STEPS: &[Step] = &[
             &["docs/rust.md", "docs/rust-cluster.md", "docs/from-moka.md"],
         ],
         commands: &[
-            // Only the programs that a feature changes: the server's adds commands to `wire`.
+            // Only the targets that features change. For example, `node` adds commands to `wire`.
             "{linted} cargo test --quiet --no-fail-fast {programs} --lib --test released \
              --test wire --test user_node --bin xtask --bin hit-ratio --bin tidecache-axum",
             "{linted} cargo test --quiet {programs} --doc",
             "{linted} cargo test --quiet {programs} --test fuzz",
-            // The others are long without optimisation, and left to `searches`.
+            // The other tests of this file are slow without optimisation, so `searches` runs them.
             "{linted} cargo test --quiet {programs} --test policies_adaptive -- it_follows fame",
         ],
     },
@@ -70,7 +70,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: Libtest, needs: &[Cargo, RUNNER, TOOLS, BROWSERS],
         affected_by: &[RUST, &["*.rs", "tests/golden"]],
         commands: &[
-            // It compiles all test programs. The others, and the doc examples, have no test here.
+            // wasm-pack compiles all test targets. The others and the doctests have no test here.
             "{linted} wasm-pack test --headless --chrome --chromedriver {CHROMEDRIVER} \
              {runner-by-name} --test wasm_page",
         ],
@@ -138,7 +138,7 @@ pub(super) const STEPS: &[Step] = &[
         affected_by: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
         commands: &[
             "{offline-test} --test-concurrency=2 {tests:tests/package!git-,install.,install-}",
-            // npm asks its registry about the optional peers.
+            // This one is not offline: npm queries its registry for the optional peers.
             "{node-test} {tests:tests/package/install.}",
         ],
     },
@@ -452,7 +452,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "wasm-network-more", about: "the Rust client in workers and in Firefox",
         tier: Matrix, counting: Libtest,
         needs: &[Package, Programs, Cargo, RUNNER, TOOLS, BROWSERS],
-        // `--changed` must not run it beside `wasm-network`, whose files it uses.
+        // `--changed` must not run it concurrently with `wasm-network`, whose files it uses.
         affected_by: &[],
         commands: &[
             "WASM_BINDGEN_USE_DEDICATED_WORKER=1 {chromium} {network}",
@@ -536,7 +536,7 @@ pub(super) const STEPS: &[Step] = &[
         affected_by: &[RUST, &["*.rs"]],
         commands: &[
             "rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin",
-            // The setting replaces ring's build script, which needs that system's C compiler.
+            // `--config` replaces ring's build script, which needs the target system's C compiler.
             "cargo clippy --quiet -p tidecache -p xtask --target x86_64-pc-windows-msvc \
              --config target.x86_64-pc-windows-msvc.ring_core_0_17_14_.rustc-link-lib=[] \
              --features redis,nats --lib --bins --tests --examples -- -D warnings",
@@ -595,14 +595,14 @@ pub(super) const STEPS: &[Step] = &[
             &["tests/frameworks/leptos", "tests/frameworks/leptos.test.mjs", "docs/rust.md"],
         ],
         commands: &[
-            // The target's name selects the compiler that has it.
+            // Naming the target in the command makes xtask select the compiler that has it.
             "CARGO_BUILD_TARGET=wasm32-unknown-unknown {node-test} {tests:tests/frameworks/leptos}",
         ],
     },
     Step {
         name: "next-webpack", about: "the Next.js app of `adapters`, built by webpack",
         tier: Matrix, counting: NodeTest, needs: &[Package, ENGINES, FRAMEWORKS],
-        // `--changed` must not run it beside `adapters`, whose folder it uses.
+        // `--changed` must not run it concurrently with `adapters`, whose folder it uses.
         affected_by: &[],
         commands: &["{node-test} {tests:tests/adapters/stores/next-webpack}"],
     },
@@ -617,12 +617,12 @@ pub(super) const STEPS: &[Step] = &[
 /// The steps that run on the Node that `TIDECACHE_FAST_NODE` names, if it is set. CI names the
 /// newest, which needs a third to a half less CPU time than Node 20.
 pub(super) const ON_FAST_NODE: &[&str] = &[
-    // Node runs a tool.
+    // Here Node only runs a tool.
     "fmt",
     "lint-ts",
     "docs",
     "types",
-    // Node drives browsers.
+    // Here Node drives browsers.
     "browser",
     "browser-http",
     "webkit",
@@ -639,7 +639,7 @@ pub(super) const ON_FAST_NODE: &[&str] = &[
 /// Files below tests/ that run only in `soak seeds`, or if they are named. CI has other tests of
 /// the same code.
 pub(super) const SOAK_FILES: &[&str] = &[
-    // Drills: servers die, stall or change under load.
+    // Fault injection: servers die, stall or change under load.
     "adapters/recovery",
     "adapters/traffic",
     "browser/http-kill-at-random",
@@ -660,7 +660,7 @@ pub(super) const SOAK_FILES: &[&str] = &[
     "package/examples-cluster",
     "package/hit-ratio",
     "www/stampede",
-    // A further version, runtime or neighbour.
+    // Repeats with another version, runtime or third-party library.
     "adapters/response-cache/hono-servers",
     "adapters/response-cache/like-the-app",
     "adapters/test-runners",
@@ -668,8 +668,8 @@ pub(super) const SOAK_FILES: &[&str] = &[
     "engines/redis/redis-other-clients",
 ];
 
-/// Long searches, and tests of load, limits, memory and kills, below tests/js. Like the files
-/// `*-packed.test.mjs` they run only on a release, unless they are named.
+/// Long randomized tests, and tests of load, limits, memory and kills, under tests/js. Like the
+/// files `*-packed.test.mjs`, they run only on a release, unless they are named explicitly.
 pub(super) const LONG_FILES: &[&str] = &[
     "adapters/route-cache-model",
     "cluster/drivers/queue",
@@ -712,7 +712,7 @@ pub(super) const LONG_FILES: &[&str] = &[
     "local/store/spaces",
 ];
 
-/// What [`Programs`] stands for.
+/// The step that builds the prerequisite [`Programs`].
 pub(super) static PROGRAMS: Step = Step {
     name: "native programs",
     about: "the server, the examples and the checker of histories, compiled by clippy",
@@ -723,14 +723,14 @@ pub(super) static PROGRAMS: Step = Step {
     commands: &["{linted} cargo build --quiet {programs} --bins --examples --test history"],
 };
 
-/// What several steps share; later ones may stand in earlier ones.
+/// Placeholders that several steps share. An expansion may use placeholders from later in the list.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
     ("{offline-test}", "{offline} {node-test}"),
     // For programs that download nothing. Where the variable is set, as behind a company's proxy,
     // Node 20 parses all certificates at each start, which takes longer than the start itself.
     ("{offline}", "NODE_EXTRA_CA_CERTS="),
     ("{node-test}", "node --test --test-reporter=spec"),
-    // The dependencies stay those of `cargo test`.
+    // Optimises only our crate, so the dependencies that `cargo test` has built are reused.
     (
         "{optimised-test}",
         "cargo test --quiet --no-fail-fast --config profile.test.package.tidecache.opt-level=1",
@@ -745,16 +745,16 @@ pub(super) const SHORTHANDS: &[(&str, &str)] = &[
         "WASM_BINDGEN_TEST_WEBDRIVER_JSON=../../webdriver.json {runner} cargo test {pages}",
     ),
     ("{runner}", "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER=wasm-bindgen-test-runner {linted}"),
-    // wasm-pack gives cargo the runner's whole path, which cargo splits at a space.
+    // wasm-pack passes cargo the runner's full path, which cargo would split at a space.
     (
         "{runner-by-name}",
         ". --config=target.wasm32-unknown-unknown.runner='wasm-bindgen-test-runner'",
     ),
     ("{chromium}", "CHROMEDRIVER={CHROMEDRIVER}"),
     ("{firefox}", "GECKODRIVER={GECKODRIVER}"),
-    // Clippy as the compiler: `cargo clippy` would check all dependencies once more.
+    // Uses clippy as the compiler, because `cargo clippy` would check all dependencies again.
     ("{linted}", "RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings"),
-    // Each set of packages and features compiles dependencies anew, so there are few.
+    // Each set of packages and features recompiles the dependencies, so there are only a few sets.
     (
         "{programs}",
         "-p tidecache -p xtask -p tidecache-axum -p tidecache-board \

@@ -1,7 +1,7 @@
 //! `bind MODULE FOLDER NAME` writes `NAME.js`, `NAME.d.ts` and `NAME_bg.wasm` to the folder.
 //!
-//! The glue is that of `--target web`, which every runtime can load. It has no `import.meta`, so it
-//! also bundles to CommonJS, and whoever starts it says where the module is.
+//! The glue code is as for `--target web`, which every runtime can load. It has no `import.meta`,
+//! so it also bundles to CommonJS, and the caller must pass the module's location.
 
 use std::env;
 use std::error::Error;

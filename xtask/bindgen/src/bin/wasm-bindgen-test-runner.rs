@@ -1,4 +1,4 @@
-//! `wasm-bindgen-test-runner`, which wasm-pack looks for.
+//! The `wasm-bindgen-test-runner` binary, which wasm-pack needs.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(wasm_bindgen_cli::wasm_bindgen_test_runner::run_cli_with_args(std::env::args_os())?)
