@@ -1,7 +1,7 @@
 /**
- * Gives the page the class `dark` before anything is drawn, and whenever that changes. What the
- * reader has chosen on the documentation's site, which VitePress keeps, counts here as well; without
- * a choice the system decides.
+ * Sets the `dark` class before the first paint, and updates it when the theme changes. It uses the
+ * theme that the reader chose on the documentation site, which VitePress saves in `localStorage`.
+ * Without a saved choice, it follows the system theme.
  */
 {
   const system = matchMedia('(prefers-color-scheme: dark)');

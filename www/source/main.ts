@@ -1,9 +1,9 @@
-/** The page: one panel at a time, each loaded when it is first asked for. */
+/** The playground's entry point. It shows one panel at a time, and loads each on first use. */
 
 import { showTrouble } from './shell/trouble';
 import { StartPanel } from './start/start-panel';
 
-/** What each address shows, and what loads it. */
+/** The title of each route, and a function that loads its panel. */
 const PANELS: Readonly<Record<string, { title: string; load: () => Promise<string> }>> = {
   '': { title: 'tidecache', load: () => Promise.resolve(StartPanel.tag) },
   stampede: {
@@ -34,15 +34,15 @@ const PANELS: Readonly<Record<string, { title: string; load: () => Promise<strin
 
 let shown: string | undefined;
 
-/** Returns which panel the address names; what follows a question mark is the panel's own. */
+/** Returns the panel name in the URL's hash. Any query after it is left to the panel. */
 function wanted(): string {
   const name = /^#\/(\w*)/.exec(location.hash)?.[1] ?? '';
   return name in PANELS ? name : '';
 }
 
 /**
- * Shows the panel that the address names. One that is there already is made anew: what follows the
- * question mark has changed, or the visitor followed the link to it once more.
+ * Shows the panel named in the URL. If that panel is already shown, it is recreated, because the
+ * query has changed or the visitor has followed its link again.
  */
 async function show(): Promise<void> {
   const name = wanted();
@@ -53,7 +53,7 @@ async function show(): Promise<void> {
   for (const link of document.querySelectorAll<HTMLAnchorElement>('nav a')) {
     if (link.hash === `#/${name}`) {
       link.setAttribute('aria-current', 'page');
-      // On a phone the list of panels is wider than the page.
+      // On a phone, the navigation is wider than the screen.
       link.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     } else {
       link.removeAttribute('aria-current');
@@ -66,7 +66,7 @@ async function show(): Promise<void> {
   const main = document.querySelector('main')!;
   main.replaceChildren(document.createElement(tag));
   if (!isFirst) {
-    // Who listens hears the new title; who presses Tab goes on from there.
+    // Move the focus, so that screen readers announce the new title and Tab continues from here.
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
   }
@@ -77,7 +77,7 @@ function showOrSay(): void {
 }
 
 addEventListener('hashchange', () => {
-  // The link that skips the navigation has an address that names no panel.
+  // The "skip navigation" link points to `#panel`, which is not a route.
   if (location.hash === '#panel') {
     history.replaceState(null, '', `#/${shown ?? ''}`);
     document.querySelector('main')!.focus();
@@ -85,7 +85,7 @@ addEventListener('hashchange', () => {
     showOrSay();
   }
 });
-// What a panel throws as it is shown reaches nobody else.
+// Errors that a panel throws while it is being shown can only be caught here.
 addEventListener('error', ({ error, message }) => {
   showTrouble(error ?? message);
 });
@@ -97,11 +97,11 @@ show().then(() => {
   performance.mark('interactive');
 }, showTrouble);
 
-// After the page is there, so that the first visit does not wait for it.
+// Register the service worker after the page has loaded, so that it does not slow the first visit.
 addEventListener('load', () => {
   if ('serviceWorker' in navigator && import.meta.env.PROD) {
     navigator.serviceWorker.register('service-worker.js').catch(() => {
-      // Without it, as in a private window, the page needs the network and is otherwise the same.
+      // If this fails, as in a private window, the page still works, but not offline.
     });
   }
 });

@@ -1,10 +1,10 @@
-/** Keeps the page, so that it works without a network. The build says which files it is made of. */
+/** Precaches the playground, so that it works offline. The build fills in the list of files. */
 
 import { createCache } from 'tidecache/http';
 
 declare const FILES_TO_KEEP: readonly { url: string; revision: string }[];
 
-/** What a service worker's events have beside others. */
+/** The members of service worker events that are used here. */
 interface WorkerEvent extends Event {
   readonly request: Request;
   waitUntil(work: Promise<unknown>): void;
@@ -26,7 +26,7 @@ listen('activate', (event) => {
   event.waitUntil(cache.prunePrecache());
 });
 listen('fetch', (event) => {
-  // Firefox and WebKit change a form that a worker passes on.
+  // Handle only GET, because Firefox and WebKit alter form data that a service worker forwards.
   if (event.request.method === 'GET') {
     event.respondWith(handler(event.request, event));
   }

@@ -1,11 +1,11 @@
-/** What the benchmark and its panel say to each other. */
+/** The messages between the benchmark worker and its panel. */
 
-/** What is measured. */
+/** The benchmark cases. */
 export const CELLS = ['hit', 'mix', 'evict'] as const;
-/** Who is measured. */
+/** The caches that are compared. */
 export const CONTESTANTS = ['tidecache lru', 'tidecache adaptive', 'lru-cache'] as const;
 
-/** What the worker is asked. */
+/** The job that the panel sends to the worker. */
 export interface BenchJob {
   readonly size: number;
   readonly rounds: number;

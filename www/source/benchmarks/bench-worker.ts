@@ -1,6 +1,6 @@
 /**
- * The synchronous cells, in a worker: ours and lru-cache by turns, a round after the other, so that
- * what the machine does meanwhile meets both.
+ * A worker that benchmarks the synchronous API against lru-cache. The caches take turns in each
+ * round, so that other load on the machine affects them equally.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -26,18 +26,18 @@ function make(who: Measured['who'], size: number): Contestant {
   return new TTLCache<number>({ maxSize: size, defaultTtl: TTL_MS, evictionPolicy }).sync;
 }
 
-/** Returns the keys that a cell asks for, in order. */
+/** Returns the sequence of keys for a benchmark case. */
 function keysOf(cell: Measured['cell'], size: number, round: number): string[] {
   const names = Array.from({ length: 4 * size }, (_, at) => String(at).padStart(KEY_LENGTH, 'k'));
   const draw = zipf(cell === 'hit' ? size : 4 * size, 0.99, seeded(round + 1));
   let next = size;
   return Array.from({ length: OPERATIONS }, () => {
-    // Each key of this cell has been evicted before it comes again.
+    // In the `evict` case, each key has been evicted before it is used again.
     return names[cell === 'evict' ? (next = (next + 1) % (4 * size)) : draw()]!;
   });
 }
 
-/** Runs one cell; returns nanoseconds an operation. */
+/** Runs one benchmark case, and returns the nanoseconds per operation. */
 function run(cell: Measured['cell'], cache: Contestant, keys: readonly string[]): number {
   const began = performance.now();
   let found = 0;
@@ -63,7 +63,7 @@ function run(cell: Measured['cell'], cache: Contestant, keys: readonly string[])
 
 addEventListener('message', ({ data }: MessageEvent<BenchJob>) => {
   const { size, rounds } = data;
-  // Round -1 is for the engine's optimiser, and is not told.
+  // Round -1 warms up the JIT compiler, and is not reported.
   for (let round = -1; round < rounds; round++) {
     for (const cell of CELLS) {
       const keys = keysOf(cell, size, round);

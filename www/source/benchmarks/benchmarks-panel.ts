@@ -1,4 +1,4 @@
-/** Benchmarks: here and now against lru-cache. */
+/** The benchmarks panel, which compares Tidecache with lru-cache in the visitor's browser. */
 
 import '../../style/live.css';
 import { Panel } from '../shell/panel';
@@ -72,11 +72,11 @@ export class BenchmarksPanel extends Panel {
     this.#measured = [];
     this.find<HTMLButtonElement>('.cancel').disabled = false;
     const total = ROUNDS * CELLS.length * CONTESTANTS.length;
-    // Written like this, the bundler finds the worker's file.
+    // The bundler recognizes this exact pattern, and so finds the worker's file.
     const worker = new Worker(new URL('./bench-worker.ts', import.meta.url), { type: 'module' });
     this.#worker = worker;
     write(this.find('.told'), 'Warming up.');
-    // All that will be there has its place from the beginning.
+    // Draw the empty results now, so that the layout does not shift later.
     this.#show();
     worker.onmessage = ({ data }: MessageEvent<Measured>) => {
       this.#measured.push(data);
@@ -146,7 +146,7 @@ export class BenchmarksPanel extends Panel {
   }
 }
 
-/** Returns a bar for each contestant, its median, with a line from its least to its greatest. */
+/** Draws a bar for each cache's median time, with a line from its minimum to its maximum. */
 function drawBars(
   rows: readonly { who: string; times: readonly number[] }[],
   most: number,
@@ -181,12 +181,12 @@ function sorted(numbers: readonly number[]): number[] {
   return [...numbers].sort((left, right) => left - right);
 }
 
-/** Returns the middle of sorted numbers, if there are any. */
+/** Returns the median of sorted numbers, or `undefined` if there are none. */
 function median(numbers: readonly number[]): number | undefined {
   return numbers[Math.floor(numbers.length / 2)];
 }
 
-/** Returns the median of sorted numbers and their spread, with so many digits after the point. */
+/** Formats the median and the range of sorted numbers, with `digits` decimal places. */
 function inWords(numbers: readonly number[], digits: number): [string, string] {
   const [least, greatest] = [numbers[0], numbers.at(-1)];
   if (least === undefined || greatest === undefined) {

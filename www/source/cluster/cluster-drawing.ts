@@ -1,16 +1,16 @@
-/** The cluster as a figure: the client in the middle, the nodes around it, messages between. */
+/** Draws the cluster: the client in the middle, the nodes around it, and their messages. */
 
 import { calm } from '../shell/frames';
 import { shape } from '../shell/svg';
 import type { Direction } from './relay';
 
-/** What a node looks like. */
+/** The data needed to draw a node. */
 export interface NodeLook {
   readonly id: string;
   readonly fate: string;
   readonly state: string;
   readonly held: string;
-  /** Which choice it is of those that hold the key: 1 is the first; 0: it does not. */
+  /** The node's position among the key's replicas, counted from 1, or 0 if it is not a replica. */
   readonly copy: number;
 }
 
@@ -23,13 +23,13 @@ interface Message {
 
 const SIZE = 420;
 const MIDDLE = SIZE / 2;
-/** What is left out above and below. */
+/** How much of the drawing is cropped at the top and at the bottom. */
 const CROP = 22;
 const RADIUS = 150;
 const TRAVEL_MS = 450;
 const MESSAGES_MAX = 60;
 
-/** The figure. */
+/** The SVG drawing of the cluster. */
 export class ClusterDrawing {
   readonly #links = new Map<string, SVGPathElement>();
   readonly #nodes = new Map<string, SVGGElement>();
@@ -38,7 +38,7 @@ export class ClusterDrawing {
   readonly #layer = shape('g', { class: 'messages' });
   #messages: Message[] = [];
 
-  /** `pressed` is told of nodes that were clicked on; the table has the same as buttons. */
+  /** Calls `pressed` when a node is clicked. The table has buttons for the same action. */
   constructor(svg: SVGSVGElement, ids: readonly string[], pressed: (id: string) => void) {
     this.#svg = svg;
     svg.setAttribute('viewBox', `0 ${CROP} ${SIZE} ${SIZE - 2 * CROP}`);
@@ -72,7 +72,7 @@ export class ClusterDrawing {
     svg.replaceChildren(ring, links, this.#layer, client, nodes);
   }
 
-  /** Shows what the nodes are now. */
+  /** Updates the drawing with the current state of the nodes. */
   show(looks: readonly NodeLook[]): void {
     for (const { id, fate, state, held, copy } of looks) {
       const node = this.#nodes.get(id)!;
@@ -95,9 +95,11 @@ export class ClusterDrawing {
     this.#svg.setAttribute('aria-label', `Nodes: ${words.join('; ')}`);
   }
 
-  /** Sends a message on its way; `label` is what the operation under way reads or writes. */
+  /**
+   * Starts animating a message. `label` is the value that the current operation reads or writes.
+   */
   send(id: string, direction: Direction, kind: string, label: string): void {
-    // The last words of a former cluster may be of a node that is no more.
+    // A late message of the previous cluster may belong to a node that no longer exists.
     const isKnown = this.#places.has(id);
     if (!isKnown || calm.matches || this.#messages.length >= MESSAGES_MAX) {
       return;
@@ -111,7 +113,7 @@ export class ClusterDrawing {
     this.#messages.push({ id, direction, began: performance.now(), dot });
   }
 
-  /** Moves what is on its way. */
+  /** Moves the messages in flight, and removes those that have arrived. */
   advance(now: number): void {
     this.#messages = this.#messages.filter(({ id, direction, began, dot }) => {
       const part = Math.max(0, (now - began) / TRAVEL_MS);
@@ -128,7 +130,7 @@ export class ClusterDrawing {
   }
 }
 
-/** Returns the mark of a node that holds the key: its number among them. */
+/** Creates the badge that shows a node's position among the key's replicas. */
 function makeBadge(): SVGGElement {
   const badge = shape('g', { class: 'badge', transform: 'translate(26 -26)' });
   badge.append(shape('circle', { r: 11 }), shape('text', { y: 4.5 }));

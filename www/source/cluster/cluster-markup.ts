@@ -1,10 +1,10 @@
-/** The markup of the cluster. */
+/** The markup of the cluster panel. */
 
 import { CODE_BOX } from '../shell/code';
 import { slider } from '../shell/slider';
 import { REAL_NODES_MARKUP } from './real-nodes';
 
-/** All of it. */
+/** The HTML of the whole cluster panel. */
 export const CLUSTER_MARKUP = `
   <header>
     <h1>Cluster</h1>

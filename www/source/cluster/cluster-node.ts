@@ -1,10 +1,10 @@
-/** One node of the cluster, in a worker of the page; the worker's name is its id. */
+/** Runs one node of the cluster in a web worker. The worker's name is the node's id. */
 
 import { CacheNode } from 'tidecache/cluster';
 
 const node = new CacheNode({ id: self.name });
 
-// Every client talks through a port of its own.
+// Each client connects through its own `MessagePort`.
 addEventListener('message', ({ data, ports }: MessageEvent<unknown>) => {
   if (data === 'attach') {
     node.attach(ports[0]!);

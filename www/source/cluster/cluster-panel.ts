@@ -1,4 +1,4 @@
-/** A cluster in the page: nodes in workers, which the visitor kills, pauses and cuts off. */
+/** The cluster panel. Its nodes run in workers, which the visitor can kill, pause or cut off. */
 
 import { CacheQuorumError } from 'tidecache/cluster';
 
@@ -27,11 +27,11 @@ export class ClusterPanel extends Panel {
   #world: World | undefined;
   #drawing: ClusterDrawing | undefined;
   #written = 0;
-  /** The newest number that was acknowledged, by key: a hit may not be older. */
+  /** The latest acknowledged write for each key. A read must not return an older number. */
   readonly #acknowledged = new Map<string, number>();
   #underWay: { kind: string; label: string } = { kind: 'quiet', label: '' };
   #counts = { failed: 0, wrong: 0 };
-  /** Whether writes and reads go on by themselves; they begin when enough nodes are ready. */
+  /** Whether writes and reads repeat automatically. They start when enough nodes are ready. */
   #isRepeated = true;
   #isReady = false;
 
@@ -51,7 +51,7 @@ export class ClusterPanel extends Panel {
     this.listen('.keep', 'click', () => {
       this.#isRepeated = !this.#isRepeated;
       this.find('.keep').setAttribute('aria-pressed', String(this.#isRepeated));
-      // What repeats by itself is not read out.
+      // Screen readers should not announce the log while requests repeat automatically.
       this.find('[role=log]').setAttribute('aria-live', this.#isRepeated ? 'off' : 'polite');
     });
     let turn = 0;
@@ -73,7 +73,7 @@ export class ClusterPanel extends Panel {
     });
   }
 
-  /** Starts a cluster as the sliders say, or says why there is none. */
+  /** Starts a cluster with the sliders' settings, or shows why they are invalid. */
   #open(): void {
     const quorums = this.#quorums();
     this.#world?.close();
@@ -107,11 +107,11 @@ export class ClusterPanel extends Panel {
     void this.#draw();
   }
 
-  /** Says when enough nodes answer, and lets the requests begin. */
+  /** Connects to the nodes, logs the outcome, and then lets the repeated requests start. */
   async #connect(world: World): Promise<void> {
     let [text, kind] = ['the nodes are ready', ''];
     try {
-      // Where the machine is slow, the workers start later than the first call waits for them.
+      // Retry once: on a slow machine, the first call times out before the workers have started.
       await world.cache.connect().catch(() => world.cache.connect());
     } catch (error) {
       [text, kind] = [describe(error), 'trouble'];
@@ -145,7 +145,7 @@ export class ClusterPanel extends Panel {
     return row;
   }
 
-  /** Does to a node what a button says, or undoes it. */
+  /** Applies a button's action (kill, pause or cut) to a node, or undoes it. */
   #do(act: string, id: string): void {
     const world = this.#world;
     const node = world?.nodes.find((one) => one.id === id);
@@ -192,7 +192,7 @@ export class ClusterPanel extends Panel {
     await this.#operate('read', 'read', '', async (world) => {
       const least = this.#acknowledged.get(key) ?? 0;
       const found = await world.cache.get(key);
-      // A miss may be; an old value never.
+      // A miss is allowed, but an old value is not.
       if (found !== undefined && found < least) {
         this.#counts.wrong++;
       }
@@ -274,7 +274,7 @@ export class ClusterPanel extends Panel {
     write(this.find('.holds'), guarantee(quorums, missing).replace(/\s+/g, ' '));
   }
 
-  /** Asks a node alone what it holds, by the wire that nothing is done to. */
+  /** Reads a node's stored value over a direct connection, which is never paused or cut. */
   async #look(
     world: World,
     node: WorldNode,
@@ -330,14 +330,14 @@ function name(button: HTMLButtonElement, text: string, id: string): void {
   button.setAttribute('aria-label', `${text} ${id}`);
 }
 
-/** Returns where a key's copies are, in words. */
+/** Returns a sentence that lists the replicas of a key. */
 function placement(key: string, replicas: readonly string[]): string {
   const [first, ...others] = replicas;
   const rest = others.length === 0 ? '' : `, then to ${others.join(', ')}`;
   return `"${key}" belongs to ${first}${rest} (rendezvous hashing).`;
 }
 
-/** Returns a program that uses such a cluster. */
+/** Returns example code for a cluster with these settings. */
 function codeFor({ nodes, copies, read, write }: Quorums): string {
   const urls = Array.from({ length: nodes }, (_, at) => `  'ws://${nodeName(at)}:5000',\n`);
   const make = callWith('const cache = new DistributedCache', {

@@ -1,10 +1,10 @@
-/** The nodes in their workers, the wires to them, and the client of all. */
+/** The playground's cluster: the node workers, their connections, and the client. */
 
 import { DistributedCache } from 'tidecache/cluster';
 
 import { Relay, type Direction } from './relay';
 
-/** What the sliders say. */
+/** The settings of the sliders: the numbers of nodes and replicas, and the quorums. */
 export interface Quorums {
   readonly nodes: number;
   readonly copies: number;
@@ -12,34 +12,34 @@ export interface Quorums {
   readonly write: number;
 }
 
-/** What has been done to a node. */
+/** The fault that the visitor has applied to a node, or `well` if there is none. */
 export type Fate = 'well' | 'killed' | 'paused' | 'cut off';
 
-/** A node and the ways to it. */
+/** A node and its connections. */
 export interface WorldNode {
   readonly id: string;
   fate: Fate;
   worker: Worker;
   relay: Relay;
-  /** A client of this node alone, by a wire that nothing is done to: it tells what is held. */
+  /** A client of only this node, used to show its contents. It bypasses the relay's faults. */
   alone: DistributedCache<number>;
 }
 
 const EPOCH = 1;
 
-/** Returns the name of a node by its place: a, b, c and so on. */
+/** Returns the name of the node at index `at`: a, b, c and so on. */
 export function nodeName(at: number): string {
   return String.fromCharCode(97 + at);
 }
 
-/** The cluster of one setting of nodes and copies. */
+/** A running cluster with fixed numbers of nodes and replicas. */
 export class World {
   readonly nodes: readonly WorldNode[];
   readonly quorums: Quorums;
   readonly cache: DistributedCache<number>;
   readonly #seen: (id: string, direction: Direction) => void;
 
-  /** Starts all nodes, empty. Throws if the quorums do not overlap; then nothing is started. */
+  /** Starts all nodes empty. If the quorums do not overlap, it throws and starts nothing. */
   constructor(quorums: Quorums, seen: (id: string, direction: Direction) => void) {
     this.quorums = quorums;
     this.#seen = seen;
@@ -56,7 +56,7 @@ export class World {
     this.nodes = ids.map((id, at) => this.#start(id, relays[at]!));
   }
 
-  /** Ends a node's worker and its memory with it. */
+  /** Terminates a node's worker, which loses its data. */
   async kill(node: WorldNode): Promise<void> {
     node.fate = 'killed';
     node.worker.terminate();
@@ -64,25 +64,25 @@ export class World {
     await node.alone.close();
   }
 
-  /** Starts a node anew, empty. */
+  /** Restarts a node with no data. */
   async restart(node: WorldNode): Promise<void> {
     Object.assign(node, this.#start(node.id, this.#relay(node.id)));
     await this.#rewire();
   }
 
-  /** Holds all messages to and from a node, or lets them go on. */
+  /** Pauses or resumes all messages to and from a node. */
   setPaused(node: WorldNode, isPaused: boolean): void {
     node.fate = isPaused ? 'paused' : 'well';
     node.relay.isPaused = isPaused;
   }
 
-  /** Cuts the client off from a node, which keeps what it holds. */
+  /** Disconnects the client from a node. The node keeps its data. */
   cutOff(node: WorldNode): void {
     node.fate = 'cut off';
     node.relay.cut();
   }
 
-  /** Gives a node that was cut off a new wire. */
+  /** Reconnects a node that was cut off, through a new relay. */
   async heal(node: WorldNode): Promise<void> {
     node.relay = this.#relay(node.id);
     node.worker.postMessage('attach', [node.relay.nodePort]);
@@ -90,7 +90,7 @@ export class World {
     await this.#rewire();
   }
 
-  /** Ends everything. */
+  /** Closes all clients and terminates all workers. */
   close(): void {
     void this.cache.close();
     for (const { alone, worker } of this.nodes) {
@@ -106,7 +106,7 @@ export class World {
   }
 
   #start(id: string, relay: Relay): WorldNode {
-    // Written like this, the bundler finds the worker's file.
+    // The bundler recognizes this exact pattern, and so finds the worker's file.
     const worker = new Worker(new URL('./cluster-node.ts', import.meta.url), {
       type: 'module',
       name: id,
@@ -118,14 +118,17 @@ export class World {
     return { id, fate: 'well', worker, relay, alone };
   }
 
-  /** The same epoch and ids, and new wires: nothing moves, nothing under way is disturbed. */
+  /**
+   * Passes the current relay ports to the client. The epoch and ids stay the same, so no keys move
+   * and calls in flight are not affected.
+   */
   async #rewire(): Promise<void> {
     const nodes = this.nodes.map(({ id, relay }) => ({ id, address: relay.port }));
     await this.cache.reconfigure(nodes, EPOCH);
   }
 }
 
-/** Returns what holds of these quorums while `missing` nodes cannot be reached. */
+/** Describes what these quorums guarantee while `missing` nodes are unreachable. */
 export function guarantee({ copies, read, write }: Quorums, missing: number): string {
   const overlap = `A read never returns a value older than the last confirmed write. A write reaches
     at least ${write} of the ${copies} replicas and a read asks ${read}, so the read always asks

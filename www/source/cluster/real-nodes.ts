@@ -1,4 +1,4 @@
-/** Real nodes by their addresses: whether they answer, and how fast. */
+/** A form that connects to the visitor's own nodes, and shows their state and round-trip time. */
 
 import { DistributedCache } from 'tidecache/cluster';
 
@@ -8,7 +8,7 @@ import { describe } from '../shell/trouble';
 
 const LOOK_MS = 1_000;
 
-/** Its markup. */
+/** The markup of the form and its table of nodes. */
 export const REAL_NODES_MARKUP = `
   <h2 id="real-title">Connect to your own nodes</h2>
   <p class="note">The nodes must allow this page in their option <code>origins</code>. Only this
@@ -24,7 +24,7 @@ export const REAL_NODES_MARKUP = `
   </form>
   <div class="scroll"><table class="health"><caption class="unseen">Health</caption></table></div>`;
 
-/** Works the form in `place` until `signal` ends. */
+/** Handles the form in `place` until `signal` is aborted. */
 export function watchRealNodes(place: HTMLElement, signal: AbortSignal): void {
   const form = place.querySelector('form')!;
   const say = (text: string): void => {

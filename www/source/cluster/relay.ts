@@ -1,15 +1,15 @@
 /**
- * The wire between a client and a node: two channels and this relay between them, which sees each
- * message, can hold them back and can cut the wire. It does not read or change what passes.
+ * A relay between a client and a node, made of two message channels. It reports each message, and
+ * can delay messages or cut the connection. It does not decode or change them.
  */
 
-/** Where a message goes. */
+/** Whether a message goes to the node or comes from it. */
 export type Direction = 'to' | 'from';
 
-/** What both ends say when a link is over. */
+/** The message that either end sends to close a connection. */
 const CLOSED = { tidecache: null };
 
-/** One wire. */
+/** One connection between the client and a node. */
 export class Relay {
   /** The client's end. */
   readonly port: MessagePort;
@@ -35,7 +35,7 @@ export class Relay {
     };
   }
 
-  /** Holds messages back, or lets those that were held go on. */
+  /** Pausing queues all messages, and resuming delivers them. */
   set isPaused(isPaused: boolean) {
     const held = this.#held ?? [];
     this.#held = isPaused ? held : undefined;
@@ -46,7 +46,7 @@ export class Relay {
     }
   }
 
-  /** Cuts the wire: both ends learn that it is gone, as they would of a lost connection. */
+  /** Cuts the connection. Both ends are notified, as if a real connection had been lost. */
   cut(): void {
     this.#held = undefined;
     for (const port of [this.#client, this.#node]) {

@@ -1,15 +1,15 @@
-/** A canvas of cells, as square as their number allows. */
+/** Lays out a canvas as a grid of cells that are as close to square as possible. */
 
 const GAP = 1;
 
-/** A canvas that is ready to be drawn on, and where its cells are. */
+/** The drawing context of a canvas, and the layout of its cells. */
 export interface Cells {
   readonly context: CanvasRenderingContext2D;
-  /** Returns the place of a cell: left, top, width and height. */
+  /** Returns the rectangle of a cell: left, top, width and height. */
   rectOf(at: number): readonly [number, number, number, number];
 }
 
-/** Returns the cells of a canvas, which is empty then. */
+/** Clears a canvas, and divides it into `count` cells. */
 export function cellsOf(canvas: HTMLCanvasElement, count: number): Cells {
   const ratio = devicePixelRatio;
   const width = Math.round(canvas.clientWidth * ratio);

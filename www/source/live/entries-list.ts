@@ -1,6 +1,6 @@
 /**
- * What the entries table lists: keys in order, gathered a few milliseconds at a time, sorted in a
- * worker. The list is a picture of the moment it was gathered; rows ask the cache when drawn.
+ * The sorted keys for the entries table. They are collected a few milliseconds at a time, and
+ * sorted in a worker. The list is a snapshot, so each row reads its entry when it is drawn.
  */
 
 import type { TTLCache } from 'tidecache';
@@ -8,10 +8,10 @@ import type { TTLCache } from 'tidecache';
 import type { Page } from './live-load';
 import type { SortJob } from './sort-worker';
 
-/** By what the list is sorted. */
+/** The column that the list is sorted by. */
 export type SortBy = 'key' | 'bytes' | 'left';
 
-/** How the list is wanted. */
+/** The requested sort order and filter. */
 export interface Wish {
   readonly by: SortBy;
   readonly direction: 1 | -1;
@@ -21,15 +21,15 @@ export interface Wish {
 const SLICE_MS = 4;
 const SCANNED = 1e9;
 
-/** A list that is not whole. */
+/** A list that is still being collected. */
 interface Gathering {
   readonly from: IterableIterator<[string, Page]>;
   readonly keys: string[];
-  /** By what it will be sorted: with room for more. */
+  /** The sort value of each key. The array has spare capacity. */
   column: Float64Array<ArrayBuffer>;
 }
 
-/** The list, and the one that is being gathered. */
+/** Holds the current list, and the next one while it is being collected. */
 export class EntriesList {
   #keys: readonly string[] = [];
   #order = new Uint32Array(0);
@@ -37,28 +37,28 @@ export class EntriesList {
   #gathering: Gathering | undefined;
   #sorting = false;
 
-  /** How many entries there were. */
+  /** The number of keys in the current list. */
   get length(): number {
     return this.#order.length;
   }
 
-  /** Whether nothing is under way. */
+  /** Whether no list is being collected or sorted. */
   get isIdle(): boolean {
     return this.#gathering === undefined && !this.#sorting;
   }
 
-  /** Returns the key at a place of the list, which has to be in it. */
+  /** Returns the key at index `place`, which must be less than `length`. */
   at(place: number): string {
     return this.#keys[this.#order[place]!]!;
   }
 
-  /** Begins anew. */
+  /** Starts collecting a new list. */
   begin(cache: TTLCache<Page>): void {
     const column = new Float64Array(2 ** 10);
     this.#gathering = { from: cache.sync.entries(), keys: [], column };
   }
 
-  /** Goes on gathering; calls `done` when there is a new list. */
+  /** Collects keys for one time slice. Calls `done` when a new sorted list is ready. */
   advance(wish: Wish, done: () => void): void {
     const gathering = this.#gathering;
     if (gathering === undefined || this.#sorting) {
@@ -87,7 +87,7 @@ export class EntriesList {
     }
   }
 
-  /** Ends the worker. */
+  /** Terminates the sort worker. */
   close(): void {
     this.#worker.terminate();
   }

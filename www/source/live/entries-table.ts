@@ -1,4 +1,4 @@
-/** The entries as a table of which only the rows in sight exist. */
+/** A virtualized table of the cache entries: only the visible rows exist in the DOM. */
 
 import { write } from '../shell/table';
 import { EntriesList, type SortBy, type Wish } from './entries-list';
@@ -6,7 +6,7 @@ import type { LiveLoad } from './live-load';
 
 const ROWS = 12;
 const ROW_PX = 36;
-/** Browsers cannot scroll further than some ten million pixels. */
+/** Browsers limit the scroll height to roughly ten million pixels. */
 const SCROLL_PX_MAX = 8e6;
 const REFRESH_MS = 2_000;
 
@@ -17,7 +17,7 @@ interface Row {
   key: string | undefined;
 }
 
-/** The table in `place`, which has a filter, a window that scrolls, and a line that counts. */
+/** Controls the table in `place`, including its filter, scroll area and entry count. */
 export class EntriesTable {
   readonly #place: HTMLElement;
   readonly #load: () => LiveLoad;
@@ -27,7 +27,7 @@ export class EntriesTable {
   #wish: Wish = { by: 'key', direction: 1, filter: '' };
   #gathered = 0;
 
-  /** `placeOf` says where the policy has the entry of a key. */
+  /** `placeOf` describes where the eviction policy keeps a key's entry. */
   constructor(
     place: HTMLElement,
     load: () => LiveLoad,
@@ -57,7 +57,7 @@ export class EntriesTable {
     this.#showOrder();
   }
 
-  /** Goes on with the list; called on each frame. */
+  /** Continues or restarts collecting the list of keys. Called on each frame. */
   advance(now: number): void {
     if (this.#list.isIdle && now - this.#gathered > REFRESH_MS) {
       this.#gathered = now;
@@ -73,7 +73,7 @@ export class EntriesTable {
     });
   }
 
-  /** Draws the rows in sight, with what the cache says of them now. */
+  /** Draws the visible rows with the current state of their entries. */
   async draw(): Promise<void> {
     const window = this.#window();
     const reach = Math.max(1, window.scrollHeight - window.clientHeight);
@@ -149,7 +149,7 @@ function stateOf(isHeld: boolean, left: number, whole: number): string {
   return left < whole / 5 ? 'expires soon' : 'fresh';
 }
 
-/** Returns a span in words. */
+/** Formats a duration in seconds or minutes. */
 export function formatSpan(ms: number): string {
   if (ms === Infinity) {
     return 'unlimited';

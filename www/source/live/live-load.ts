@@ -1,4 +1,4 @@
-/** The cache under its load: visitors ask for pages and sometimes read through all of them. */
+/** The live cache and its simulated workload: page requests, optionally mixed with scans. */
 
 import { TTLCache, type Duration, type EvictionPolicy } from 'tidecache';
 
@@ -7,12 +7,12 @@ import { showTrouble } from '../shell/trouble';
 import { zipf } from '../work/random';
 import { hostOf, type PolicyHost } from './policy-places';
 
-/** What the form says. */
+/** The settings from the form. */
 export interface LoadSettings {
   readonly speed: number;
   readonly keys: number;
   readonly skew: number;
-  /** The part of the requests that are of a scan: one key after the other, each once. */
+  /** The fraction of requests that belong to a scan, which reads keys in sequence, each once. */
   readonly scan: number;
   readonly maxSize: number;
   readonly ttl: Duration;
@@ -21,46 +21,46 @@ export interface LoadSettings {
   readonly policy: EvictionPolicy;
 }
 
-/** What is held under a key. */
+/** The cached value. */
 export interface Page {
   readonly bytes: number;
-  /** When it expires, unless a use has given it more time. */
+  /** When it expires, unless sliding expiration has extended it. */
   readonly until: number;
 }
 
-/** Pages whose state the map shows: the most popular. */
+/** How many pages the map shows. They are the most popular ones. */
 export const MAPPED = 2_000;
-/** States of a page of the map. */
+/** The states that a page can have on the map. */
 export const Cell = { Absent: 0, Held: 1, Evicted: 2, Expired: 3 } as const;
 
 const MOVE_MS = 4;
-/** A slice of the work that fills the cache. */
+/** The length of one time slice while the cache is being filled. */
 const FILL_MS = 6;
 const SCAN_KEYS = 1e6;
 
-/** One cache and what was asked of it. */
+/** A cache, the workload that runs on it, and its hit and miss counts. */
 export class LiveLoad {
-  /** Counted across changes of the settings, so that the chart shows what a change does. */
+  /** The counts are kept when the settings change, so that the chart shows the effect. */
   hits = 0;
   misses = 0;
   hitBytes = 0;
   missBytes = 0;
-  /** Of the mapped pages: what they are, since when, and until when they live. */
+  /** For each page on the map: its state, when it left the cache, and when it expires. */
   readonly cells = new Uint8Array(MAPPED);
   readonly since = new Float64Array(MAPPED);
   readonly until = new Float64Array(MAPPED);
   settings: LoadSettings;
   cache: TTLCache<Page>;
-  /** What tells where the policy has an entry, a moment after the cache is made. */
+  /** Reads the policy's state of an entry. It is set shortly after the cache is created. */
   host: PolicyHost | undefined;
   #draw: () => number;
   #scanned = 0;
-  /** The newest page of each size. */
+  /** The most recent `Page` object of each size, for reuse. */
   readonly #pages = new Map<number, Page>();
   #moving: IterableIterator<[string, Page]> | undefined;
-  /** Those whose entries are moving, the newest first. */
+  /** Previous caches whose entries are still being migrated, newest first. */
   #old: TTLCache<Page>[] = [];
-  /** Counts the fills: only the last goes on. */
+  /** Incremented for each fill, so that only the latest fill continues. */
   #fills = 0;
 
   constructor(settings: LoadSettings) {
@@ -69,7 +69,10 @@ export class LiveLoad {
     this.#draw = zipf(settings.keys, settings.skew, Math.random);
   }
 
-  /** Goes over to other settings; another room or policy is another cache, and entries move. */
+  /**
+   * Applies new settings. If the capacity, policy or `sliding` changes, it creates a new cache and
+   * migrates the entries.
+   */
   change(next: LoadSettings): void {
     const last = this.settings;
     this.settings = next;
@@ -79,7 +82,7 @@ export class LiveLoad {
     const isOther =
       next.maxSize !== last.maxSize || next.policy !== last.policy || next.sliding !== last.sliding;
     if (isOther) {
-      // Older ones have not given up all their entries if the last change was just now.
+      // After changes in quick succession, older caches may still have entries to migrate.
       this.#old.unshift(this.cache);
       this.#moving = entriesOf([...this.#old]);
       this.cache = this.#make();
@@ -88,7 +91,7 @@ export class LiveLoad {
     }
   }
 
-  /** Makes requests, and moves entries from an older cache meanwhile. */
+  /** Migrates some entries from previous caches, and then makes `count` requests. */
   request(count: number): void {
     this.#move();
     for (let made = 0; made < count; made++) {
@@ -98,7 +101,7 @@ export class LiveLoad {
     }
   }
 
-  /** Sets pages until the cache is full, the least popular first; other settings end it. */
+  /** Fills the cache, least popular page first. Stops if new settings replace the cache. */
   async fill(): Promise<void> {
     const fill = ++this.#fills;
     let rank = Math.min(this.settings.maxSize, this.settings.keys);
@@ -113,7 +116,7 @@ export class LiveLoad {
     }
   }
 
-  /** Ends the cache. */
+  /** Closes the cache, and any previous caches. */
   close(): void {
     this.#fills++;
     void this.cache.close();
@@ -173,7 +176,7 @@ export class LiveLoad {
     }
   }
 
-  /** Returns a page; those of one size and end are one object, which spares the collector. */
+  /** Returns a page. Equal pages share one object, which reduces garbage collection. */
   #page(bytes: number, until: number): Page {
     const same = this.#pages.get(bytes);
     if (same?.until === until) {
@@ -184,7 +187,7 @@ export class LiveLoad {
     return page;
   }
 
-  /** Moves entries with the life they have left, as many as a frame has time for. */
+  /** Migrates entries with their remaining TTL, for up to `MOVE_MS` per call. */
   #move(): void {
     const ends = performance.now() + MOVE_MS;
     const now = Date.now();
@@ -216,7 +219,7 @@ function* entriesOf(caches: TTLCache<Page>[]): Generator<[string, Page]> {
   for (const cache of caches) yield* cache.sync.entries();
 }
 
-/** Returns a page's size, 1 to 64 kB, always the same; what is scanned is large. */
+/** Returns the fixed size of a page, from 1 to 64 kB. Scanned pages (rank -1) have 64 kB. */
 export function bytesOf(rank: number): number {
   return rank < 0 ? 65_536 : 1_024 << ((Math.imul(rank + 1, 0x9e3779b1) >>> 29) % 7);
 }

@@ -1,4 +1,4 @@
-/** The map: a cell for each of the most popular pages, and what the cache has made of it. */
+/** The map of cached pages: one cell for each of the most popular pages, coloured by its state. */
 
 import { paletteColor } from '../shell/palette';
 import { fillTable } from '../shell/table';
@@ -7,7 +7,7 @@ import { Cell, MAPPED, type LiveLoad } from './live-load';
 
 const FLASH_MS = 1_500;
 
-/** Draws all cells; the first rows are the pages most asked for. */
+/** Draws all cells, with the most popular pages in the first rows. */
 export function drawMap(canvas: HTMLCanvasElement, load: LiveLoad): void {
   const count = Math.min(MAPPED, load.settings.keys);
   const { context, rectOf } = cellsOf(canvas, count);
@@ -27,7 +27,7 @@ export function drawMap(canvas: HTMLCanvasElement, load: LiveLoad): void {
     context.fillRect(...rect);
     if (cell === Cell.Held) {
       const left = (load.until[rank]! - now) / load.settings.ttlMs;
-      // A dead entry that no sweep has met yet looks as one that has just been swept.
+      // An expired entry that has not been swept yet is drawn like one that was just swept.
       context.fillStyle = left <= 0 ? colors.expired : colors.held;
       context.globalAlpha = left <= 0 || Number.isNaN(left) ? 1 : 0.35 + 0.65 * Math.min(1, left);
     } else if (flash > 0 && cell !== Cell.Absent) {
@@ -38,7 +38,7 @@ export function drawMap(canvas: HTMLCanvasElement, load: LiveLoad): void {
   }
 }
 
-/** Writes the map's numbers: how much of each range of ranks is held. */
+/** Fills the map's table with the number of cached pages in each range of popularity ranks. */
 export function fillMapTable(table: HTMLTableElement, load: LiveLoad): void {
   const count = Math.min(MAPPED, load.settings.keys);
   const rows: string[][] = [];

@@ -1,9 +1,9 @@
-/** The markup of the live cache. */
+/** The markup of the live cache panel. */
 
 import { CODE_BOX } from '../shell/code';
 import { slider } from '../shell/slider';
 
-/** The policies, as the package names them and as people do. */
+/** The option value and the display name of each eviction policy. */
 export const POLICIES = [
   ['lru', 'LRU'],
   ['fifo', 'FIFO'],
@@ -46,7 +46,7 @@ const sliders = {
   ttl: slider({ name: 'ttl', label: 'Lifetime', note: '(TTL)', min: 0, max: 9, value: 5 }),
 };
 
-/** All of it. */
+/** The HTML of the whole live cache panel. */
 export const LIVE_MARKUP = `
   <header>
     <h1>Live cache</h1>

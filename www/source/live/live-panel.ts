@@ -1,4 +1,4 @@
-/** The live cache: a `TTLCache` under a load that the visitor steers. */
+/** The live cache panel: a `TTLCache` under a workload that the visitor controls. */
 
 import type { Duration, EvictionPolicy } from 'tidecache';
 import { duration } from 'tidecache';
@@ -20,11 +20,11 @@ import { WhatIfCurve } from './what-if-curve';
 
 const SPAN_MS = 30_000;
 const WINDOW_MS = 2_000;
-/** After a pause nothing is made up for. */
+/** Limits the time that counts for one frame, so that requests do not catch up after a pause. */
 const FRAME_MS_MAX = 100;
 const REQUEST_MS_MAX = 8;
 const BATCH = 50;
-/** The distance between the samples that the chart opens with. */
+/** The interval between the samples that prefill the chart. */
 const OPENING_STEP_MS = 500;
 const TTLS: readonly Duration[] = [
   '1s',
@@ -119,7 +119,7 @@ export class LivePanel extends Panel {
     });
   }
 
-  /** Makes the requests of the chart's whole span in one go, so that the chart opens filled. */
+  /** Simulates the requests of the chart's whole time span up front, so that it opens filled. */
   #runAhead(load: LiveLoad): void {
     const now = performance.now();
     for (let ago = SPAN_MS + WINDOW_MS; ago >= 0; ago -= OPENING_STEP_MS) {
@@ -128,7 +128,7 @@ export class LivePanel extends Panel {
     }
   }
 
-  /** Makes the requests that are due, and no more than fit into a part of the frame. */
+  /** Makes the requests that are due, for at most `REQUEST_MS_MAX` per frame. */
   #request(load: LiveLoad, elapsedMs: number): void {
     if (this.#paused) {
       load.request(0);
@@ -199,7 +199,7 @@ export class LivePanel extends Panel {
     };
   }
 
-  /** Returns what the form says, and writes the meaning of each slider beside it. */
+  /** Reads the settings from the form, and shows each slider's value next to it. */
   #settings(): LoadSettings {
     const ttl = TTLS[Number(this.field('ttl').value)]!;
     const ttlMs = typeof ttl === 'string' ? duration(ttl) : ttl;
@@ -233,7 +233,7 @@ function sampleOf({ hits, misses, hitBytes, missBytes }: LiveLoad, at: number): 
   return { at, hits, misses, hitBytes, missBytes };
 }
 
-/** Returns a program with a cache of these settings. */
+/** Returns example code for a cache with these settings. */
 function codeFor({ maxSize, ttl, policy, sliding }: LoadSettings): string {
   const make = callWith('const pages = new TTLCache', {
     maxSize,

@@ -1,4 +1,4 @@
-/** The second map: in which part of the cache the policy has each of the most popular pages. */
+/** The "Inside the policy" map, which shows the part of the cache that each popular page is in. */
 
 import { calm } from '../shell/frames';
 import { paletteColor } from '../shell/palette';
@@ -7,15 +7,15 @@ import { cellsOf } from './cells';
 import { MAPPED, type LiveLoad } from './live-load';
 import { PLACES } from './policy-places';
 
-/** The colours of the three places, as the legend has them. */
+/** The colours of the three parts of the cache, in the order of the legend. */
 const COLORS = ['violet', 'sand', 'sea'];
 const NOWHERE = 3;
-/** How long a cell shows that its entry has moved. */
+/** How long a cell stays marked after its entry has moved. */
 const MOVED_MS = 700;
 
 const PATHS = Array.from({ length: MAPPED }, (_, rank) => [`page/${rank + 1}`] as const);
 
-/** Reads and draws the places in the card `place`. */
+/** Reads the place of each page from the policy, and draws the map in its card. */
 export class PlacesMap {
   readonly #card: HTMLElement;
   readonly #places = new Uint8Array(MAPPED).fill(NOWHERE);
@@ -28,14 +28,14 @@ export class PlacesMap {
     this.#card = card;
   }
 
-  /** Returns where the policy has an entry, in words. */
+  /** Returns a description of where the policy keeps an entry. */
   describe(load: LiveLoad, key: string): string {
     const mark = load.host?.mark([key]);
     const { describe, placeOf } = PLACES[load.settings.policy];
     return mark === undefined ? '' : describe(mark, placeOf(mark, this.#order));
   }
 
-  /** Shows what is the case now. */
+  /** Redraws the map and its counts from the current state of the cache. */
   draw(load: LiveLoad): void {
     const { policy, keys } = load.settings;
     if (policy !== this.#policy) {
@@ -51,7 +51,7 @@ export class PlacesMap {
     this.#count(load, count, moves);
   }
 
-  /** Reads where all are; returns how many have moved from one place to another. */
+  /** Reads the place of every page, and returns how many have moved to another place. */
   #read({ host, settings }: LiveLoad, count: number, now: number): number {
     for (let rank = 0; rank < count; rank++) {
       this.#marks[rank] = host?.mark(PATHS[rank]!) ?? NaN;

@@ -1,25 +1,25 @@
 /**
- * Where the policy has an entry, in words. The cache tells its extensions the word that the policy
- * keeps of an entry; what its bits mean is said in `src/ts/base/extension.ts` and tested in
- * `tests/js/local/slots/policy-marks.test.mjs`.
+ * Describes where an eviction policy keeps an entry. Extensions can read an entry's mark, the
+ * integer that the policy stores for it. Its bits are documented in `src/ts/base/extension.ts` and
+ * tested in `tests/js/local/slots/policy-marks.test.mjs`.
  */
 
 import type { EvictionPolicy, TTLCache } from 'tidecache';
 
-/** What the cache tells its extensions, as far as it is used here. */
+/** The part of the cache's extension interface that is used here. */
 export interface PolicyHost {
-  /** Returns the policy's word on the entry of a key, `undefined` if none is held. */
+  /** Returns the policy's mark for a key's entry, or `undefined` if the key is not cached. */
   mark(path: readonly [string]): number | undefined;
 }
 
-/** The three places that every policy is shown with: of those that stay longest, the last one. */
+/** The three places that a policy's entries are grouped into. Entries in the last stay longest. */
 export interface Places {
   readonly names: readonly [string, string, string];
-  /** What they are. */
+  /** An explanation of the places, shown above the map. */
   readonly note: string;
-  /** Returns which of them an entry is in; `order` has where the thirds of all marks begin. */
+  /** Returns an entry's place. `order` has the two bounds that split all marks into thirds. */
   placeOf(mark: number, order: readonly [number, number]): number;
-  /** Returns the place of one entry in words, more exactly if more is known. */
+  /** Describes an entry's place, with more detail if its mark has any. */
   describe(mark: number, place: number): string;
 }
 
@@ -29,7 +29,7 @@ const MAIN = 4;
 const REGION = 3;
 const NEW = 64;
 
-/** Resolves with what tells of a cache's entries. */
+/** Resolves with the extension interface of a cache. */
 export async function hostOf(cache: TTLCache): Promise<PolicyHost> {
   const open = (cache as unknown as Record<symbol, () => Promise<PolicyHost>>)[HOST]!;
   return open.call(cache);
@@ -38,7 +38,7 @@ export async function hostOf(cache: TTLCache): Promise<PolicyHost> {
 const thirds: Places['placeOf'] = (mark, [second, third]) =>
   mark < second ? 0 : mark < third ? 1 : 2;
 
-/** Returns how often `adaptive` has seen a key used again, up to 7. */
+/** Returns how many reuses of a key `adaptive` has counted, up to 7. */
 const reusesOf = (mark: number): number => (mark >> 2) & 7;
 
 const REGIONS: Places = {

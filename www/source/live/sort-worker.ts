@@ -1,6 +1,6 @@
-/** Sorts columns of numbers away from the page. */
+/** A worker that sorts a column of numbers off the main thread, and returns the sorted indices. */
 
-/** What is asked: a column and the direction, 1 or -1. */
+/** A column to sort, and the direction: 1 for ascending, -1 for descending. */
 export interface SortJob {
   readonly column: Float64Array;
   readonly direction: number;

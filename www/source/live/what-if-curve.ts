@@ -7,7 +7,7 @@ import { pathThrough, shape } from '../shell/svg';
 import { fillTable } from '../shell/table';
 import type { LiveLoad } from './live-load';
 
-/** The height is that of `.chart`. */
+/** The size and margins of the figure. `HEIGHT` matches the CSS height of `.chart`. */
 const [HEIGHT, LEFT, RIGHT, TOP, BOTTOM] = [224, 48, 32, 10, 42];
 
 interface Curve {
@@ -21,7 +21,7 @@ export class WhatIfCurve {
   readonly #card: HTMLElement;
   #watch: WhatIfWatch | undefined;
   #cache: unknown;
-  /** The load that is being watched, and that of the last drawing. */
+  /** The workload settings that are being watched, and the settings at the last redraw. */
   #watched = '';
   #drawn = '';
 
@@ -29,10 +29,10 @@ export class WhatIfCurve {
     this.#card = card;
   }
 
-  /** Draws the estimates since the cache or its load was last changed. */
+  /** Draws the estimates collected since the cache or its workload last changed. */
   draw({ cache, settings }: LiveLoad): void {
     const load = [settings.keys, settings.skew, settings.scan, settings.ttl].join();
-    // A start reads all keys, so it waits until the slider rests.
+    // Starting `whatIf` reads all keys, so a restart waits until the slider stops moving.
     if (cache !== this.#cache || (load !== this.#watched && load === this.#drawn)) {
       this.#watch?.stop();
       this.#watch = whatIf(cache);

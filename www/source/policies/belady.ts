@@ -1,12 +1,13 @@
 /**
- * Belady's choice [1], which knows the future: of all that is held and the newcomer, the one that
- * is asked for last leaves. Since the newcomer may be that one, no policy can have more hits.
+ * Belady's optimal algorithm [1], which knows all future requests. Among the cached keys and the
+ * new key, it evicts the one whose next request is furthest away. Since that may be the new key, no
+ * policy can have more hits.
  *
- * [1] L. A. Belady, "A study of replacement algorithms for a virtual-storage computer", IBM
- * Systems Journal 5(2), 1966.
+ * [1] L. A. Belady, "A study of replacement algorithms for a virtual-storage computer", IBM Systems
+ * Journal 5(2), 1966.
  */
 
-/** Returns for each request when its key is asked for next; the length if never. */
+/** For each request, returns the index of the next request for its key, or `ids.length`. */
 export function nextUses(ids: Uint32Array, keys: number): Uint32Array {
   const seen = new Uint32Array(keys).fill(ids.length);
   const next = new Uint32Array(ids.length);
@@ -17,14 +18,14 @@ export function nextUses(ids: Uint32Array, keys: number): Uint32Array {
   return next;
 }
 
-/** Returns how many requests are hits with room for `size` keys. O(n log n). */
+/** Returns the number of hits for a cache of `size` keys. O(n log n). */
 export function beladyHits(
   ids: Uint32Array,
   next: Uint32Array,
   keys: number,
   size: number,
 ): number {
-  // When each held key is asked for next; 0 for keys that are not held.
+  // The index of the next request for each cached key, or 0 if the key is not cached.
   const held = new Uint32Array(keys);
   const heap = new Latest(ids.length);
   let [count, hits] = [0, 0];
@@ -39,7 +40,8 @@ export function beladyHits(
     heap.push(next[at]!, id);
     while (count > size) {
       const [when, victim] = heap.pop();
-      // A key that was asked for since stands in the heap a second time, earlier.
+      // Skip outdated heap items: a key that was requested again also has an item with a later
+      // time.
       if (held[victim] === when) {
         held[victim] = 0;
         count--;
@@ -49,7 +51,7 @@ export function beladyHits(
   return hits;
 }
 
-/** A heap whose top is the latest. */
+/** A max-heap of keys, ordered by the time of their next request. */
 class Latest {
   readonly #whens: Uint32Array;
   readonly #ids: Uint32Array;

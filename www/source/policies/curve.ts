@@ -1,14 +1,14 @@
-/** The miss-ratio curves as a figure that also stands alone, as a file. */
+/** Draws the miss-ratio curves as a self-contained SVG, which can also be saved as a file. */
 
 import { paletteColor } from '../shell/palette';
 import { pathThrough, shape } from '../shell/svg';
 import { LINES, type Results } from './results';
 
 const [LEFT, RIGHT, TOP, BOTTOM] = [52, 12, 12, 48];
-/** Narrower figures have every second number below. */
+/** Below this width, only every second size on the x-axis is labelled. */
 const NARROW = 500;
 
-/** Returns the figure of what is there so far, `width` units wide. */
+/** Draws the results so far, as an SVG that is `width` units wide. */
 export function drawCurves(results: Results, width = 720): SVGSVGElement {
   const height = width < NARROW ? 300 : 400;
   const svg = shape('svg', {
@@ -41,7 +41,7 @@ export function drawCurves(results: Results, width = 720): SVGSVGElement {
   }
   const middle = { x: (LEFT + width) / 2, y: height - 8, 'text-anchor': 'middle', fill: ink };
   svg.append(shape('text', middle, 'capacity (entries)'));
-  // The last drawn lies on top: Belady below all, adaptive above all but it.
+  // Draw in reverse order, so that the first of `LINES` (Belady, then adaptive) end up on top.
   for (const { policy, color, dash } of [...LINES].reverse()) {
     const points = sizes.flatMap((size) => {
       const ratio = results.at(policy, size);

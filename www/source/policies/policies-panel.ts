@@ -1,4 +1,4 @@
-/** Which policy: all of them on one trace, in a worker, with the best that could be. */
+/** The policies panel. A worker replays one trace with every policy and with Belady's optimum. */
 
 import { EvictionPolicy } from 'tidecache';
 
@@ -205,9 +205,9 @@ export class PoliciesPanel extends Panel {
     write(this.find('.verdict'), 'Running.');
     showCode(this.find('.code pre'), '// The code appears when the comparison has ended.');
     this.find<HTMLButtonElement>('.copy').disabled = true;
-    // All that will be there has its place from the beginning.
+    // Draw the empty results now, so that the layout does not shift later.
     this.#draw();
-    // Written like this, the bundler finds the worker's file.
+    // The bundler recognizes this exact pattern, and so finds the worker's file.
     const worker = new Worker(new URL('./policies-worker.ts', import.meta.url), { type: 'module' });
     this.#worker = worker;
     this.find<HTMLButtonElement>('.cancel').disabled = false;
@@ -297,7 +297,7 @@ export class PoliciesPanel extends Panel {
     }
   }
 
-  /** Takes the workload that the address names. */
+  /** Sets the workload fields from the query in the URL's hash. */
   #readAddress(): void {
     const query = new URLSearchParams(location.hash.split('?')[1] ?? '');
     for (const name of ['kind', 'keys', 'skew', 'requests']) {
@@ -324,14 +324,14 @@ export class PoliciesPanel extends Panel {
   }
 }
 
-/** Returns a cache with a policy, and the capacity in the middle of those that were tried. */
+/** Returns example code for a cache with this policy and the median of the tested capacities. */
 function codeFor(evictionPolicy: string, sizes: readonly number[]): string {
   const maxSize = sizes[sizes.length >> 1]!;
   const make = callWith('const cache = new TTLCache', { maxSize, evictionPolicy });
   return `import { TTLCache } from 'tidecache';\n\n${make};`;
 }
 
-/** Hands a text to the browser as a file. */
+/** Lets the browser download `text` as a file. */
 function save(name: string, type: string, text: string): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(new Blob([text], { type }));

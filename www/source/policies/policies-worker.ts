@@ -1,10 +1,10 @@
-/** Runs every policy of the package, and Belady's choice, over a trace at several sizes. */
+/** A worker that replays a trace at several sizes, with every policy and Belady's algorithm. */
 
 import { TTLCache, type EvictionPolicy } from 'tidecache';
 
 import { beladyHits, nextUses } from './belady';
 
-/** What the worker is asked. */
+/** The job that the panel sends to the worker. */
 export interface ReplayJob {
   readonly ids: Uint32Array<ArrayBuffer>;
   readonly keys: number;
@@ -12,9 +12,9 @@ export interface ReplayJob {
   readonly policies: readonly EvictionPolicy[];
 }
 
-/** What it says after each cell. */
+/** The result that the worker posts for each combination of policy and size. */
 export interface ReplayCell {
-  /** A policy, or `opt`. */
+  /** The name of a policy, or `opt` for Belady's algorithm. */
   readonly policy: string;
   readonly size: number;
   readonly misses: number;

@@ -1,4 +1,4 @@
-/** What the policies did, and what it means in words. */
+/** The results of the policy comparison, and the recommendation based on them. */
 
 /** The names and colours of the lines, in the order of the table. */
 export const LINES = [
@@ -12,7 +12,7 @@ export const LINES = [
   { policy: 'fifo', label: 'FIFO', color: 'rose', dash: '6 3' },
 ] as const;
 
-/** The share of misses of each policy at each size, 0 to 1. */
+/** The miss ratio of each policy at each size, from 0 to 1. */
 export class Results {
   readonly requests: number;
   readonly sizes: readonly number[];
@@ -23,33 +23,33 @@ export class Results {
     this.sizes = sizes;
   }
 
-  /** Notes the misses of one run. */
+  /** Records the misses of one run. */
   add(policy: string, size: number, misses: number): void {
     this.#ratios.set(`${policy} ${size}`, misses / this.requests);
   }
 
-  /** Returns the share of misses, if the run is over. */
+  /** Returns the miss ratio, or `undefined` if that run has not finished. */
   at(policy: string, size: number): number | undefined {
     return this.#ratios.get(`${policy} ${size}`);
   }
 
-  /** How many runs are over. */
+  /** The number of finished runs. */
   get done(): number {
     return this.#ratios.size;
   }
 
-  /** How many there are. */
+  /** The total number of runs. */
   get total(): number {
     return LINES.length * this.sizes.length;
   }
 
-  /** Returns the mean over all sizes. */
+  /** Returns a policy's mean miss ratio over all sizes. */
   mean(policy: string): number {
     const ratios = this.sizes.map((size) => this.at(policy, size) ?? 1);
     return ratios.reduce((sum, ratio) => sum + ratio, 0) / ratios.length;
   }
 
-  /** Returns it as text that spreadsheets read. */
+  /** Returns the results as CSV. */
   toCsv(): string {
     const rows = this.sizes.map((size) =>
       [size, ...LINES.map(({ policy }) => this.at(policy, size) ?? '')].join(','),
@@ -60,7 +60,7 @@ export class Results {
 
 const CLOSE = 0.005;
 
-/** Returns which policy to take on this trace, and why. */
+/** Returns the recommended policy for this trace, and an explanation. */
 export function verdict(results: Results): { policy: string; words: string } {
   const online = LINES.filter(({ policy }) => policy !== 'opt')
     .map((line) => ({ ...line, mean: results.mean(line.policy) }))
@@ -84,7 +84,7 @@ export function verdict(results: Results): { policy: string; words: string } {
   return { policy: best.policy, words: `Take ${best.label}. ${gain}${other} ${limit}` };
 }
 
-/** Returns a share in per cent. */
+/** Formats a fraction as a percentage. */
 export function percent(share: number): string {
   return `${(100 * share).toFixed(1)} %`;
 }

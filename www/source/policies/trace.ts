@@ -1,16 +1,16 @@
-/** Traces: which key was asked for, one request after the other, as dense numbers. */
+/** Generates and reads traces. A trace lists the requested keys in order, as dense integer ids. */
 
 import type { Choice } from '../requests/formats.mjs';
 import { readRequests } from '../requests/read.mjs';
 import { seeded, zipf } from '../work/random';
 
-/** A trace and what it is called. */
+/** A named trace. */
 export interface Trace {
   readonly name: string;
   /** The key of each request, numbered in the order of first appearance. */
   readonly ids: Uint32Array<ArrayBuffer>;
   readonly keys: number;
-  /** Whether the file held more than was read. */
+  /** Whether the file was truncated because it had too many requests. */
   readonly isCut: boolean;
 }
 
@@ -18,14 +18,14 @@ export interface Trace {
 export interface FileTrace extends Trace {
   /** What was read and what was skipped, in sentences. */
   readonly summary: string;
-  /** The columns that may be taken for the key. */
+  /** The columns that the user can choose as the key. */
   readonly columns: readonly Choice[];
 }
 
-/** Longer traces are cut here: all policies at all sizes have to end while somebody waits. */
+/** Longer traces are truncated, so that all policies and sizes finish while the visitor waits. */
 export const REQUESTS_MAX = 1_000_000;
 
-/** What a generator is told. */
+/** The parameters of a generated trace. */
 export interface Workload {
   readonly kind: 'zipf' | 'scan' | 'loop' | 'drift';
   readonly keys: number;
@@ -33,7 +33,7 @@ export interface Workload {
   readonly requests: number;
 }
 
-/** Returns the trace of a workload, the same each time. */
+/** Generates the trace of a workload, using a fixed seed. */
 export function generate({ kind, keys, skew, requests }: Workload): Trace {
   const random = seeded(2_026);
   const draw = zipf(keys, skew, random);
@@ -44,7 +44,7 @@ export function generate({ kind, keys, skew, requests }: Workload): Trace {
       return at % keys;
     }
     if (kind === 'drift') {
-      // What is popular moves by the whole range over the trace.
+      // Over the whole trace, the popular keys shift by the size of the key range.
       return draw() + Math.floor((at / requests) * keys);
     }
     if (kind === 'scan' && left === 0 && random() < 1 / (4 * scanLength)) {
@@ -61,8 +61,8 @@ export function generate({ kind, keys, skew, requests }: Workload): Trace {
 }
 
 /**
- * Returns the trace in a file, a request log in any of the forms that people have; `key` is a
- * column or its name, empty for the likely one.
+ * Reads the trace from a request log in any supported format. `key` is the number or name of the
+ * key column, or empty to detect it.
  */
 export async function read(file: File, key = ''): Promise<FileTrace> {
   const options = { name: file.name, key: key || undefined, most: REQUESTS_MAX };
@@ -94,7 +94,7 @@ function numbered(keys: readonly number[]): Pick<Trace, 'ids' | 'keys'> {
   return { ids, keys: numbers.size };
 }
 
-/** Returns sizes to try: equal ratios from a hundredth of the keys to all but a fifth of them. */
+/** Returns the cache sizes to test, in roughly geometric steps from 1% to 80% of the keys. */
 export function sizesFor(keys: number): number[] {
   const sizes = [0.01, 0.02, 0.04, 0.08, 0.15, 0.3, 0.5, 0.8].map((part) =>
     Math.max(1, Math.round(part * keys)),

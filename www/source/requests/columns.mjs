@@ -1,28 +1,28 @@
 /**
- * What the columns of a log hold. Exports name them in many ways, so a column is judged by its
- * values first and by its name second.
+ * Detects what the columns of a log contain. Column names vary between exports, so a column is
+ * classified by its values first and by its name second.
  */
 
 /** @typedef {readonly string[]} Row */
 /** @typedef {'address' | 'method' | 'time' | 'number' | 'client' | 'text'} Kind */
 /**
  * @typedef {object} Column
- * @property {number} at its place, from 0
- * @property {string} name empty if the log has no names
+ * @property {number} at its index, from 0
+ * @property {string} name empty if the log has no header row
  * @property {string} words the name in lower case, with `_` between its words
- * @property {Kind} kind what nearly all its cells are
- * @property {string[]} cells those that are not empty
- * @property {number} distinct how many of them differ
+ * @property {Kind} kind the kind of nearly all its cells
+ * @property {string[]} cells its non-empty cells
+ * @property {number} distinct the number of distinct values among them
  */
 
 /** The methods whose requests a cache can answer. */
 export const READS = /^\s*(GET|HEAD)\b|^-?$/i;
 
 const METHODS = 'GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|TRACE|PURGE';
-/** A request as servers quote it, and its status and size. Not that of a line of nginx's errors. */
+/** Matches a quoted request with its status and size, except in a line of nginx's error log. */
 export const QUOTED_REQUEST =
   /(?<!request: )"([A-Z]+) (\S+?)(?: HTTP\/[\d.]+)?"(?: \d{3} (\d+))?(?=[\s,;"]|$)/;
-/** A request as frameworks print it, perhaps in colours. */
+/** Matches an unquoted request as frameworks log it, possibly after an ANSI colour code. */
 export const BARE_REQUEST = new RegExp(
   `(?:^|\\s|\\[\\d+m)(${METHODS}) +"?((?:https?:/)?/[^\\s"]*)`,
 );
@@ -39,11 +39,11 @@ const KINDS = [
   ['number', /^[-+]?\d[\d.,' \u00a0\u202f]*(e[-+]?\d+)?( ?(ms|s|[kmg]?i?b|%))?$/i],
 ];
 
-/** Names that say that a column has the key, whatever it holds. */
+/** Column names that identify the key column, whatever its values are. */
 const KEY = /^(cache_?)?key$|^(obj|object)(_id)?$/;
-/** Names of what was asked for. */
+/** Column names that suggest the requested resource. */
 const ASKED = /(^|_)(url|uri|path|pathname|request|endpoint|resource|page|item|id)$|uri_stem$/;
-/** Names of columns that may look like keys, and are none. */
+/** Names of columns whose values may look like keys, but are not. */
 const NO_KEY = /refer|agent|(^|_)(file_path|upstream|redirect|location|route|status|method)(_|$)/;
 const QUERY = /(^|_)(query|query_?string|query_params|args|qs)$/;
 const SIZE = new RegExp(
@@ -54,7 +54,7 @@ const SIZE = new RegExp(
 /** @param {string} cell */
 export const isEmpty = (cell) => cell === '' || cell === '-';
 
-/** What logs and spreadsheets write in place of a number. */
+/** Placeholders that logs and spreadsheets write for a missing number. */
 export const NO_NUMBER = /^(-|#?n\/?a|nan|null|none)$/i;
 
 /**
@@ -72,7 +72,7 @@ const wordsOf = (name) =>
     .replace(/^_|_$/g, '');
 
 /**
- * Returns the columns of some rows. Titles, names and totals may be among the rows.
+ * Builds the columns from sample rows, which may include titles, headers and totals.
  * @param {readonly Row[]} rows
  * @param {number} count
  * @param {Row} names
@@ -91,9 +91,9 @@ export function columnsOf(rows, count, names = []) {
 }
 
 /**
- * Returns the row with the names of the columns, if there is one, and how many rows are no values.
+ * Returns the header row, if there is one, and the number of rows before the first data row.
  * @param {readonly Row[]} rows
- * @param {number} count of the columns
+ * @param {number} count the number of columns
  * @returns {{ names: Row, above: number }}
  */
 export function headOf(rows, count) {
@@ -101,13 +101,13 @@ export function headOf(rows, count) {
   const typed = columns.filter(({ kind }) => kind !== 'text');
   const fits = (/** @type {Row} */ row) =>
     2 * typed.filter(({ at, kind }) => kindOf(row[at] ?? '') === kind).length > typed.length;
-  // A row with a gap or `n/a` among its numbers has words that other rows of values have, too.
+  // A data row with a gap or `n/a` among its numbers still shares text with other data rows.
   const sharesWord = (/** @type {Row} */ row) =>
     columns.some(
       ({ at, kind }) =>
         kind === 'text' && row[at] && rows.some((other) => other[at] === row[at] && fits(other)),
     );
-  // Neither a title nor a name is a path or stands for a missing number.
+  // A title or header row contains neither a path nor a placeholder for a missing number.
   const hasValue = (/** @type {Row} */ row) =>
     typed.some(({ at }) => NO_NUMBER.test(row[at] ?? '')) ||
     (row.length === count && typed.some(({ at }) => row[at]?.startsWith('/')));
@@ -115,7 +115,7 @@ export function headOf(rows, count) {
   const top = rows.slice(0, typed.length > 0 ? Math.max(rows.findIndex(isValues), 0) : 20);
   const namesKey = (/** @type {Row} */ row, /** @type {number} */ place) =>
     row.map(wordsOf).some((words, at) => {
-      // Among words a key may be called `page`, too.
+      // In a text column, `page` may be a key rather than a header, so check whether it recurs.
       const recurs = () => rows.some((other) => other !== row && other[at] === row[at]);
       const isName =
         KEY.test(words) || (ASKED.test(words) && /^\p{L}[\p{L} _-]*$/u.test(row[at] ?? ''));
@@ -128,7 +128,7 @@ export function headOf(rows, count) {
 }
 
 /**
- * Returns the column that has the keys, and whether others would do as well.
+ * Returns the most likely key column, and whether other columns are plausible too.
  * @param {readonly Column[]} columns
  * @returns {{ key: Column | undefined, isGuess: boolean }}
  */
@@ -138,14 +138,14 @@ export function likelyKey(columns) {
     .filter(({ cells }) => 4 * cells.length > filled)
     .map((column) => ({ column, rank: rankOf(column) }))
     .filter(({ rank }) => rank > 0)
-    // An address with its query has more values than its path.
+    // On a tie, prefer more distinct values, as a URL with its query has more than its path.
     .sort((a, b) => b.rank - a.rank || b.column.distinct - a.column.distinct);
   const [first, second] = ranked;
   return { key: first?.column, isGuess: second !== undefined && (first?.rank ?? 0) < 4 };
 }
 
 /**
- * Returns how likely it is that a column has the keys; 0 if it has none.
+ * Scores how likely a column is to be the key column. 0 means that it is not.
  * @param {Column} column
  */
 function rankOf({ words, kind, cells, distinct }) {
@@ -153,7 +153,7 @@ function rankOf({ words, kind, cells, distinct }) {
   if (NO_KEY.test(words)) return 0;
   const isMany = cells.length >= 20;
   if (kind === 'address') {
-    // Without a name, whole addresses beside paths are where the visitors came from.
+    // Among unnamed columns, prefer paths: a column of full URLs next to them is the referrer.
     const isPath = words === '' && cells.every((cell) => !/^https?:/i.test(cell));
     return isMany && distinct === 1 ? 1 : ASKED.test(words) || isPath ? 7 : 6;
   }
@@ -167,7 +167,7 @@ function rankOf({ words, kind, cells, distinct }) {
 }
 
 /**
- * Returns the column with this name, in any case, or with this number from 1.
+ * Finds a column by its name, ignoring case, or by its number, counted from 1.
  * @param {readonly Column[]} columns
  * @param {string} wanted
  */
@@ -181,7 +181,7 @@ export function columnCalled(columns, wanted) {
 }
 
 /**
- * Returns the columns that say more about the requests.
+ * Finds the columns with the method, query string and size of each request.
  * @param {readonly Column[]} columns
  * @param {Column} key
  */

@@ -1,11 +1,11 @@
 /**
- * Writes a request log as numbers, for programs in other languages:
+ * Converts a request log to numeric ids, for programs in other languages:
  *
  *     node www/source/requests/convert.mjs FILE [COLUMN]
  *
- * First a line for each: what was read, how many requests, how many keys, and `weighed` or
- * `bare`. Then a number for each request, and if it is weighed a weight for each, in little-endian
- * words of 32 bits. Then the keys, a line each.
+ * The output starts with four lines: a summary of what was read, the number of requests, the number
+ * of keys, and `weighed` or `bare`. Next is the id of each request and, if `weighed`, the weight of
+ * each request, all as little-endian 32-bit integers. The keys come last, one per line.
  */
 import { createReadStream } from 'node:fs';
 import path from 'node:path';
@@ -16,14 +16,14 @@ const [file = '', key] = process.argv.slice(2);
 try {
   const chunks = createReadStream(file, { highWaterMark: 1 << 20 });
   const log = await readRequests(chunks, { name: path.basename(file), key });
-  // How much a server has sent is no weight of what it would have kept.
+  // An access log's bytes sent are not the size that a cache would store, so they are not weights.
   const weights = log.format === 'separated values' ? log.sizes : undefined;
   const kind = weights === undefined ? 'bare' : 'weighed';
   const head = [log.summary, log.ids.length, log.names.length, kind];
   process.stdout.write(head.map((text) => `${text}\n`).join(''));
   process.stdout.write(new Uint8Array(log.ids.buffer));
   if (weights !== undefined) process.stdout.write(new Uint8Array(weights.buffer));
-  // In pieces: one text of all keys may be longer than texts can be.
+  // Write in batches, because all keys together may exceed the maximum string length.
   for (let at = 0; at < log.names.length; at += 10_000) {
     const names = log.names.slice(at, at + 10_000).map((name) => name.replaceAll('\n', '\\n'));
     process.stdout.write(`${names.join('\n')}\n`);

@@ -1,8 +1,9 @@
 /**
- * What a request log looks like: from its first lines to a function that reads all.
+ * Detects the format of a request log from its first lines, and returns a parser for all its lines.
  *
- * Known are the access logs of servers, load balancers and frameworks, the tables of tables.mjs,
- * and a key a line. Anything else is refused: hit ratios of the wrong column look like any others.
+ * It supports the access logs of servers, load balancers and frameworks, the tables of tables.mjs,
+ * and one key per line. Anything else throws, because hit ratios computed from the wrong column
+ * would look plausible.
  */
 import {
   BARE_REQUEST,
@@ -28,20 +29,20 @@ import {
 /** @typedef {import('./columns.mjs').Column} Column */
 /** @typedef {import('./tables.mjs').Table} Table */
 /**
- * A request, or why a line is none.
+ * A parsed request, or the reason why a line is skipped.
  * @typedef {{ key: string, size?: string | undefined } | 'writes' | 'others'} Asked
  */
 /**
- * A column that may be named as the key.
+ * A column that the user can choose as the key.
  * @typedef {{ value: string, label: string }} Choice
  */
 /**
- * How a log is read.
+ * A detected log format and its parser.
  * @typedef {object} Format
- * @property {string} name what it is
- * @property {string} key what is taken for the key
+ * @property {string} name the name of the format
+ * @property {string} key a description of what is used as the key
  * @property {Choice[]} columns
- * @property {boolean} [isGuess] whether other columns would do as well
+ * @property {boolean} [isGuess] whether other columns are plausible keys too
  * @property {(lines: readonly string[], isLast: boolean) => Asked[]} read
  */
 
@@ -49,7 +50,7 @@ const TOTAL =
   /^((grand |sub)?totals?|sum|summe|gesamt\p{L}*|totaal|totale|合計|合计)( \p{L}+)?:?$/iu;
 const PICK = 'Name the column with the key, or its number (--key on the command line)';
 
-/** The error for a log that is not read. `columns` are those that may be named as the key. */
+/** Thrown if a log cannot be read. `columns` lists the columns that can be chosen as the key. */
 export class UnknownLog extends Error {
   /**
    * @param {string} message
@@ -62,8 +63,8 @@ export class UnknownLog extends Error {
 }
 
 /**
- * Resolves with the format of a log. `wanted` is a column from 1, or a name, or `line`.
- * @param {readonly string[]} sample its first lines
+ * Detects the format of a log. `wanted` is the key column's number (from 1) or name, or `line`.
+ * @param {readonly string[]} sample the first lines of the log
  * @param {string | undefined} wanted
  * @returns {Promise<Format>}
  */
@@ -87,7 +88,7 @@ export async function formatOf(sample, wanted) {
     );
   }
   const table = await separated(sample);
-  // Commas in user agents do not make an access log a table, unless it names its columns.
+  // User agents contain commas, so an access log only counts as CSV if it has a header row.
   const isTable = table !== undefined && (wanted !== undefined || table.names.length > 0);
   if (!isTable && wanted === undefined && quoted > 0.1) return accessLog(QUOTED_REQUEST);
   if (table !== undefined) return ofTable(table, sample, wanted);
@@ -97,7 +98,7 @@ export async function formatOf(sample, wanted) {
   if (shareOf((line) => /^\s*-?[\d.]+(\s+-?[\d.]+)+\s*$/.test(line)) > 0.8) {
     return ofTable(betweenBlanks(sample), sample, wanted);
   }
-  // Keys may have blanks, but then they have no times, and some of them repeat.
+  // Keys may contain spaces, but unlike log messages they have no timestamps, and some repeat.
   const isText =
     shareOf((line) => /\S\s+\S/.test(line)) > 0.5 &&
     (shareOf((line) => /\d\d:\d\d:\d\d|\b1\d{9}/.test(line)) > 0.5 ||
@@ -147,7 +148,8 @@ function ofTable(table, sample, wanted) {
     throw new UnknownLog(`no column ${cause}; there are ${all}. ${PICK}`, choices);
   }
   const details = detailsOf(columns, key);
-  // Who names a path gets the path; in the W3C's format the query is never part of a column.
+  // If the user chose a column, do not append the query, except in the W3C format, whose path
+  // column never includes it.
   const query = wanted === undefined || key.name === 'cs-uri-stem' ? details.query : undefined;
   const askedBy = rowReader(table, key, { ...details, query });
   const column = `column ${key.at + 1}${key.name === '' ? '' : `, ${key.name}`}`;
@@ -175,7 +177,7 @@ function rowReader({ names, count }, key, { method, query, size }) {
   return (row) => {
     const of = (/** @type {Column | undefined} */ column) => row[column?.at ?? -1] ?? '';
     const cell = of(key);
-    // Files that were joined have their names again, and reports end with totals and notes.
+    // Concatenated files repeat their header row, and reports end with totals and notes.
     const isNames = cell === key.name && names.every((name, at) => row[at] === name);
     const isTotal = mayBeTotal && TOTAL.test(row.find((one) => one !== '') ?? '');
     const isNote =

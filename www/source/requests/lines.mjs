@@ -1,13 +1,13 @@
-/** Bytes as files have them, packed or not, to the lines of their text. */
+/** Decompresses and decodes the bytes of a file, and splits its text into lines. */
 
 /** @typedef {AsyncIterable<Uint8Array>} Chunks */
 
-/** A line that is longer is none: the file is no text, or one long JSON. */
+/** A longer line means that the file is binary, or a single JSON document. */
 const LINE_CHARS_MAX = 1 << 20;
-/** The bytes that tell the encoding. */
+/** How many leading bytes are used to detect the encoding. */
 const HEAD_BYTES = 1 << 16;
 
-/** How archives begin, a character a byte. */
+/** The magic bytes of archive formats and their offsets, with one character per byte. */
 const ARCHIVES = Object.entries({
   tar: { at: 257, marks: ['ustar\0', 'ustar  \0'] },
   zip: { at: 0, marks: ['PK\x03\x04', 'PK\x05\x06'] },
@@ -19,9 +19,9 @@ const ARCHIVES = Object.entries({
 });
 
 /**
- * Yields what a gzip or zstd stream holds, or the bytes as they are. Refuses archives.
+ * Decompresses a gzip or zstd stream, and passes other bytes through. Throws for an archive.
  * @param {Chunks} chunks
- * @param {string} name of the file; the oldest format of tar has no mark
+ * @param {string} name the file name, needed because the oldest tar format has no magic bytes
  * @returns {Chunks}
  */
 export async function* unpacked(chunks, name) {
@@ -54,7 +54,7 @@ async function* decompressed(chunks) {
 }
 
 /**
- * Yields the lines of a text, many at a time, without their ends; blank ones are left out.
+ * Yields the lines of a text in batches, without line endings. Blank lines are skipped.
  * @param {Chunks} chunks
  * @returns {AsyncGenerator<string[]>}
  */
@@ -80,8 +80,8 @@ export async function* linesOf(chunks) {
 }
 
 /**
- * Returns the name of a text's encoding by its first bytes: spreadsheets and PowerShell write
- * UTF-16 or the code page of Windows, too.
+ * Detects the encoding of a text from its first bytes. Besides UTF-8, spreadsheets and PowerShell
+ * write UTF-16 or Windows-1252.
  * @param {Uint8Array} head
  */
 function encodingOf(head) {
@@ -89,13 +89,13 @@ function encodingOf(head) {
   if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
   const text = new TextDecoder().decode(head.subarray(0, HEAD_BYTES), { stream: true });
-  // A few damaged bytes among letters that are right do not make it another encoding.
+  // A text with a few damaged bytes is still UTF-8 if it has other valid non-ASCII characters.
   const isOther = text.includes('\ufffd') && !/[\u0080-\ufffc]/.test(text);
   return isOther ? 'windows-1252' : 'utf-8';
 }
 
 /**
- * Resolves with the first bytes, `least` if there are so many, and all of them to be read.
+ * Resolves with the first `least` or more bytes, if available, and an iterable of the whole stream.
  * @param {Chunks} chunks
  */
 async function peek(chunks, least = 4) {
@@ -126,7 +126,7 @@ async function* gunzipped(chunks) {
   );
   const zlib = process?.getBuiltinModule?.('node:zlib');
   if (zlib !== undefined) {
-    // Node's own reads files that were joined, which the web's refuses.
+    // Node's zlib reads concatenated gzip files, which `DecompressionStream` rejects.
     const { Readable } = process?.getBuiltinModule?.('node:stream');
     yield* Readable.from(chunks).compose(zlib.createGunzip());
     return;

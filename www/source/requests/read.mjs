@@ -1,7 +1,7 @@
 /**
- * Request logs as people have them, to numbers: the demo, the playground and
- * `cargo xtask hit-ratio` read them here. A log of gigabytes is read piece by piece; what is kept
- * is a number a request, and each key once.
+ * Reads request logs in common formats, and converts their keys to numeric ids. The demo, the
+ * playground and `cargo xtask hit-ratio` use it. A log is streamed, so it can have gigabytes: only
+ * numbers are kept for each request, and one copy of each key.
  */
 import { NO_NUMBER } from './columns.mjs';
 import { formatOf } from './formats.mjs';
@@ -9,28 +9,28 @@ import { linesOf, unpacked } from './lines.mjs';
 
 /**
  * @typedef {object} Requests
- * @property {Uint32Array<ArrayBuffer>} ids the number of each request's key, by first appearance
- * @property {string[]} names the key of each number
- * @property {Uint32Array<ArrayBuffer> | undefined} sizes of each request, where the log has them
- * @property {string} format what the log was taken for
- * @property {string} key what was taken for the key
+ * @property {Uint32Array<ArrayBuffer>} ids each request's key id, numbered by first appearance
+ * @property {string[]} names the key of each id
+ * @property {Uint32Array<ArrayBuffer> | undefined} sizes each request's size, if the log has sizes
+ * @property {string} format the detected format
+ * @property {string} key a description of what was used as the key
  * @property {boolean} isCut whether there are more requests than were read
- * @property {import('./formats.mjs').Choice[]} columns those that may be named as the key
- * @property {{ writes: number, others: number }} skipped requests that are no reads; other lines
+ * @property {import('./formats.mjs').Choice[]} columns the columns that can be chosen as the key
+ * @property {{ writes: number, others: number }} skipped non-read requests, and other lines
  * @property {string[]} warnings why the key may be the wrong one
  * @property {string} summary all of this in sentences, with the first keys
  */
 
-/** Lines that tell the format. */
+/** How many leading lines are used to detect the format. */
 const SAMPLE = 1_000;
 /** Marks a request without a size, such as one that Apache has answered with 304. */
 const NO_SIZE = 2 ** 32 - 1;
 
 /**
- * Reads a log. Its `name` tells ids in little-endian words of 32 bits (`.u32`) from text.
+ * Reads a log. If its `name` has the extension `.u32`, it contains little-endian 32-bit ids.
  * @param {AsyncIterable<Uint8Array>} chunks
- * @param {{ name: string, key?: string | undefined, most?: number }} options `key` is a column from
- *   1, a name, or `line`; without it the likely one is taken
+ * @param {{ name: string, key?: string | undefined, most?: number }} options `key` is the key
+ *   column's number (from 1) or name, or `line`; by default the column is detected
  * @returns {Promise<Requests>}
  */
 export async function readRequests(chunks, { name, key, most = Infinity }) {
@@ -61,7 +61,7 @@ export async function readRequests(chunks, { name, key, most = Infinity }) {
 
 /** @param {Pick<Requests, 'format' | 'key' | 'names' | 'skipped'>} log */
 function summaryOf({ format, key, names, skipped: { writes, others } }) {
-  // As JSON, so that what a log holds does not steer a terminal.
+  // Quote the keys as JSON, so that control characters in a log cannot affect the terminal.
   const first = names.slice(0, 3).map((name) => JSON.stringify(name.slice(0, 80)));
   const counted = (/** @type {number} */ count, /** @type {string} */ what) =>
     count === 0 ? [] : [`${count.toLocaleString('en')} ${what}${count === 1 ? '' : 's'}`];
@@ -105,7 +105,7 @@ async function readText(batches, key, gathered) {
   /** @type {import('./formats.mjs').Format | undefined} */
   let format;
   const readWaiting = async (/** @type {boolean} */ isLast) => {
-    // Spreadsheets may begin with what separates their columns.
+    // A spreadsheet export may start with a `sep=` line that names its separator.
     if (format === undefined && /^"?sep=.?"?$/i.test(waiting[0] ?? '')) waiting.shift();
     format ??= await formatOf(waiting.slice(0, SAMPLE), key);
     for (const asked of format.read(waiting, isLast)) gathered.add(asked);
@@ -121,7 +121,7 @@ async function readText(batches, key, gathered) {
   return { format: name, key: taken, columns, isGuess };
 }
 
-/** Requests by numbers, as many as there may be. */
+/** Collects requests as numeric ids, up to a maximum count. */
 class Gathered {
   count = 0;
   isCut = false;
@@ -129,7 +129,7 @@ class Gathered {
   #ids = new Uint32Array(1 << 16);
   #sizes = new Uint32Array(1 << 16);
   #withoutSize = 0;
-  /** The first size that could not be read, in words. */
+  /** A description of the first size that could not be parsed. */
   #badSize = '';
   /** @type {Map<string, number>} */
   #numbers = new Map();
@@ -158,7 +158,7 @@ class Gathered {
     let id = this.#numbers.get(asked.key);
     if (id === undefined) {
       id = this.#numbers.size;
-      // A copy: a part of a line keeps all that was read with it.
+      // Force a copy of the key, because a substring would keep its whole chunk of text in memory.
       this.#numbers.set(` ${asked.key}`.slice(1), id);
     }
     this.#ids[this.count] = id;
@@ -203,8 +203,8 @@ class Gathered {
 }
 
 /**
- * Returns a size in whole bytes, {@link NO_SIZE}, or NaN if it is no number. `1.234` is NaN too: it
- * is a fraction in one country and a thousand times as much in another.
+ * Parses a size as whole bytes. Returns {@link NO_SIZE} if it is missing, and NaN if it is invalid.
+ * `1.234` is NaN too, because the dot is a decimal point or a thousands separator by locale.
  * @param {string} text
  */
 function sizeOf(text) {

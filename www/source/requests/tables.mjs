@@ -1,25 +1,25 @@
-/** The lines of a log as rows of cells: the W3C's format, JSON lines, and separated values. */
+/** Splits the lines of a log into rows of cells: W3C extended format, JSON Lines, and CSV. */
 import { headOf } from './columns.mjs';
 
 /** @typedef {import('./columns.mjs').Row} Row */
 /**
  * @typedef {object} Table
- * @property {string} format what the log is taken for
- * @property {Row} names of the columns; empty if it has none
- * @property {number} count of the columns
- * @property {number} above rows before the first values: titles and the names
- * @property {(lines: readonly string[], isLast: boolean) => Row[]} rowsOf a line that is no row
- *   gives an empty one; a row that goes on in the next lines comes with those
+ * @property {string} format the name of the detected format
+ * @property {Row} names the column names; empty if there are none
+ * @property {number} count the number of columns
+ * @property {number} above the number of title and header rows before the data
+ * @property {(lines: readonly string[], isLast: boolean) => Row[]} rowsOf an invalid line gives an
+ *   empty row; a row that continues in the next batch is returned with that batch
  */
 
 const SEPARATORS = ['\t', ';', ',', '|'];
-/** Rows that have more or fewer cells than the others: an address with a comma, a line cut off. */
+/** The tolerated share of rows of the wrong length, as from a comma in a URL or a cut-off line. */
 const ODD_PART = 0.1;
-/** A cell in quotes that has more lines has lost its end. */
+/** A quoted cell with more lines than this is assumed to lack its closing quote. */
 const CELL_LINES_MAX = 1_000;
 
 /**
- * The W3C's format (CloudFront, IIS), which names its columns in a comment.
+ * The W3C extended log format (CloudFront, IIS), which names its columns in a comment.
  * @param {string} heading
  * @returns {Table}
  */
@@ -42,7 +42,7 @@ export function jsonLines(sample) {
 }
 
 /**
- * Returns the texts and numbers of a JSON object, those of objects inside it as `a.b`.
+ * Returns the string and number fields of a JSON object. Nested fields get names like `a.b`.
  * @param {string} line
  * @returns {Map<string, string>}
  */
@@ -57,16 +57,16 @@ export function fieldsOf(line) {
     }
   };
   try {
-    // A list with an object a line is read, too.
+    // Stripping brackets and commas also supports a JSON array with one object per line.
     if (line.includes('{')) add(JSON.parse(line.replace(/^\s*[[,]\s*|[\],]\s*$/g, '')), '');
   } catch {
-    // A line that was cut off, or is no JSON.
+    // Ignore a line that is truncated or is not JSON.
   }
   return fields;
 }
 
 /**
- * Resolves with the table of a CSV file; with nothing if no separator gives rows of one length.
+ * Parses the sample as CSV. Resolves with `undefined` if no separator gives rows of equal length.
  * @param {readonly string[]} sample
  * @returns {Promise<Table | undefined>}
  */
@@ -77,7 +77,7 @@ export async function separated(sample) {
   const tries = possible.map((separator) => {
     const rows = csvRows(papa, separator)(sample, true);
     const count = rows.map(({ length }) => length).sort((a, b) => a - b)[rows.length >> 1] ?? 1;
-    // A wrong separator cuts through cells in quotes.
+    // A wrong separator splits quoted cells, which leaves an odd number of quotes in a cell.
     const isCut = (/** @type {string} */ cell) => cell.split('"').length % 2 === 0;
     const odd = rows.filter((row) => row.length !== count || row.some(isCut)).length;
     return { separator, rows, count, odd };
@@ -100,7 +100,7 @@ export async function separated(sample) {
  * @returns {Table['rowsOf']}
  */
 function csvRows(papa, delimiter) {
-  // People type a blank after the separator, also before a quote.
+  // Handwritten CSV may have spaces between a separator and an opening quote.
   const beforeQuote = new RegExp(`(?<=^|[${delimiter}]) +(?=")`, 'gm');
   const parse = (/** @type {readonly string[]} */ lines) =>
     /** @type {import('papaparse').ParseResult<string[]>} */ (
@@ -117,7 +117,7 @@ function csvRows(papa, delimiter) {
     const rest = lines.slice(used);
     const mayGoOn = errors[0]?.code === 'MissingQuotes' && !isLast && rest.length < CELL_LINES_MAX;
     open = mayGoOn ? rest : [];
-    // A quote that is not closed would swallow the lines after it.
+    // Parse the remaining lines one by one, because an unclosed quote would swallow later lines.
     for (const line of mayGoOn ? [] : rest) {
       const alone = parse([line]);
       rows.push(alone.errors.length > 0 ? [] : (alone.data[0] ?? []));
@@ -127,14 +127,14 @@ function csvRows(papa, delimiter) {
 }
 
 /**
- * Values between blanks, as traces have them.
+ * Parses whitespace-separated values, which are common in cache traces.
  * @param {readonly string[]} sample
  */
 export const betweenBlanks = (sample) =>
   split('separated values', sample, (line) => line.trim().split(/\s+/));
 
 /**
- * One column.
+ * Treats each whole line as a single cell.
  * @param {readonly string[]} sample
  */
 export const wholeLines = (sample) => split('a key a line', sample, (line) => [unquoted(line)]);

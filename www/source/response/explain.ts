@@ -1,29 +1,30 @@
 /**
- * What the cache does, by doing it: a cache of its own with a clock and an origin of ours is asked
- * twice, once to store the response and once at the later moment. What it says is what is shown.
+ * Explains how a response is cached by running a real cache with a fake clock and origin. It sends
+ * two requests: one to store the response, and one at the later time. The explanation consists of
+ * what the cache reports.
  */
 
 import { CachePolicy, HttpCache, HttpSemantics, type HttpCacheEvent } from 'tidecache/http';
 
 import type { PastedRequest, PastedResponse } from './headers';
 
-/** What came of it. */
+/** What the cache did with the response, and why. */
 export interface Explanation {
   readonly verdict: string;
-  /** Why, as the rules say it, with the section. */
+  /** The reasons that the cache reported, with the section of the standard. */
   readonly reasons: readonly string[];
-  /** Whether it was stored. */
+  /** Whether the response was stored. */
   readonly isStored: boolean;
-  /** In seconds. */
+  /** The age and the freshness lifetime, in seconds. */
   readonly age: number;
   readonly lifetime: number;
-  /** Ends of the windows after the lifetime, in seconds of age. */
+  /** The ages, in seconds, at which the two stale windows end. */
   readonly staleWhileRevalidate: number;
   readonly staleIfError: number;
-  /** Of the answer to the second request. */
+  /** The status and the `Cache-Status` header of the response to the second request. */
   readonly status: number;
   readonly cacheStatus: string;
-  /** What the origin is asked with, if it is asked. */
+  /** The headers that the cache added to its second origin request, if it sent one. */
   readonly asked: readonly string[] | undefined;
 }
 
@@ -34,7 +35,7 @@ const VERDICTS: Readonly<Record<string, string>> = {
   miss: 'Sent to the server; the cache does not answer.',
 };
 
-/** Returns what a private or shared cache does `laterSeconds` after the response came. */
+/** Returns what a private or shared cache does `laterSeconds` after it received the response. */
 export async function explain(
   pastedRequest: PastedRequest,
   pastedResponse: PastedResponse,
@@ -91,7 +92,7 @@ export async function explain(
   const second = await handler(make()).catch(() => undefined);
   await second?.arrayBuffer();
   await cache.settled();
-  // What goes on behind a stale answer has events of its own; the field tells them apart.
+  // A background revalidation emits events too. `Cache-Status` shows if the request was forwarded.
   const isForwarded = /;fwd=/.test(second?.headers.get('cache-status') ?? '');
   const type = ['stale', ...(isForwarded ? ['revalidated', 'miss'] : ['hit'])].find((type) =>
     events.some((event) => event.type === type),
@@ -128,14 +129,14 @@ export async function explain(
   };
 }
 
-/** Returns the header lines that a request has beyond those that were pasted. */
+/** Returns the header lines that the cache added to the pasted request, or changed in it. */
 function conditionsOf(request: Request, pasted: PastedRequest): string[] {
   return [...request.headers]
     .filter(([name, value]) => pasted.headers.get(name) !== value)
     .map(([name, value]) => `${name}: ${value}`);
 }
 
-/** Returns the numbers' source: the policy, made at the moment when the response came. */
+/** Returns a `CachePolicy` as of the time of the response. It provides the age and lifetime. */
 function policyOf(
   { method, headers: asked }: PastedRequest,
   { status, headers }: PastedResponse,

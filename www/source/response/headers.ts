@@ -1,4 +1,4 @@
-/** Requests and responses as people paste them. */
+/** Parses the request and response headers that the visitor pastes. */
 
 /** A request that was pasted. */
 export interface PastedRequest {
@@ -13,7 +13,7 @@ export interface PastedResponse {
   readonly headers: Headers;
 }
 
-/** Reads `GET /path` and header lines; throws with the line that it cannot read. */
+/** Parses `GET /path` and header lines. Throws an error that quotes an invalid line. */
 export function readRequest(text: string): PastedRequest {
   const [first = '', ...rest] = linesOf(text);
   const start = /^([A-Za-z]+)\s+(\S+)/.exec(first);

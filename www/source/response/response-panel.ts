@@ -1,4 +1,4 @@
-/** Explain this response: what an RFC 9111 cache does with it, now and later, and why. */
+/** The "Explain a response" panel: what an RFC 9111 cache does with a response later, and why. */
 
 import '../../style/live.css';
 import { CODE_BOX, callWith, copyOnClick, showCode } from '../shell/code';
@@ -12,7 +12,7 @@ import { drawTimeLine, inWords, spansOf } from './time-line';
 
 const WAIT_MS = 150;
 
-/** Headers to begin with. */
+/** Example requests and responses that the visitor can select. */
 const EXAMPLES: Readonly<Record<string, readonly [string, string]>> = {
   'API with stale windows': [
     'GET /tides\nAccept: application/json',
@@ -175,14 +175,14 @@ export class ResponsePanel extends Panel {
     );
   }
 
-  /** Returns how much later it is asked again, in seconds: from none to a year. */
+  /** Returns the delay before the second request, in seconds, from zero to one year. */
   #later(): number {
     const value = Number(this.field('later').value);
     return value === 0 ? 0 : Math.round(31_536_000 ** (value / 100));
   }
 }
 
-/** Returns a program with such a cache. */
+/** Returns example code for a private or shared cache. */
 function codeFor(isShared: boolean): string {
   const make = callWith('const cache = createCache', {
     maxBytes: '50MB',

@@ -1,4 +1,4 @@
-/** The life of a response on a line: fresh, then the windows in which it may still serve. */
+/** Draws the timeline of a response: its freshness lifetime, followed by its stale windows. */
 
 import { shape } from '../shell/svg';
 import type { Explanation } from './explain';
@@ -7,7 +7,7 @@ const [BAR, THICK] = [28, 24];
 /** Where the last window ends, in percent of the line. */
 const LAST_MARK = 88;
 
-/** A part of the line, in seconds of age. */
+/** A span of the timeline. Its bounds are ages in seconds. */
 export interface Span {
   readonly name: string;
   readonly kind: string;
@@ -15,7 +15,7 @@ export interface Span {
   readonly to: number;
 }
 
-/** Returns the parts; the last has no end. */
+/** Returns the fresh span and the stale windows, leaving out empty ones. */
 export function spansOf(explanation: Explanation): Span[] {
   const { lifetime, staleWhileRevalidate, staleIfError } = explanation;
   const spans: Span[] = [
@@ -32,8 +32,9 @@ export function spansOf(explanation: Explanation): Span[] {
 }
 
 /**
- * Returns where an age lies on the line. The `marks`, which rise from 0, are evenly spaced: a life
- * of minutes would vanish beside a window of days. Later ages approach the end of the line.
+ * Returns the position of an age on the timeline, in percent. The `marks` ascend from 0 and are
+ * evenly spaced, because a lifetime of minutes would be invisible next to a window of days. Ages
+ * after the last mark approach the end of the line.
  */
 function percentOf(age: number, marks: readonly number[]): number {
   const next = marks.findIndex((mark) => mark > age);
@@ -45,7 +46,7 @@ function percentOf(age: number, marks: readonly number[]): number {
   return (LAST_MARK * (next - 1 + (age - from) / (to - from))) / (marks.length - 1);
 }
 
-/** Returns the figure. */
+/** Returns the timeline as an SVG. */
 export function drawTimeLine(explanation: Explanation): SVGSVGElement {
   const spans = spansOf(explanation);
   const ends = spans.flatMap(({ from, to }) => [from, to]);
@@ -72,7 +73,7 @@ export function drawTimeLine(explanation: Explanation): SVGSVGElement {
   return svg;
 }
 
-/** Returns a span in words. */
+/** Formats a duration in the largest unit that fits, such as "1.5 hours". */
 export function inWords(seconds: number): string {
   const units = [
     ['day', 86_400],

@@ -1,8 +1,8 @@
-/** A pause in long work, for pages and workers. */
+/** Yields to the event loop during long work, in a page or a worker. */
 
 /**
- * Lets the page do what waits, and resolves when it has: long work is cut into slices by it. Not by
- * `scheduler.yield()`, which goes on before timers, so that no figure would be drawn meanwhile.
+ * Resolves after pending tasks have run. Call it to split long work into slices. It does not use
+ * `scheduler.yield()`, which resumes before timers, so no chart would be drawn in the meantime.
  */
 export async function breathe(): Promise<void> {
   const { port1, port2 } = new MessageChannel();

@@ -1,10 +1,10 @@
-/** Code for what the panel shows, with a button that copies it. */
+/** The example code that panels show, with syntax highlighting and a copy button. */
 
 import { write } from './table';
 
 type Options = Readonly<Record<string, string | number | boolean | undefined>>;
 
-/** The markup of a place for code, which the panel writes into the `pre`. */
+/** The markup of a code box. The panel writes its code into the `pre`. */
 export const CODE_BOX = `<div class="code">
   <pre tabindex="0" role="region" aria-label="Code"></pre>
   <button type="button" class="copy">Copy</button>
@@ -26,7 +26,7 @@ export function showCode(pre: Element, code: string): void {
   pre.replaceChildren(...parts);
 }
 
-/** Copies what `text` returns at each click on the button, and says so in the element after it. */
+/** On each click, copies the result of `text`, and shows the outcome in the next element. */
 export function copyOnClick(button: Element, text: () => string, signal: AbortSignal): void {
   const say = (words: string) => (): void => {
     write(button.nextElementSibling!, words);
@@ -38,7 +38,7 @@ export function copyOnClick(button: Element, text: () => string, signal: AbortSi
   button.addEventListener('click', copy, { signal });
 }
 
-/** Returns the code of a call with an object of options; what is `undefined` is left out. */
+/** Returns the source of a call with an options object, omitting `undefined` options. */
 export function callWith(call: string, options: Options): string {
   const lines = Object.entries(options)
     .filter(([, value]) => value !== undefined)

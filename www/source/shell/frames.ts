@@ -1,6 +1,6 @@
-/** Work that goes on while a panel is shown. */
+/** Animation frame and interval loops that run while a panel is shown. */
 
-/** Calls `work` on each frame with the time in milliseconds, until `signal` ends. */
+/** Calls `work` on each frame with the time in milliseconds, until `signal` is aborted. */
 export function onFrames(signal: AbortSignal, work: (now: number) => void): void {
   const frame = (now: number): void => {
     if (!signal.aborted) {
@@ -11,7 +11,7 @@ export function onFrames(signal: AbortSignal, work: (now: number) => void): void
   requestAnimationFrame(frame);
 }
 
-/** Calls `work` every `intervalMs` milliseconds, until `signal` ends. */
+/** Calls `work` every `intervalMs` milliseconds, until `signal` is aborted. */
 export function every(intervalMs: number, signal: AbortSignal, work: () => void): void {
   const timer = setInterval(work, intervalMs);
   signal.addEventListener('abort', () => {
@@ -19,10 +19,10 @@ export function every(intervalMs: number, signal: AbortSignal, work: () => void)
   });
 }
 
-/** Whether whoever looks wants less motion. */
+/** Matches if the visitor prefers reduced motion. */
 export const calm = matchMedia('(prefers-reduced-motion: reduce)');
 
-/** Returns how often live figures are drawn. */
+/** Returns the interval between redraws of live charts, in milliseconds. */
 export function drawingMs(): number {
   return calm.matches ? 1_000 : 250;
 }

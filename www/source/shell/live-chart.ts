@@ -1,4 +1,4 @@
-/** A chart of the last half minute that moves with time, in the page's colours. */
+/** A scrolling chart of the last 30 seconds, in the page's colours. */
 
 import Plot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
@@ -16,16 +16,16 @@ export interface Line {
 
 /** The vertical axis, which begins at zero. */
 export interface Scale {
-  /** Returns its upper end. The chart asks at each drawing. */
+  /** Returns the upper end of the axis. It is called on each redraw. */
   top(): number;
-  /** What follows each number. */
+  /** The suffix of each axis label. */
   readonly unit: string;
 }
 
 /** The axis of a rate. */
 export const PERCENT: Scale = { top: () => 100, unit: ' %' };
 
-/** The chart in `place`; it follows its width and the page's colours until `signal` ends. */
+/** A chart in `place`. It follows the element's size and the theme until `signal` is aborted. */
 export class LiveChart {
   readonly #place: HTMLElement;
   readonly #lines: readonly Line[];
@@ -53,7 +53,7 @@ export class LiveChart {
     this.#make();
   }
 
-  /** Draws the series: moments in seconds from now, then one series a line. */
+  /** Draws the data: first the times in seconds relative to now, then one series for each line. */
   draw(data: Plot.AlignedData): void {
     this.#data = data;
     this.#plot?.setData(data);
@@ -89,7 +89,7 @@ export class LiveChart {
           ...this.#lines.map(({ label, color, isFilled }) => ({
             label,
             stroke: paletteColor(color),
-            // The palette's colours have six digits, and two more make one translucent.
+            // The palette's colours have six hex digits. Two more add an alpha channel.
             ...(isFilled && { fill: `${paletteColor(color)}40` }),
             width: 2,
             points: { show: false },

@@ -1,28 +1,28 @@
-/** What all panels are: an element that stops what it has started when it leaves the page. */
+/** The base class of all panels: a custom element that stops its work when it is removed. */
 
-/** A panel. The markup is there when `start` is called; `signal` ends with the panel. */
+/** A panel. `start` is called after the markup is rendered. Removal aborts its `signal`. */
 export abstract class Panel extends HTMLElement {
   #life: AbortController | undefined;
 
-  /** The markup, which is ours alone: nothing from outside is ever put into it. */
+  /** The panel's HTML. It must never contain untrusted input. */
   protected abstract readonly markup: string;
 
-  /** Begins the panel's work. */
+  /** Starts the panel's work. */
   protected abstract start(signal: AbortSignal): void;
 
-  /** The platform calls it when the panel is shown. */
+  /** Called by the browser when the panel is added to the page. */
   connectedCallback(): void {
     this.#life = new AbortController();
     this.innerHTML = this.markup;
     this.start(this.#life.signal);
   }
 
-  /** The platform calls it when the panel is gone. */
+  /** Called by the browser when the panel is removed from the page. */
   disconnectedCallback(): void {
     this.#life?.abort();
   }
 
-  /** Returns the one element in the panel that `selector` names. */
+  /** Returns the first element in the panel that matches `selector`. Throws if there is none. */
   find<E extends Element = HTMLElement>(selector: string): E {
     const found = this.querySelector<E>(selector);
     if (found === null) {
@@ -31,12 +31,12 @@ export abstract class Panel extends HTMLElement {
     return found;
   }
 
-  /** Returns the field of this name. */
+  /** Returns the form field with this name. */
   field(name: string): HTMLInputElement {
     return this.find<HTMLInputElement>(`[name="${name}"]`);
   }
 
-  /** Calls `listener` for an event of the part until the panel is gone. */
+  /** Adds an event listener to the element that matches `selector`, until the panel is removed. */
   protected listen(selector: string, type: string, listener: (event: Event) => void): void {
     this.find(selector).addEventListener(type, listener, { signal: this.#life!.signal });
   }

@@ -1,10 +1,10 @@
-/** A slider with its label and its meaning in words. */
+/** A range slider with a label and a formatted value. */
 
-/** What a slider is. */
+/** The settings of a slider. */
 export interface Slider {
   readonly name: string;
   readonly label: string;
-  /** A word on what it is called elsewhere. */
+  /** A short note after the label, such as the technical term. */
   readonly note?: string;
   readonly min: number;
   readonly max: number;
@@ -23,7 +23,7 @@ export function slider({ name, label, note, min, max, step = 1, value }: Slider)
   </div>`;
 }
 
-/** Writes what a slider means, and tells it to those who do not see it move. */
+/** Shows a slider's formatted value, and exposes it to screen readers. */
 export function sayMeaning(field: HTMLInputElement, meaning: string): void {
   field.setAttribute('aria-valuetext', meaning);
   const output = field.parentElement?.querySelector('output');
@@ -32,7 +32,7 @@ export function sayMeaning(field: HTMLInputElement, meaning: string): void {
   }
 }
 
-/** Returns the number that a slider of equal ratios stands for, rounded to two digits. */
+/** Returns the value of a logarithmic slider, rounded to two significant digits. */
 export function ratioScale(field: HTMLInputElement, least: number, most: number): number {
   const part = Number(field.value) / Number(field.max);
   return Number((least * (most / least) ** part).toPrecision(2));

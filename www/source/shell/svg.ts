@@ -1,8 +1,8 @@
-/** Figures drawn by hand. */
+/** Helpers for drawing SVG figures without a library. */
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** Returns an element of a figure. */
+/** Creates an SVG element with attributes and optional text. */
 export function shape<K extends keyof SVGElementTagNameMap>(
   name: K,
   attributes: Readonly<Record<string, string | number>>,
@@ -18,12 +18,12 @@ export function shape<K extends keyof SVGElementTagNameMap>(
   return element;
 }
 
-/** Returns how wide a figure is drawn in `place`, so that its letters can be read on a phone. */
+/** Returns the width at which to draw a figure in `place`, so that it is legible on a phone. */
 export function widthFor(place: Element): number {
   return Math.min(720, Math.max(300, place.clientWidth));
 }
 
-/** Returns a path through points. */
+/** Returns the SVG path data of a line through `points`. */
 export function pathThrough(points: readonly (readonly [number, number])[]): string {
   return points
     .map(([x, y], at) => `${at === 0 ? 'M' : 'L'}${x.toFixed(1)} ${y.toFixed(1)}`)

@@ -1,4 +1,4 @@
-/** Tables beside charts: the same numbers, for whoever reads rather than looks. */
+/** Tables that show the numbers of a chart as text, for accessibility. */
 
 /** Fills a table with one row of headings and rows whose first cell is their heading. */
 export function fillTable(
@@ -31,7 +31,7 @@ function row(
   return line;
 }
 
-/** Writes a text where it is another one: what has not changed is not read out again. */
+/** Sets an element's text only if it has changed, so that screen readers do not repeat it. */
 export function write(element: Element, text: string): void {
   if (element.textContent !== text) {
     element.textContent = text;

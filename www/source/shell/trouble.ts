@@ -1,4 +1,4 @@
-/** Where the page says what it cannot do. */
+/** Displays errors on the page. */
 
 /** Shows an error at the foot of the page. */
 export function showTrouble(error: unknown): void {
@@ -7,7 +7,7 @@ export function showTrouble(error: unknown): void {
   place.hidden = false;
 }
 
-/** Returns what an error says, with its code if it has one. */
+/** Returns an error's message, prefixed with its code if it has one. */
 export function describe(error: unknown): string {
   if (!(error instanceof Error)) {
     return String(error);

@@ -8,11 +8,11 @@ export const CONNECTION_WAIT_SECONDS = 5;
 /** The result of a query. */
 export interface Row {
   readonly key: string;
-  /** When the database answered, by `Date.now`. */
+  /** When the database answered, according to `Date.now`. */
   readonly readAt: number;
 }
 
-/** How a database behaves at the moment. */
+/** The current latency and availability of a database. */
 export interface Health {
   /** How long a query holds its connection. */
   readonly queryMs: number;
@@ -25,7 +25,7 @@ export class Database {
   /** How many queries it has been sent. */
   queries = 0;
   readonly #health: () => Health;
-  /** What starts each waiting query, the oldest first. */
+  /** The callbacks that start the waiting queries, oldest first. */
   readonly #queue = new Set<() => void>();
   #running = 0;
 

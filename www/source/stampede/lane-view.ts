@@ -40,12 +40,13 @@ export class LaneView {
     this.#card = card;
     this.#chart = new LiveChart(card.querySelector('.chart')!, [line], scale, signal);
     showCode(card.querySelector('pre')!, codeOf(lane));
-    // Where the lanes are stacked, the code would push their charts apart. live.css has the width.
+    // Collapse the code if the lanes are stacked, to keep the charts close. live.css has this width
+    // too.
     const program = card.querySelector<HTMLDetailsElement>('.program')!;
     program.open = matchMedia('(min-width: 70rem)').matches;
   }
 
-  /** Draws the lane's counts, of which the last is the newest. */
+  /** Draws the history of the lane's counts, which has the newest last. */
   draw(history: readonly Counts[]): void {
     const moments = history.map((_, at) => ((at + 1 - history.length) * SAMPLE_MS) / 1000);
     this.#chart.draw([moments, history.map(({ peak }) => peak)]);
@@ -75,7 +76,7 @@ export class LaneView {
   }
 }
 
-/** Returns the counts of a longer time. */
+/** Combines the counts of several samples. */
 function sum(history: readonly Counts[]): Counts {
   const add = (name: 'queries' | 'slow' | 'failed'): number =>
     history.reduce((total, counts) => total + counts[name], 0);

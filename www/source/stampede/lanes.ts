@@ -12,7 +12,7 @@ export const TIMEOUT_SECONDS = 2;
 
 const CACHE = { maxSize: 1_000, defaultTtl: `${TTL_SECONDS}s` } as const;
 const STALE_CACHE = { ...CACHE, staleWhileRevalidate: '10s', staleIfError: '1m' } as const;
-/** What docs/caching/timeouts.md recommends for a database. */
+/** The load options that docs/caching/timeouts.md recommends for a database. */
 const LOAD = { timeout: `${TIMEOUT_SECONDS}s`, continueAfterTimeout: true } as const;
 
 /** A way to read through a cache. */
@@ -96,7 +96,7 @@ export const LANES: readonly Lane[] = [
   },
 ];
 
-/** Returns the program of a lane. */
+/** Returns the example code that a lane shows. */
 export function codeOf({ cacheOptions, code }: Lane): string {
   return `${callWith('const cache = new TTLCache', cacheOptions)};\n${code}`;
 }

@@ -1,20 +1,20 @@
-/** What the panel and its worker agree on. */
+/** The constants and messages that the stampede panel and its worker share. */
 
 import type { Health } from './database';
 
-/** How many keys the requests ask for. */
+/** The number of distinct keys that are requested. */
 export const HOT_KEYS = 2;
 /** The time that one sample covers. */
 export const SAMPLE_MS = 250;
 /** A request is slow if it waits longer than this, for an answer or for an error. */
 export const SLOW_MS = 100;
 
-/** The panel's order to let time pass. */
+/** The panel's message that makes the worker advance the simulation. */
 export interface Order extends Health {
-  /** For how many samples. */
+  /** How many samples to simulate. */
   readonly samples: number;
   readonly requestsPerSecond: number;
-  /** Whether the hot keys expire first. */
+  /** Whether to expire the hot keys before simulating. */
   readonly expires: boolean;
 }
 

@@ -1,15 +1,15 @@
 /**
- * Time that passes only when it is told to. It replaces the clock and the timers of the worker, so
- * it also governs the caches' TTLs and timeouts. That lets the panel open with full charts and
- * really stand still in a pause, and a busy machine cannot make a request count as slow.
+ * Simulated time, which advances only with `tick`. It replaces the worker's clock and timers, so it
+ * also governs the caches' TTLs and timeouts. That lets the panel open with full charts and freeze
+ * while paused, and a busy machine cannot make a request count as slow.
  */
 
 import { breathe } from '../shell/breathe';
 
-/** The smallest step of the time. */
+/** The resolution of the simulated clock. */
 export const TICK_MS = 25;
 
-/** The time of this worker, from its construction on. */
+/** The simulated clock. Its constructor replaces this worker's `Date.now` and timers. */
 export class SimulatedTime {
   #now = Date.now();
   #lastId = 0;

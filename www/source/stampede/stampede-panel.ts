@@ -1,4 +1,4 @@
-/** The stampede: the same requests reach three caches, each before a database of its own. */
+/** The stampede panel. Three caches get the same requests, and each has its own database. */
 
 import '../../style/live.css';
 import { drawingMs, every } from '../shell/frames';
@@ -12,12 +12,15 @@ import { HOT_KEYS, SAMPLE_MS, SLOW_MS, type Order, type Sample } from './protoco
 
 /** The time that the charts and the figures cover. */
 const SPAN_MS = 30_000;
-/** The time that has passed before that when the panel opens, in which the caches were filled. */
+/** The extra time that is simulated before the charts begin, to fill the caches. */
 const WARM_UP_MS = 5_000;
 /** How many times longer a query takes in a slow database. */
 const SLOWDOWN = 10;
 
-/** At the start, the lane by hand recovers between two stampedes. With more load it may not. */
+/**
+ * With these defaults, the `get` and `set` lane recovers between stampedes. With more load it may
+ * not.
+ */
 const SLIDERS: readonly Slider[] = [
   { name: 'rate', label: 'Requests per second', min: 0, max: 100, value: 65 },
   { name: 'query', label: 'Time of a query', min: 50, max: 1_000, step: 50, value: 250 },
@@ -107,7 +110,7 @@ export class StampedePanel extends Panel {
     }
   }
 
-  /** Lets the worker run for this time, as the controls are set now. */
+  /** Makes the worker simulate `ms` milliseconds with the current settings. */
   #order(worker: Worker, ms: number): void {
     const { requestsPerSecond, queryMs } = this.#traffic();
     const order: Order = {
@@ -122,7 +125,7 @@ export class StampedePanel extends Panel {
     worker.postMessage(order);
   }
 
-  /** Returns what the sliders say, and writes the meaning of each beside it. */
+  /** Reads the sliders, and shows each one's value next to it. */
   #traffic(): { requestsPerSecond: number; queryMs: number } {
     const requestsPerSecond = ratioScale(this.field('rate'), 10, 1_000);
     const queryMs = Number(this.field('query').value);

@@ -1,4 +1,4 @@
-/** Sends the same requests to every lane, in simulated time, and counts what becomes of them. */
+/** Sends the same requests to every lane, in simulated time, and counts their outcomes. */
 
 import { TTLCache } from 'tidecache';
 
@@ -42,7 +42,7 @@ class RunningLane {
     this.#counts.peak = Math.max(this.#counts.peak, this.#database.pending);
   }
 
-  /** Returns the counts, and begins new ones. */
+  /** Returns the counts and resets them. */
   takeCounts(): Counts {
     const counts = { ...this.#counts, queries: this.#database.queries };
     this.#database.queries = 0;

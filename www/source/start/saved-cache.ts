@@ -9,7 +9,7 @@ import { showTrouble } from '../shell/trouble';
 
 const NAME = 'tidecache-playground-saved';
 
-/** Runs the cache behind the status line and the buttons of `place`, until `signal` ends. */
+/** Runs the cache for the status line and the buttons in `place`, until `signal` is aborted. */
 export function runSaved(place: Element, signal: AbortSignal): void {
   if (signal.aborted) {
     return;
@@ -21,7 +21,7 @@ export function runSaved(place: Element, signal: AbortSignal): void {
   });
   signal.addEventListener('abort', () => void cache.close());
   const show = async (): Promise<void> => {
-    // Once the status says that the value is cached, a reload finds it.
+    // Flush first, so that a value shown as cached is sure to survive a reload.
     await cache.flush();
     const time = await cache.get('time');
     const text =

@@ -13,14 +13,14 @@ import { seeded, zipf } from '../work/random';
 /** The install command of the package's README. The build fills it in. */
 declare const INSTALL_COMMAND: string;
 
-/** The address at which the saved cache is open, so that a reload or another tab shows it too. */
+/** The URL hash that opens the saved cache, so that a reload or another tab shows it too. */
 const SAVED = '#/?saved';
 
 const SAMPLES = 120;
 const REQUESTS_A_SAMPLE = 200;
 const PAGES = 600;
 const CAPACITY = 120;
-/** Every so manieth request is a crawler's, for a page that nobody asks for again. */
+/** Every nth request is from a crawler, for a page that is never requested again. */
 const CRAWLER_EVERY = 5;
 const POLICIES = ['adaptive', 'lru'] as const;
 
@@ -33,7 +33,7 @@ const pages = new TTLCache({
 // Concurrent misses share one load.
 await pages.getOrSet(url, render);`;
 
-/** The hit rates of one moment in percent, in the order of the policies. */
+/** The hit rates of one sample in percent, in the order of `POLICIES`. */
 type Rates = readonly number[];
 
 /** The panel at the address `#/`. */
@@ -131,12 +131,12 @@ export class StartPanel extends Panel {
         return;
       }
       try {
-        // The first drawing fills the picture.
+        // The first update generates enough samples to fill the chart.
         const more = Array.from({ length: requests === 0 ? SAMPLES : 1 }, sample);
         this.#samples = [...this.#samples, ...more].slice(-SAMPLES);
         this.#draw();
       } catch (error) {
-        // What goes wrong, such as a page that may not compile WebAssembly, is said once.
+        // Stop, so that an error such as blocked WebAssembly compilation is shown only once.
         life.abort();
         showTrouble(error);
       }
@@ -161,7 +161,7 @@ export class StartPanel extends Panel {
     }
   }
 
-  /** Its code is loaded only now, which keeps persistence out of the first load. */
+  /** Opens the saved cache. The dynamic import keeps persistence out of the initial bundle. */
   #openSaved(signal: AbortSignal): void {
     const place = this.find('.saved');
     this.find('.try').hidden = true;

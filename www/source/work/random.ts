@@ -1,4 +1,4 @@
-/** Chance that comes out the same each time: a seeded generator, and Zipf's law. */
+/** Reproducible random numbers: a seeded generator and a Zipf distribution. */
 
 /** Returns a function that draws numbers from [0, 1): mulberry32 [1]. */
 export function seeded(seed: number): () => number {
@@ -13,8 +13,9 @@ export function seeded(seed: number): () => number {
 }
 
 /**
- * Returns a function that draws ranks below `count`, rank r as often as 1 / (r + 1)^skew, by
- * rejection and inversion [1]: no table, so that millions of keys cost nothing to begin with.
+ * Returns a function that draws ranks below `count`. The probability of rank r is proportional to 1
+ * / (r + 1)^skew. It uses rejection-inversion [1], which needs no table, so even millions of keys
+ * have no setup cost.
  */
 export function zipf(count: number, skew: number, random: () => number): () => number {
   // [1] W. Hörmann, G. Derflinger, "Rejection-inversion to generate variates from monotone
