@@ -1,4 +1,4 @@
-/** Benchmarks: a run in this browser has its numbers and their spread. */
+/** Tests of the playground's benchmarks panel: results, their spread, and cancelling a run. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

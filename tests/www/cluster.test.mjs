@@ -1,24 +1,24 @@
-/** The cluster in the page: what fails, what goes on, what comes back, and that the page says so. */
+/** Tests of the playground's cluster panel: node failures, recovery, and what the page shows. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { letTimePass } from '../lib/wait.mjs';
 import { slide, visit, waitForText } from './visit.mjs';
 
-/** In its first half second a node takes no write that it might have to remember. */
+/** For its first half second, a node rejects writes that could be older than data it has lost. */
 const COLD_MS = 600;
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const newest = (page) => page.locator('.log li').first();
 
-/** Presses a button, and returns what the log says when it says `pattern`. */
+/** Clicks a button, waits until the newest log line matches `pattern`, and returns that line. */
 async function act(page, name, pattern) {
   await button(page, name).click();
   await newest(page).filter({ hasText: pattern }).waitFor();
   return newest(page).textContent();
 }
 
-/** Opens a cluster of three, every key on each node, where nothing happens by itself. */
+/** Starts a cluster of three nodes that each hold every key, with automatic requests off. */
 async function openThree(page) {
   await button(page, 'Repeat').click();
   await slide(page, 'nodes', 3);
@@ -29,7 +29,7 @@ async function openThree(page) {
   await letTimePass(COLD_MS);
 }
 
-/** Waits until the table says what each node holds. */
+/** Waits until the table shows the `wanted` value for each node. */
 async function waitForHeld(page, wanted) {
   await page.waitForFunction((wanted) => {
     const cells = [...document.querySelectorAll('.nodes tbody td:nth-child(4)')];
@@ -37,7 +37,7 @@ async function waitForHeld(page, wanted) {
   }, wanted.join());
 }
 
-/** Writes once, whatever came before. */
+/** Clicks Write, and waits until the log shows the outcome of a write of any version. */
 async function writeFirst(page) {
   await button(page, 'Write').click();
   await newest(page)
@@ -123,7 +123,7 @@ test('a node that is started anew is empty, and takes only what is written later
     await act(page, 'Start a', /back, empty/);
     await waitForHeld(page, ['nothing', 'v1', 'v1']);
     await act(page, 'Read', /^read: v1/);
-    // It takes writes after its first half second, and when the client has reached it again.
+    // The restarted node accepts writes after half a second, once the client has reconnected.
     const [a, b] = [0, 1].map((at) => page.locator('.nodes tbody td:nth-child(4)').nth(at));
     for (let version = 2; (await a.textContent()) === 'nothing'; version++) {
       assert.ok(version < 100, 'no write has reached it');
@@ -145,7 +145,7 @@ test('the page shows an error for quorums that do not overlap', async () => {
 
 test('messages are animated unless the user prefers reduced motion', async () => {
   const watch = async (page) => {
-    // Writes and reads begin by themselves.
+    // Writes and reads start automatically.
     await page
       .locator('.log li')
       .filter({ hasText: /^read: v/ })
@@ -179,7 +179,7 @@ test('the nodes of a key are marked, and they are those that hold it', async () 
       const [first, ...others] = (await page.textContent('.placed')).match(/\b[a-e]\b/g);
       assert.equal(others.length, 2);
       await writeFirst(page);
-      // What the table holds is asked of each node alone; the third copy may come a moment later.
+      // The table queries each node directly. The third replica may get the write a little later.
       await page.waitForFunction(
         (wanted) => {
           const held = [...document.querySelectorAll('.nodes tbody tr')]

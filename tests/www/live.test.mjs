@@ -1,4 +1,4 @@
-/** The live cache: what it counts, what its controls do, and what its table lists. */
+/** Tests of the playground's live cache panel: its counters, controls and entries table. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -8,10 +8,10 @@ import { slide, visit, waitForText } from './visit.mjs';
 const count = async (page, name) =>
   Number((await page.textContent(`[data-count="${name}"]`)).replaceAll(',', ''));
 
-/** Gives new entries a life that outlasts the test, so that no count changes during a pause. */
+/** Sets a TTL that outlasts the test, so that no count changes during a pause. */
 const liveLong = (page) => slide(page, 'ttl', 9);
 
-/** Waits until a count is above a number; the page draws four times a second. */
+/** Waits until a counter exceeds `above`. The page redraws four times a second. */
 async function waitForCount(page, name, above) {
   await page.waitForFunction(
     ([name, above]) => {
@@ -37,7 +37,7 @@ test('the cache fills, hits are counted and both rates are shown', async () => {
 });
 
 test('the chart opens filled, on a load where adaptive is well ahead of LRU', async () => {
-  // No request is made after the opening ones.
+  // Disable animation frames, so that only the requests that prefill the chart are made.
   const prepare = (page) => page.addInitScript(() => (window.requestAnimationFrame = () => 0));
   const work = async (page) => {
     await page.$$eval('.rates, .what-if details', (all) => all.forEach((it) => (it.open = true)));
@@ -96,7 +96,7 @@ test('the code is that of the sliders, is copied, and runs', async () => {
     /maxSize: 10_000,\n {2}defaultTtl: Infinity,\n {2}evictionPolicy: 'w-tinylfu',/,
   );
   assert.match(code, /sliding: true/);
-  // Beside the package as it is packed, the program finds it as any other would.
+  // Write the example next to the packed package, so that its import resolves as in a user's app.
   const file = new URL('../../target/www/shown.mjs', import.meta.url);
   const given = "const [url, load] = ['/', async () => 'a page'];";
   await writeFile(file, code.replace('\n\n', `\n${given}\n`) + '\nexport { pages };\n');
@@ -109,7 +109,7 @@ test('the code is that of the sliders, is copied, and runs', async () => {
 test('scans lower the hit rate of LRU', async () => {
   await visit('live', async (page) => {
     await slide(page, 'scan', 90);
-    // Another policy begins the counts anew.
+    // Changing the policy resets the counters.
     await page.getByLabel('Eviction policy').selectOption('lru');
     await page.waitForFunction(() => {
       const [hits, misses] = ['hits', 'misses'].map((name) =>
@@ -164,7 +164,7 @@ test('the legend names and counts the regions of the selected policy', async () 
     for (const [policy, expected] of Object.entries(names)) {
       await page.getByLabel('Eviction policy').selectOption(policy);
       await waitForText(page, '.places .legend span', new RegExp(`^${expected[0]}$`));
-      // All pages that are held have a place, as many as there are entries.
+      // Every cached page has a place, so the places' counts add up to the number of entries.
       await page.waitForFunction(() => {
         const places = [...document.querySelectorAll('.places [data-place]:not([hidden]) b')];
         return places.every((place) => Number(place.textContent.replaceAll(',', '')) > 0);
@@ -203,7 +203,7 @@ test('the window of W-TinyLFU is the hundredth that it is said to be', async () 
     assert.equal(window + probation + isProtected, held);
     assert.ok(isProtected <= (held - window) * 0.8 + 1 && isProtected > probation);
     assert.ok(absent > 0);
-    // The rows of the table say the same of single entries.
+    // The entries table shows the same regions for individual entries.
     const cells = page.locator('.window tbody tr:not([hidden]) td:nth-child(4)');
     await cells.filter({ hasText: 'protected' }).first().waitFor();
     const words = await cells.allTextContents();

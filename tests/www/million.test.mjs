@@ -1,4 +1,7 @@
-/** What keeps the page usable with a million entries. `bench --only playground` has the times. */
+/**
+ * Tests that the live cache panel stays usable with a million entries. `bench --only playground`
+ * measures the times.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -7,7 +10,7 @@ import { visit } from './visit.mjs';
 
 const ROWS = 12;
 
-/** Runs in the page: keeps each number of entries that it shows. */
+/** Runs in the page, and records each entry count that it displays. */
 function keepCounts() {
   const count = document.querySelector('[data-count=items]');
   window.counts = [];

@@ -1,4 +1,4 @@
-/** The page without a network: its own service worker serves every panel. */
+/** Tests that the playground works offline: its service worker serves every panel. */
 import { test } from 'node:test';
 
 import { untilInPage } from '../lib/browsers/page-waits.mjs';

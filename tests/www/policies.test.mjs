@@ -1,4 +1,4 @@
-/** Which policy: the runs, their numbers, and what can be taken along. */
+/** Tests of the playground's policies panel: runs, their results, file uploads and exports. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -11,7 +11,7 @@ import { slide, visit, waitForText } from './visit.mjs';
 const ended = (page) =>
   page.waitForFunction(() => /^(?:Take|Stay)/.test(document.querySelector('.verdict').textContent));
 
-/** Returns the table: a row a size, the share of misses by the policy's label. */
+/** Returns the results table: one object per capacity, with the miss rate by policy label. */
 async function numbers(page) {
   return page.evaluate(() => {
     const [heads, ...rows] = [...document.querySelectorAll('policies-panel tr')].map((row) =>
@@ -49,7 +49,7 @@ test('a loop of ten keys has the misses that can be counted by hand', async () =
     );
     // In a loop that is longer than the cache, LRU and FIFO always miss.
     assert.ok(rows.every(({ LRU, FIFO }) => LRU === 100 && FIFO === 100));
-    // Who knows the future keeps a key and misses the nine others, after the first round.
+    // After the first round, Belady's algorithm keeps one key and misses the other nine.
     assert.equal(rows[0].Belady, 90.1);
     for (const row of rows) {
       const least = Math.min(
@@ -82,12 +82,12 @@ test('a trace that is dragged over the panel and dropped there runs', async () =
     await visit('policies', async (page) => {
       const panel = page.locator('policies-panel');
       const { x, y, width } = await panel.boundingBox();
-      // The browser's own drag of a file from outside, as the mouse makes it.
+      // Use CDP to simulate a native drag of a file from outside the browser.
       const session = await page.context().newCDPSession(page);
       const data = { items: [], files: [file], dragOperationsMask: 1 };
       const drag = (type, at, down = 80) =>
         session.send('Input.dispatchDragEvent', { type, data, x: x + at, y: y + down });
-      // The browser tells the page a moment later.
+      // The page receives the drag events asynchronously.
       const waitForTaking = (isTaking) =>
         page.waitForFunction(
           (isTaking) => (document.querySelector('.taking') !== null) === isTaking,
@@ -96,7 +96,7 @@ test('a trace that is dragged over the panel and dropped there runs', async () =
       await drag('dragEnter', width / 2);
       await drag('dragOver', width / 2);
       await waitForTaking(true);
-      // Out of the panel, over the head of the page, and in again.
+      // Drag out of the panel onto the page header, and back in.
       await drag('dragOver', width / 2, 20 - y);
       await waitForTaking(false);
       await waitForText(page, '.told', /^zipf: /);
@@ -130,7 +130,7 @@ test('numbers of 32 bits are the same trace as their text', async () => {
       await ended(page);
       found.push(await numbers(page));
     }
-    // Two policies draw at random; the exact ones have to agree.
+    // Two policies are randomized, so compare only deterministic ones.
     const exact = (rows) =>
       rows.map(({ capacity, Belady, LRU, FIFO, SIEVE }) => [capacity, Belady, LRU, FIFO, SIEVE]);
     assert.deepEqual(exact(found[0]), exact(found[1]));
@@ -158,7 +158,7 @@ test('a workload runs, and its results can be downloaded', async () => {
     await page.reload();
     await page.locator('policies-panel').waitFor();
     assert.equal(await page.locator('[name=keys]').inputValue(), '20');
-    // Another address of the same panel, as from a bookmark.
+    // Navigate to the same panel with another query, as a bookmark would.
     await page.evaluate(() => {
       location.hash = '#/policies?kind=loop&keys=30';
     });

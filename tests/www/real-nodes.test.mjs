@@ -1,4 +1,4 @@
-/** The page as a client of nodes elsewhere: processes in JavaScript, and tidecache-node. */
+/** Tests of the playground as a client of external nodes: `CacheNode` and tidecache-node. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ import { assertAccessible, originOfPage, visit, waitForText } from './visit.mjs'
 const SCRIPT = fileURLToPath(new URL('children/cache-node.mjs', import.meta.url));
 const STATUS = '.real [role=status]';
 
-/** Starts a node in a process of its own, and ends it after the test. */
+/** Starts a node in a child process, and kills it after the test. */
 async function startNode(context, ...words) {
   const [port] = await reservePorts(1);
   const child = spawn(process.execPath, [SCRIPT, port, ...words], {
@@ -26,14 +26,14 @@ async function startNode(context, ...words) {
   return { child, address: address.replace(/^http/, 'ws') };
 }
 
-/** Fills the form in and sends it. */
+/** Fills in the connection form and submits it. */
 async function connect(page, addresses, token = '') {
   await page.getByLabel('Addresses, separated by spaces').fill(addresses.join('  '));
   await page.getByLabel('Token, if the nodes need one').fill(token);
   await page.getByRole('button', { name: 'Connect' }).click();
 }
 
-/** Resolves with the rows of the table once all states are the wanted ones. */
+/** Waits until the health table shows `states`, and resolves with its rows. */
 async function health(page, states) {
   await page.waitForFunction((wanted) => {
     const rows = [...document.querySelectorAll('.health tbody tr')];
@@ -62,7 +62,7 @@ test('three processes are connected to, and one that dies is seen to be down', a
     nodes[1].child.kill('SIGKILL');
     await health(page, ['up', 'down', 'up']);
   };
-  // The browser says in the console that it could not connect again.
+  // The browser logs the failed reconnects to the console.
   await visit('cluster', work, { quiet: false, bypassCSP: true });
 });
 

@@ -1,4 +1,4 @@
-/** Explain a response: the verdicts of a cache that was really asked. */
+/** Tests of the playground's "Explain a response" panel, whose verdicts come from a real cache. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -11,7 +11,7 @@ test('a response is fresh, then served stale, then revalidated, as time passes',
     await slide(page, 'later', 10);
     await says(page, /^Served from the cache, fresh/);
     await waitForText(page, '.status', /^200\nCache-Status: tidecache;hit;ttl=59\d/);
-    // 725 seconds: over ten minutes, within the five that follow.
+    // 725 seconds is past `max-age` (ten minutes), but within `stale-while-revalidate` (five more).
     await page.locator('[name=later]').evaluate((field) => {
       field.step = 'any';
       field.value = String((100 * Math.log(725)) / Math.log(31_536_000));

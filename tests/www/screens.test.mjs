@@ -1,6 +1,7 @@
 /**
- * Each panel at work, wide and light, narrow and dark: what axe finds, what fits, what the keyboard
- * reaches. Its pictures must not be empty; SCREENS=write renews those that docs/screens has.
+ * Accessibility and layout of each playground panel, wide in light mode and narrow in dark mode:
+ * axe, overflow and keyboard access. Screenshots must not be empty. SCREENS=write updates the
+ * existing ones in docs/screens.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -23,12 +24,12 @@ const PICTURE_BYTES_MIN = 10_000;
 
 const isWritten = process.env.SCREENS === 'write';
 
-/** Lets a panel go on for a picture that people look at, which shows more of its work. */
+/** With SCREENS=write, lets a panel run for `ms`, so that its screenshot shows more activity. */
 const draw = (ms) => letTimePass(isWritten ? ms : 0);
 
 const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
 
-/** What each panel does before its picture is taken. */
+/** The steps that prepare each panel for its screenshot. */
 const ACTS = {
   start: (page) => Promise.all([untilFilled(page, ''), draw(5_000)]),
   stampede: (page) => untilFilled(page, 'stampede'),
@@ -50,7 +51,7 @@ const ACTS = {
   },
 };
 
-/** Checks a picture, and writes it if that is wanted. */
+/** Checks a screenshot's size. With SCREENS=write, it replaces the file if that exists. */
 async function keep(picture, name) {
   assert.ok(picture.length >= PICTURE_BYTES_MIN, `${name}: ${picture.length} bytes`);
   const file = new URL(`${name}.png`, FOLDER);

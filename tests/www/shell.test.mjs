@@ -1,4 +1,4 @@
-/** The page around the panels: layout, themes, first load, no network. */
+/** Tests of the playground's shell: layout, themes, initial load and navigation. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -8,7 +8,7 @@ import { untilFilled, visit, waitForText } from './visit.mjs';
 
 const PANELS = ['', 'stampede', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 56_900;
-/** What browsers' makers call good is 0.1; only digits that change their width are allowed here. */
+/** Web Vitals rates a layout shift of 0.1 as good. This limit only allows for changing digits. */
 const LAYOUT_SHIFT_MAX = 0.01;
 
 test('the first load is small and holds no panel but the first', async () => {
@@ -138,7 +138,7 @@ for (const panel of PANELS) {
 test('the page has the colours that the reader chose on the site, at once and when they change', async () => {
   const name = 'vitepress-theme-appearance';
   const isDark = (page) => page.evaluate(() => document.documentElement.matches('.dark'));
-  // Another document of the same origin chooses, as the site around the playground does.
+  // Set the theme from another same-origin document, as the site that embeds the playground does.
   const choose = (page, choice) =>
     page.evaluate(
       ([name, choice]) => {
@@ -227,7 +227,7 @@ test('with reduced motion, the page draws once a second', async () => {
         }),
     );
   const spanMs = await visit('', watch, { reducedMotion: 'reduce' });
-  // The first may be late, and the second on time just after it.
+  // Four drawings span only two full intervals if the first is late and the second is on time.
   assert.ok(spanMs >= 1_990, `four drawings in ${spanMs} ms`);
 });
 

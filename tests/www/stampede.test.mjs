@@ -6,7 +6,10 @@ import { slide, untilFilled, visit } from './visit.mjs';
 
 const KEYS = 2;
 
-/** Replaces the panel's interval with `window.pass(seconds)`, which returns the orders it caused. */
+/**
+ * Replaces the panel's interval with `window.pass(seconds)`, which resolves with the number of
+ * orders that the worker ran.
+ */
 function takeOverTime() {
   const intervals = [];
   window.setInterval = (work) => intervals.push(work);
@@ -27,7 +30,7 @@ function takeOverTime() {
   };
 }
 
-/** Opens the panel. With reduced motion, it lets one second pass at each drawing. */
+/** Opens the panel with reduced motion, so that each redraw simulates one second. */
 function withPanel(work) {
   const prepare = (page) => page.addInitScript(takeOverTime);
   const filled = async (page) => {

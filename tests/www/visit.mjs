@@ -1,4 +1,4 @@
-/** The playground in Chromium, served as `cargo xtask demo` serves it. */
+/** Helpers that open the playground in Chromium, served as by `cargo xtask demo`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -25,18 +25,18 @@ after(async () => {
   server?.kill();
 });
 
-/** Returns the origin of the page, as nodes have to know it. */
+/** Returns the page's origin, which nodes must allow in `origins`. */
 export const originOfPage = () => new URL(url).origin;
 
-/** Ends the server, as when the network is gone. */
+/** Stops the server, to simulate being offline. */
 export async function endServer() {
   server.kill();
   await once(server, 'exit');
 }
 
 /**
- * Opens the page at a panel's address, runs `work`, and fails on anything said in the console or
- * asked of others.
+ * Opens a panel of the playground and runs `work`. Unless `quiet` is false, it fails on any console
+ * message, page error or request to another origin.
  */
 export async function visit(address, work, { quiet = true, prepare, ...options } = {}) {
   const page = await browser.newPage(options);
@@ -59,7 +59,7 @@ export async function visit(address, work, { quiet = true, prepare, ...options }
   }
 }
 
-/** What shows that a panel has done its work, or has been at it for some drawings. */
+/** For each panel, waits until it shows results or has been running for a few redraws. */
 const FILLED = {
   '': (page) =>
     page.waitForFunction(() => Number(document.querySelector('.rate').textContent) > 30),
@@ -71,7 +71,7 @@ const FILLED = {
   benchmarks: (page) => page.locator('.bars svg').first().waitFor(),
 };
 
-/** Resolves when the page has been drawn anew, and its observers have heard of that. */
+/** Resolves after three animation frames, when the page has redrawn and its observers have run. */
 export const nextDrawing = (page) =>
   page.evaluate(async () => {
     for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
@@ -83,16 +83,16 @@ export async function untilFilled(page, panel) {
   await nextDrawing(page);
 }
 
-/** Makes the system prefer light or dark; resolves when the page has followed. */
+/** Emulates a light or dark system theme, and resolves when the page has switched to it. */
 export async function preferColours(page, colorScheme) {
   await page.emulateMedia({ colorScheme });
   const hasFollowed = (isDark) => document.documentElement.matches('.dark') === isDark;
   await page.waitForFunction(hasFollowed, colorScheme === 'dark');
 }
 
-/** Asserts that axe finds nothing on the page, in the colours that its transitions end with. */
+/** Asserts that axe finds no violations. Transitions are disabled, so it sees the final colours. */
 export async function assertAccessible(page) {
-  // The page's own policy lets no script in; the debugger's door does.
+  // The page's CSP blocks injected scripts, but not code evaluated through the DevTools protocol.
   const violations = await page.evaluate(async (source) => {
     if (window.axe === undefined) (0, eval)(source);
     const still = new CSSStyleSheet();
@@ -105,7 +105,7 @@ export async function assertAccessible(page) {
   assert.deepEqual(violations, []);
 }
 
-/** Reaches every control of the page by the Tab key; a group of radio buttons is one stop. */
+/** Asserts that the Tab key reaches every control. A group of radio buttons is one tab stop. */
 export async function assertKeyboardReachesAll(page) {
   await page.evaluate(() => {
     const selector = 'a[href], button:enabled, input:enabled, select, textarea, summary';
@@ -120,7 +120,7 @@ export async function assertKeyboardReachesAll(page) {
   });
   const presses = await page.evaluate(() => window.presses);
   for (let pressed = 0; pressed < presses; pressed++) await page.keyboard.press('Tab');
-  // What was removed or disabled meanwhile, as Cancel is at the end of a run, is no stop any more.
+  // Ignore controls that were removed or disabled meanwhile, as Cancel is at the end of a run.
   const missed = await page.evaluate(() =>
     [...window.waiting]
       .filter((control) => control.isConnected && !control.disabled)
@@ -129,12 +129,12 @@ export async function assertKeyboardReachesAll(page) {
   assert.deepEqual(missed, []);
 }
 
-/** Sets a slider by its name as a person does, and tells the page. */
+/** Sets the slider called `name`, and fires its events as a user's input would. */
 export async function slide(page, name, value) {
   await page.locator(`input[name="${name}"]`).fill(String(value));
 }
 
-/** Resolves when the text of the element fits `pattern`. */
+/** Resolves when the text of the element matches `pattern`. */
 export async function waitForText(page, selector, pattern) {
   const fits = ([selector, source]) =>
     new RegExp(source).test(document.querySelector(selector)?.textContent ?? '');

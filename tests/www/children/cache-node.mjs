@@ -1,4 +1,4 @@
-/** A node in JavaScript in a process of its own. Arguments: its port, its id, an origin, a token. */
+/** Runs a `CacheNode` as a child process. Arguments: port, id, allowed origin, optional token. */
 import { load } from '../../lib/package.mjs';
 
 const { CacheNode } = await load('tidecache/cluster');
