@@ -1,11 +1,11 @@
-/** The figures that the README copies by hand, against the pages that are their home. */
+/** Checks that the figures copied into the README match the docs pages that they come from. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { inRoot } from '../../xtask/docs/tools.mjs';
 
-/** Returns the groups of a pattern in a file. A line break counts as a space. */
+/** Returns the capture groups of a pattern's match in a file. A line break counts as a space. */
 function figuresIn(file, pattern) {
   const found = pattern.exec(readFileSync(inRoot(file), 'utf8').replaceAll(/\s+/g, ' '));
   assert.ok(found, `${file} has nothing like ${pattern}`);

@@ -1,4 +1,4 @@
-/** The indexes for contributors, against the folders that they list. */
+/** Checks that the READMEs of tests, examples and benches/js list each of their folders. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** The length of the guides, which a reader should be able to read in one go. */
+/** Checks the word limit of the guides, so that each can be read in one sitting. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -7,10 +7,10 @@ import { inRoot, run } from '../../xtask/docs/tools.mjs';
 
 const MAX_WORDS = 2_200;
 
-/** The pages in which readers look things up. */
+/** Reference pages, which are exempt from the limit. */
 const NO_GUIDE = /^(reference\/|internals\/|api\.md$|benchmarks-details\.md$)/;
 
-/** Counts as `wc -w` does, so code counts too. */
+/** Counts words as `wc -w` does, including those in code blocks. */
 const wordsOf = (page) => readFileSync(inRoot('docs', page), 'utf8').match(/\S+/g).length;
 
 test('no guide has more than 2,200 words', async () => {

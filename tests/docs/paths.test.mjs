@@ -1,4 +1,4 @@
-/** The paths of the manual that messages, comments and the packages' papers name. */
+/** Checks that the docs paths named in messages, comments and the packages' documentation exist. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -6,10 +6,10 @@ import { test } from 'node:test';
 import { POINTERS } from '../../xtask/docs/sidebar.mjs';
 import { inRoot, run } from '../../xtask/docs/tools.mjs';
 
-/** Matches a path from the repository's root, but not the end of another site's address. */
+/** Matches a `docs/` path from the repository's root, but not the end of another site's URL. */
 const PATH = /(?<![\w-]\/|[\w-])docs\/[\w/-]+(?:\.[a-z]+)?(?:#[\w-]+)?/g;
 
-/** What the messages of released versions print. */
+/** The docs paths that released versions print in their messages. */
 const RELEASED = [
   'docs/compatibility.md',
   'docs/guides/routes.md#keep-only-your-own-cookies',

@@ -1,4 +1,6 @@
-/** The reference, against the sources that it is written from and the package that users get. */
+/**
+ * Checks the API reference against the doc comments it is generated from, and the built package.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -14,7 +16,7 @@ import { ListedRows } from '../lib/cluster/listed-rows.mjs';
 
 const pages = reference();
 
-/** The text about each import, by the name of its files in pkg/. */
+/** The reference section of each entry point, keyed by its file name in pkg/. */
 const sections = new Map(
   [...pages.values()]
     .flatMap((page) => page.split(/^## tidecache\/?/m).slice(1))
@@ -40,8 +42,8 @@ test('each method and property of a class has a signature and a description', ()
 });
 
 /**
- * Calls a member of a closed cache, which sends nothing and still says which methods its backend
- * lacks. An iterator says so only at its first item, and only in an open cache.
+ * Calls a method on a closed cache, which sends nothing but still rejects methods that its backend
+ * does not support. An iterator reports that only at its first item, and only on an open cache.
  */
 async function call(name, closed, open) {
   const result = await closed[name]();

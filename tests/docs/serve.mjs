@@ -1,4 +1,4 @@
-/** A static server of a folder, as any host of sites is one. */
+/** A plain static file server, like those that host documentation sites. */
 import { readFile } from 'node:fs/promises';
 import http from 'node:http';
 import path from 'node:path';
@@ -12,7 +12,7 @@ const TYPES = {
   '.png': 'image/png',
 };
 
-/** Serves `folder` on a free port of loopback. */
+/** Serves `folder` on a free loopback port. */
 export async function serveFolder(folder) {
   const server = http.createServer((request, response) => {
     const { pathname } = new URL(request.url, 'http://localhost');

@@ -1,6 +1,4 @@
-/**
- * The site of the documentation: it builds, no link is broken, and people can read it in a browser.
- */
+/** Tests of the documentation site: it builds, has no broken links, and is usable in a browser. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
@@ -34,7 +32,7 @@ let browser;
 let server;
 
 before(async () => {
-  // For the client, rustdoc has to check its dependencies once more, which takes a minute.
+  // The `client` feature makes rustdoc check its dependencies again, which takes a minute.
   const { count, checked } = await build(longer('default', 'client'));
   assert.ok(count > 50 && checked > 1_000, `${count} pages with ${checked} links`);
   server = await serveFolder(site);
@@ -77,7 +75,7 @@ test('a site below a path has its links below that path', async () => {
   assert.deepEqual(complaints, ['index.html: /index.html is not there']);
 });
 
-/** Opens a page; what went wrong on it is collected in `wrong`. */
+/** Opens a page of the site. Errors and requests to other hosts are collected in `wrong`. */
 async function visit(name, options) {
   const context = await browser.newContext(options);
   const page = await context.newPage();
@@ -107,7 +105,8 @@ for (const [at, name] of PAGES.entries()) {
         );
         assert.ok(overflow <= 0, `${overflow} pixels too wide at ${width}`);
         const violations = await page.evaluate(async () => {
-          // What surrounds the text is the theme's; a table's first heading may be empty.
+          // Check only the content, since the rest is the theme's. A table's first heading may be
+          // empty.
           const found = await globalThis.axe.run('#VPContent');
           const meant = found.violations.filter(({ impact }) => impact !== 'minor');
           return meant.map(({ id, nodes }) => `${id}: ${nodes[0].html}`);
@@ -123,7 +122,7 @@ for (const [at, name] of PAGES.entries()) {
 test('the playground works inside its page, has its colours, and leads back to the guides', async () => {
   const { page, wrong, close } = await visit('playground', { colorScheme: 'light' });
   const inside = page.frameLocator('iframe[title="The playground"]');
-  // In a narrow frame the link has one word.
+  // In a narrow frame, the link's text is shortened to one word.
   const panels = inside.getByRole('navigation', { name: 'Panels' });
   await panels.getByRole('link', { name: /policies/i }).click();
   await inside.locator('policies-panel h1').waitFor();
@@ -170,9 +169,9 @@ test('no link has the name of a file for its text', async () => {
   assert.deepEqual(links, []);
 });
 
-/** Opens the search; resolves with the addresses that it finds for some words, the best first. */
+/** Searches the site for `words`, and resolves with the paths of the results, best first. */
 async function search(page, words) {
-  // The key does nothing until the page's script has listened for it.
+  // Retry the `/` shortcut, which does nothing until the page's script has added its listener.
   const input = page.locator('#localsearch-input');
   await until('the search is open', async () => {
     if (await input.isVisible()) return true;
@@ -187,7 +186,7 @@ async function search(page, words) {
   return found.evaluateAll((results) => results.map(({ pathname }) => pathname));
 }
 
-/** Words that people search for, and the page that has to come first. */
+/** Common search terms, and the page that must be the first result for each. */
 const SEARCHES = {
   stale: /^\/caching\//,
   TTLCache: /^\/(?:caching\/|start)/,
@@ -199,8 +198,8 @@ const SEARCHES = {
 };
 
 /**
- * Returns how many code blocks some pages have, and the first lines of those that are cut off.
- * It runs in an open page, and lays out the others in that page's column, which saves their visits.
+ * Returns the number of code blocks on the given pages, and the first line of each that overflows.
+ * It runs in an open page, and lays the others out in its text column instead of visiting them.
  */
 async function measureCode(paths) {
   const own = document.querySelector('.vp-doc');
@@ -250,14 +249,14 @@ describe('on a wide screen', () => {
 
   test('a page that only points to another is in neither sidebar nor search', async () => {
     assert.ok(listed.includes('/http/routes.html'));
-    // Their titles end with this word.
+    // The titles of such pages end with "moved".
     const found = await search(start.page, 'moved');
     for (const name of POINTERS) {
       assert.ok(![...listed, ...found].includes(`/${name}.html`), name);
     }
   });
 
-  // Last, because it leaves the page.
+  // This test must be last, because it navigates away from the shared page.
   test('the search finds a page, without a server', async () => {
     const { page, wrong } = start;
     await search(page, 'quorum');
