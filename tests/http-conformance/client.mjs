@@ -1,11 +1,11 @@
 /**
- * Runs the suite against one contestant and sends its results to the parent process.
+ * Runs the http-cache-tests suite against one cache and sends the results to the parent process.
  *
  *     node tests/http-conformance/client.mjs CONTESTANT ORIGIN
  *
- * A contestant exports its `edition` and `start(origin)`, which resolves with the `fetch` to test,
- * the `base` to fetch from, `stop()`, and perhaps `settled()`. `ONLY=id` runs that one test and
- * prints its traffic. With an origin that was started by hand the pauses are real.
+ * Each module in contestants/ exports its `edition` and `start(origin)`, which resolves with the
+ * `fetch` to test, the `base` URL, `stop()`, and optionally `settled()`. `ONLY=id` runs only that
+ * test and prints its traffic. If you start the origin by hand, the suite's pauses take real time.
  */
 import * as runner from 'http-cache-tests/client/runner.mjs';
 import { testResults as results } from 'http-cache-tests/client/test.mjs';

@@ -1,7 +1,7 @@
 /**
- * The outside suite against ours in Node, and in a soak also in a service worker and against the
- * controls. The scores are left in target/http-conformance;
- * `node tests/http-conformance/report.mjs` makes docs/conformance.md of them.
+ * RFC 9111 conformance: runs the http-cache-tests suite against Tidecache in Node. A soak run adds
+ * the service worker and the controls. The scores are saved in target/http-conformance, and `node
+ * tests/http-conformance/report.mjs` writes them into docs/conformance.md.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** examples/proxy as a program: what a shared cache in front of a server must not get wrong. */
+/** End-to-end tests of examples/proxy as a shared cache in front of a server. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -66,7 +66,7 @@ after(() => {
 
 const originUrl = () => `http://127.0.0.1:${origin.address().port}`;
 
-/** Resolves with the proxy's answer, as Node receives it. */
+/** Sends a request to the proxy, and resolves with the raw response and any 1xx responses. */
 async function ask(path, options = {}) {
   const outgoing = request({ host: '127.0.0.1', port, path, agent: false, ...options });
   const interim = [];
@@ -92,7 +92,7 @@ test('a repeated request is a hit, with Cache-Status and Age', async () => {
   assert.match(first.headers['cache-status'], /^tidecache;fwd=uri-miss/);
   const second = await ask('/a');
   assert.match(second.headers['cache-status'], /^tidecache;hit/);
-  // The origin's Date is cut to whole seconds.
+  // `Age` may be above 0, because the origin's `Date` is truncated to whole seconds.
   assert.match(second.headers.age, /^[0-5]$/);
   assert.equal(String(second.body), '/a');
 });

@@ -21,7 +21,7 @@ const EVERYWHERE = [
   'vary-normalise-lang-select',
 ];
 
-/** The required and optimal tests that each of our contestants fails. It passes all others. */
+/** The required and optimal tests that each Tidecache configuration fails. It passes all others. */
 export const FAILING = {
   private: EVERYWHERE,
   proxy: [...EVERYWHERE, 'conditional-lm-fresh-no-lm'],
@@ -36,7 +36,9 @@ export const FAILING = {
   ],
 };
 
-/** The causes. A test belongs to the first one whose `tests` has its id; `*` is any text. */
+/**
+ * The causes of the failures. A test gets the first cause that matches its id. `*` is a wildcard.
+ */
 export const CAUSES = [
   {
     tests: ['age-parse-*'],

@@ -45,7 +45,7 @@ function losses(caches) {
   });
 }
 
-// The test has run only ours in Node.
+// Run the remaining caches, because the test step covers only Tidecache in Node.
 const worker = CONTESTANTS.find(({ name }) => name === 'worker');
 for (const { run } of [...CONTROLS, worker, CAREFUL]) await run();
 const caches = await Promise.all(

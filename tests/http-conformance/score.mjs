@@ -1,10 +1,10 @@
 /**
- * Prints what contestants score, and whatever they lose.
+ * Prints the conformance score of each named cache, and the tests that it fails.
  *
  *     node tests/http-conformance/score.mjs [NAME...]        private, proxy and worker by default
  *
- * For the suite's later edition, which npm has not: a clone of its repository, with its own
- * dependencies installed, in the place of node_modules/http-cache-tests.
+ * To run the suite's newer edition, which is not on npm, replace node_modules/http-cache-tests with
+ * a clone of its repository, and install the clone's dependencies.
  */
 import { CAREFUL, CONTESTANTS, CONTROLS } from './lib/contestants.mjs';
 

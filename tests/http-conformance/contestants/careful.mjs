@@ -1,4 +1,4 @@
-/** examples/proxy as it is by default: cookies and users' pages are not for the next. */
+/** examples/proxy with its defaults, which do not share cookies or users' pages between clients. */
 import { start as startProxy } from './proxy.mjs';
 
 export { edition } from './proxy.mjs';

@@ -1,4 +1,4 @@
-/** No cache at all: what the harness itself is worth. */
+/** A control without any cache, which gives the baseline score of the harness. */
 export const edition = 'private';
 
 /** Starts nothing: every request goes to the origin. */

@@ -1,4 +1,4 @@
-/** `createCache({ partition }).fetch(fetch)` of the packed package, in Node: a cache of one user. */
+/** The packed package as a private cache in Node: `createCache({ partition }).fetch(fetch)`. */
 import { load } from '../../lib/package.mjs';
 
 export const edition = 'private';

@@ -1,6 +1,6 @@
 /**
- * examples/proxy: a shared cache before the origin, in a process of its own, that stores all that the
- * standard allows. The client is the suite's own, which has no cache modes: the platform's adds
+ * examples/proxy as a shared cache in a child process, storing everything that the standard allows.
+ * The client is the suite's node-fetch, which ignores cache modes. The built-in `fetch` would add
  * `Cache-Control: no-cache` for them.
  */
 import { spawn } from 'node:child_process';

@@ -1,11 +1,14 @@
 /**
- * The time of a run. It stands still, and moves only when all running tests of the suite pause, so
- * that a busy machine changes no result. All processes of a run read it from one file.
+ * The fake clock of a conformance run. It advances only when all running tests of the suite are
+ * paused, so that a busy machine cannot change a result. All processes read it from one file.
  */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-/** Sets the time in `file` to the last whole second; returns the variables of who is to read it. */
+/**
+ * Writes the current time, rounded down to a second, to `file`. Returns the environment variables
+ * that make a child process use this clock.
+ */
 export function startClock(file) {
   mkdirSync(path.dirname(file), { recursive: true });
   writeFileSync(file, `${Math.floor(Date.now() / 1_000) * 1_000}`);
@@ -13,7 +16,7 @@ export function startClock(file) {
   return { SUITE_CLOCK: file, NODE_OPTIONS: `--import=${reader.href}` };
 }
 
-/** Moves the time in `file`, and returns it. */
+/** Advances the time in `file` by `ms`, and returns the new time. */
 export function advanceClock(file, ms) {
   const now = Number(readFileSync(file, 'latin1')) + ms;
   writeFileSync(`${file}.next`, `${now}`);
@@ -22,8 +25,8 @@ export function advanceClock(file, ms) {
 }
 
 /**
- * Runs `suite`, a list of groups of tests, by the suite's own `runner`. `pass(ms)` lets the time of
- * a pause go by. The function stands alone, since pages get it as source text.
+ * Runs `suite`, a list of test groups, with the suite's own `runner`. `pass(ms)` advances the clock
+ * for a pause. This function must be self-contained, because pages receive it as source text.
  */
 export async function runPaced({ runner, results }, suite, { fetch, isPrivate, base, pass }) {
   const [PAUSE_MS, AT_ONCE] = [3_000, 100];
@@ -31,7 +34,7 @@ export async function runPaced({ runner, results }, suite, { fetch, isPrivate, b
   const count = suite.flatMap(({ tests }) => tests).filter((one) => one[leftOut] !== true).length;
   const { setTimeout } = globalThis;
   const paused = [];
-  // Connections of `fetch` have timers of the same length.
+  // Check the stack too, because the connections of `fetch` set timers of the same length.
   const isPause = (ms) => ms === PAUSE_MS && new Error().stack.includes('/client/utils.mjs');
   globalThis.setTimeout = (work, ms, ...rest) =>
     isPause(ms) ? paused.push(work) : setTimeout(work, ms, ...rest);
@@ -40,7 +43,7 @@ export async function runPaced({ runner, results }, suite, { fetch, isPrivate, b
     isOver = true;
   });
   while (!isOver) {
-    // The suite starts the next hundred when the last hundred have ended.
+    // The suite runs in batches of 100, and starts a batch only when the previous one has finished.
     const ended = Object.keys(results).length;
     const running = Math.min(count, (Math.floor(ended / AT_ONCE) + 1) * AT_ONCE) - ended;
     if (running > 0 && paused.length === running) {

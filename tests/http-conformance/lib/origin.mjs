@@ -1,4 +1,4 @@
-/** The suite's own origin server, in a process of its own. */
+/** Runs the suite's own origin server in a child process. */
 import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -7,10 +7,10 @@ import { inRoot } from '../../lib/projects/project.mjs';
 
 const SERVER = fileURLToPath(import.meta.resolve('http-cache-tests/server/server.mjs'));
 
-/** Where the runs keep what they write. */
+/** Returns a path in the output folder of the conformance runs. */
 export const inTarget = (...parts) => inRoot('target/http-conformance', ...parts);
 
-/** Starts the origin with more variables; it also serves the files in `folder`. */
+/** Starts the origin with extra environment variables. It also serves the files in `folder`. */
 export async function startOrigin(variables = {}, folder = inTarget()) {
   await mkdir(folder, { recursive: true });
   const child = spawn(process.execPath, [SERVER], {
@@ -28,7 +28,7 @@ export async function startOrigin(variables = {}, folder = inTarget()) {
     let said = '';
     child.once('error', reject);
     child.once('exit', () => reject(new Error(`the origin ended at once: ${said}`)));
-    // It goes on talking: whatever it says is read, or its pipe would fill up.
+    // Keep reading the origin's output after it has started, or its pipe would fill up.
     child.stdout.on('data', (bytes) => {
       said += String(bytes);
       const found = /^Listening on .*:(\d+)\/$/m.exec(said);

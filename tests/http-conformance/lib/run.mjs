@@ -1,4 +1,4 @@
-/** One run of the suite against one contestant, in a process of its own: the suite keeps state. */
+/** Runs the suite against one cache. Each run is a new process, because the suite keeps state. */
 import { fork } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -10,15 +10,15 @@ import { score } from './suite.mjs';
 const CLIENT = fileURLToPath(new URL('../client.mjs', import.meta.url));
 
 /**
- * Runs the suite against the contestant of that name and resolves with its score. The results are
- * left in target/http-conformance/NAME.json.
+ * Runs the suite against the cache in contestants/NAME.mjs, and resolves with its score. The
+ * results are saved in target/http-conformance/NAME.json.
  */
 export async function runContestant(name, execPath = process.execPath) {
   const { edition, results } = await ask(name, execPath);
   return keep(name, score(edition, results), results);
 }
 
-/** Writes a score down for the report, and returns it. */
+/** Saves a score for the report, and returns it. */
 export async function keep(name, scored, results) {
   await mkdir(inTarget(), { recursive: true });
   const text = JSON.stringify({ name, ...scored, results }, undefined, 2);

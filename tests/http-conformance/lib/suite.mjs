@@ -1,16 +1,16 @@
 /**
- * The outside suite, npm `http-cache-tests`: which of its tests apply, and how they are scored.
+ * Selects and scores the tests of the third-party suite, the npm package `http-cache-tests`.
  *
- * A test is `required` (the RFC's MUST), `optimal` (a response that could be reused is) or a
- * `check`, which asks how a cache behaves and has no right answer. A private cache runs what the
- * suite calls its browser edition, a shared one what it calls its intermediary edition.
+ * A test is `required` (a MUST in the RFC), `optimal` (a reusable response is reused) or a `check`,
+ * which only records how a cache behaves. A private cache runs the suite's browser edition, and a
+ * shared cache runs its intermediary edition.
  *
- * A test counts as executed when it came to a verdict on the cache: one whose preparation failed
- * did not, and a test that depends on a failed one is not passed, by the suite's own reckoning.
+ * A test counts as executed if it reached a verdict on the cache, so not if its setup failed. As in
+ * the suite's own scoring, a test that depends on a failed test does not pass.
  */
 import tests from 'http-cache-tests/tests/index.mjs';
 
-/** Returns the tests of the edition `private` or `shared`, each with the group it stands in. */
+/** Returns the tests of the `private` or `shared` edition, each with the name of its group. */
 export function testsOf(edition) {
   const leftOut = edition === 'private' ? 'browser_skip' : 'browser_only';
   return tests.flatMap(({ name: group, tests: inside }) =>
@@ -21,8 +21,8 @@ export function testsOf(edition) {
 }
 
 /**
- * Returns what the suite's `results` (id to `true` or `[error, message]`) amount to: by kind, how
- * many passed and how many there are, and the list of those that did not pass.
+ * Scores the suite's `results`, which map each test id to `true` or `[error, message]`. Returns the
+ * passed and total counts for each kind of test, and the list of tests that did not pass.
  */
 export function score(edition, results) {
   const known = new Map(testsOf(edition).map((one) => [one.id, one]));

@@ -1,4 +1,4 @@
-/** The suite in a Chromium page, whose requests all go through our service worker. */
+/** Runs the suite in a Chromium page whose requests go through a Tidecache service worker. */
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,9 +15,9 @@ const SUITE = path.dirname(fileURLToPath(import.meta.resolve('http-cache-tests/p
 const PAGE = `<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />`;
 
 /**
- * The browser's own cache stands between a worker and the network; it is told to keep out, or the
- * suite would test both at once. The cache's waits of a second or more follow the clock of the run:
- * on a busy machine a hundred writes take longer than a request waits for one of them.
+ * The source of the service worker. It bypasses the browser's HTTP cache, or the suite would test
+ * both caches together. Timers of a second or more follow the fake clock, because on a busy machine
+ * a hundred cache writes take longer than a request would wait for one of them.
  */
 const WORKER = `import { createCache, HttpSemantics } from './tidecache/http.js';
 let now = Date.now();
@@ -54,7 +54,7 @@ addEventListener('fetch', (event) => {
 });
 `;
 
-/** Resolves with the score of our service worker. */
+/** Runs the suite against the service worker, and resolves with its score. */
 export async function runWorker() {
   const site = await makeSite(inTarget('site'));
   const clock = startClock(inTarget('worker.clock'));
@@ -73,7 +73,7 @@ export async function runWorker() {
   }
 }
 
-/** Makes the folder that is served: the suite, the package and the worker. */
+/** Creates the folder to serve, with the suite, the package and the worker. */
 async function makeSite(folder) {
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
@@ -86,7 +86,7 @@ async function makeSite(folder) {
   return folder;
 }
 
-/** Runs in the page: the worker is there and has the page before the first request. */
+/** Runs in the page. Registers the service worker, and waits until it controls the page. */
 async function takeControl() {
   const controlled = new Promise((resolve) => {
     navigator.serviceWorker.addEventListener('controllerchange', resolve, { once: true });
@@ -95,7 +95,7 @@ async function takeControl() {
   if (navigator.serviceWorker.controller === null) await controlled;
 }
 
-/** Runs in the page: the whole suite, by `runPaced` of clock.mjs. */
+/** Runs the whole suite in the page. `run` is `runPaced` from clock.mjs. */
 async function runInPage(run) {
   const runner = await import('/client/runner.mjs');
   const { testResults: results } = await import('/client/test.mjs');
