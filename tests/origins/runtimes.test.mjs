@@ -1,4 +1,4 @@
-/** Revalidation with Express in each runtime for servers, whose `fetch` adds headers of its own. */
+/** Revalidation against Express in each server runtime, since each `fetch` adds its own headers. */
 import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
 import path from 'node:path';
@@ -43,7 +43,7 @@ async function startExpress(t) {
   return { url, take: () => exchanges.splice(0) };
 }
 
-/** Runs the polls with the package of the folder `cwd`, and resolves with their answers. */
+/** Runs the polls with the package installed in `cwd`, and resolves with the response bodies. */
 async function pollIn(cwd, { program }, args, url) {
   await write(cwd, { 'app.mjs': `${script(url)} console.log(JSON.stringify(await poll()));` });
   return lastJson(await run(program, [...args, 'app.mjs'], { cwd }));

@@ -1,8 +1,9 @@
 /**
- * Clients, real origins and scenarios, in every combination. Tidecache never gives more wrong or
- * outdated answers than the better of two controls, and with as many it causes no more downloads.
+ * Tests the HTTP cache against real origin servers, in every combination of client, origin and
+ * scenario. Tidecache must not give more wrong or outdated answers than the better of two control
+ * caches. On a tie, it must not cause more downloads.
  *
- * A client is started with a test and the site, and ends with that test. It resolves with a
+ * A client is started with a test and the site, and stops with that test. It resolves with a
  * function that opens it for one scenario, with the options of the strategy. The opened client has
  * `ask(url, init)`, and may have `refreshed(url)`, `restart()` and `close()`.
  */
@@ -27,7 +28,7 @@ const CONTROLS = { Chromium: chromiumCache, 'make-fetch-happen': makeFetchHappen
 /** `plays` selects a client's scenarios by their names. */
 const USUAL_CLIENTS = {
   HttpSemantics: { start: cachedFetch('HttpSemantics') },
-  // These two ignore lifetimes, and the second is one change behind by design.
+  // These two strategies ignore lifetimes, and the second is one change behind by design.
   NetworkFirst: { start: cachedFetch('NetworkFirst'), plays: /^(poll|change) with no-cache/ },
   StaleWhileRevalidate: {
     start: cachedFetch('StaleWhileRevalidate'),
@@ -41,7 +42,7 @@ const ALL_CLIENTS = {
   ...USUAL_CLIENTS,
   'worker in Chromium': { start: chromiumWorker },
   'worker in Firefox': { start: firefoxWorker },
-  // It has no option `defaultTtl`, and does not see the requests to another origin.
+  // The proxy has no `defaultTtl` option, and does not see the requests to another origin.
   proxy: { start: exampleProxy, plays: /^(?!defaultTtl|move to another origin)/ },
 };
 
@@ -49,7 +50,7 @@ const CLIENTS = longer(USUAL_CLIENTS, ALL_CLIENTS);
 const ORIGINS = longer(USUAL_ORIGINS, ALL_ORIGINS);
 const CHOSEN = new RegExp(process.env.CELLS ?? '');
 
-/** Cells run side by side, so that they wait for their lifetimes together. */
+/** The cases run concurrently, so that their waits for expiry overlap. */
 const SIDE_BY_SIDE = { concurrency: 16 };
 
 test('the response cache does as well as other caches in front of real origins', async (t) => {
@@ -96,7 +97,10 @@ async function startSite(t) {
   };
 }
 
-/** Resolves with a function that resolves with the controls' results. Each row is played once. */
+/**
+ * Starts the control caches. Resolves with a function that returns their results for an origin and
+ * a scenario, and runs each such pair only once.
+ */
 async function startControls(t, site) {
   const controls = [];
   for (const [name, start] of Object.entries(CONTROLS)) controls.push([name, await start(t, site)]);
@@ -130,7 +134,7 @@ function judge(t, cell, ours, controls) {
     assert.ok(ours.wrong.length === 0, `an outdated answer. ${results}`);
   }
   assert.ok(ours.wrong.length <= best.wrong.length, `more wrong answers. ${results}`);
-  // make-fetch-happen gets this wrong after each 304, which must excuse nothing.
+  // This must hold whatever the controls do: make-fetch-happen gets it wrong after each 304.
   assert.deepEqual(ours.wrongLengths, [], `a wrong Content-Length. ${results}`);
   if (compare(ours, best) > 0) {
     const reason = reasonToAccept(cell.name);

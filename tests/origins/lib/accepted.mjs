@@ -1,6 +1,6 @@
 /**
- * The cells in which Tidecache may cause more downloads than a control. None may give more wrong
- * answers. Each pattern is matched against a cell's name: `client, origin: scenario`.
+ * The test cases in which Tidecache may cause more downloads than a control. More wrong answers are
+ * never accepted. Each pattern is matched against a case's name, `client, origin: scenario`.
  */
 const ACCEPTED = [
   {
@@ -27,7 +27,7 @@ const ACCEPTED = [
   },
 ];
 
-/** Returns why a cell may cause more downloads, or `undefined` if it may not. */
+/** Returns why a test case may cause more downloads, or `undefined` if it may not. */
 export function reasonToAccept(cell) {
   return ACCEPTED.find(({ cells }) => cells.test(cell))?.reason;
 }

@@ -1,4 +1,4 @@
-/** The clients in browsers. `table.test.mjs` says what a client is. */
+/** The clients that run in browsers. `table.test.mjs` describes the interface of a client. */
 import { startChromium, startFirefox } from '../../lib/browsers/browsers.mjs';
 import { bundle } from './bundle.mjs';
 import { answerOf } from './requests.mjs';
@@ -30,7 +30,7 @@ export async function chromiumCache(t, { relay }) {
 
 export const chromiumWorker = async (t, site) => withWorker(t, await startChromium(), site);
 
-/** If its disk is slow, Firefox would race its own cache with a download. */
+/** Disables Firefox's "race cache with network", which would download files if the disk is slow. */
 export const firefoxWorker = async (t, site) =>
   withWorker(t, await startFirefox({ 'network.http.rcwn.enabled': false }), site);
 

@@ -4,9 +4,9 @@ import { build } from 'esbuild';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 /**
- * After a few seconds the cache stops waiting for its storage and downloads the file, and a busy
- * machine can be that slow. So the bundle has its own stopwatch, which stands still, and its own
- * timers. Lifetimes follow `Date.now`, which is the real one.
+ * After a few seconds, the cache stops waiting for its storage and downloads the file, and a busy
+ * machine can be that slow. So this banner freezes `performance.now` in the bundle and extends its
+ * long timers. Lifetimes still follow the real `Date.now`.
  */
 const PATIENCE = `const performance = { now: () => 0 };
 const setTimeout = (work, ms) =>

@@ -1,4 +1,4 @@
-/** The clients in Node. `table.test.mjs` says what a client is. */
+/** The clients that run in Node. `table.test.mjs` describes the interface of a client. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { bundle } from './bundle.mjs';
 import { need } from './origins.mjs';
 import { answerOf } from './requests.mjs';
 
-/** The cache of npm. */
+/** make-fetch-happen, the HTTP cache that npm uses. */
 export function makeFetchHappen(_, { project }) {
   const cachePath = path.join(project, 'cacache');
   const fetch = need('make-fetch-happen').defaults({

@@ -14,7 +14,7 @@ import { startApache, startNginx } from '../../lib/servers/proxies.mjs';
 /** Loads a package of `tests/adapters/apps`. */
 export const need = createRequire(inRoot('target/adapters/package.json'));
 
-/** The origins of CI. */
+/** The origins that are tested in CI. */
 export const USUAL_ORIGINS = {
   'Express JSON': (t, root) => listen(t, express().use(need('compression')(), expressApi(root))),
   'Express static': (t, root) =>
@@ -23,7 +23,7 @@ export const USUAL_ORIGINS = {
   nginx: (t, root) => nginx(t, `root "${root}";`),
 };
 
-/** The origins of `cargo xtask soak fetch`. */
+/** The origins that `cargo xtask soak fetch` tests. */
 export const ALL_ORIGINS = {
   ...USUAL_ORIGINS,
   'Express behind nginx': async (t, root) =>
@@ -53,7 +53,7 @@ function answer(root, pathname, { json, redirect, missing }) {
   return json(read(file), 200);
 }
 
-/** In any other environment, Express prints an error for each request that it refuses. */
+/** Outside the `test` environment, Express logs an error for each request that it rejects. */
 const express = () => need('express')().set('env', 'test');
 
 const expressApi = (root) => (request, response) =>

@@ -1,4 +1,4 @@
-/** Plays one scenario with one client and one origin, on a file of its own. */
+/** Runs one scenario with one client and one origin. Each run has its own file. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,10 +10,10 @@ import { folderOf, SCENARIOS } from './scenarios.mjs';
 const HOUR_SECONDS = 3600;
 const YEAR_AGO_SECONDS = Math.floor(Date.now() / 1000) - 365 * 24 * HOUR_SECONDS;
 
-/** Longer than a lifetime of one second. No test can set the clock of Chromium's cache. */
+/** A real wait that outlasts a one-second lifetime, since Chromium's cache clock cannot be set. */
 const EXPIRY_MS = 1500;
 
-/** The steps that are no requests. */
+/** The scenario steps that are not requests. */
 const EVENTS = {
   change: ({ file }) => file.write(HOUR_SECONDS),
   changeAtOnce: ({ file }) => file.write(0.5),
@@ -28,9 +28,9 @@ const EVENTS = {
 };
 
 /**
- * Resolves with the `wrong` answers, those with `wrongLengths`, the `log` of the origin's statuses
- * and the number of `downloads`. The origin at `port` serves the folder `root`, and `open`
- * opens the client.
+ * Runs a scenario. Resolves with the `wrong` answers, the steps with a wrong `Content-Length`
+ * (`wrongLengths`), the `log` of the origin's statuses, and the number of `downloads`. The origin
+ * at `port` serves the folder `root`, and `open` opens the client.
  */
 export async function play(name, open, { relay, root, port }) {
   const { steps, options, countsRequests } = SCENARIOS[name];
@@ -80,7 +80,7 @@ class ServedFile {
     this.write(0);
   }
 
-  /** Writes other content of the same length, dated `seconds` after the first. */
+  /** Writes new content of the same length, with an mtime `seconds` after the first version's. */
   write(seconds) {
     const tides = Array.from({ length: 150 }, (_, index) => `tide ${index * 7919}`);
     this.text = JSON.stringify({ version: ++this.#version, tides });
@@ -94,7 +94,7 @@ class ServedFile {
     this.text = undefined;
   }
 
-  /** Makes it a draft, which an API sends with the status 404. */
+  /** Turns the file into a draft, which the API origins send with status 404. */
   hide() {
     renameSync(this.#path, `${this.#path}.draft`);
     this.text = undefined;
@@ -105,7 +105,7 @@ class ServedFile {
     this.text = readFileSync(this.#path, 'utf8');
   }
 
-  /** Replaces it by a folder with an older page, to which its URL redirects. */
+  /** Replaces the file with a folder that has an older index page, so that its URL redirects. */
   moveToFolder() {
     this.remove();
     this.#path = path.join(this.#path, 'index.html');

@@ -1,16 +1,16 @@
 /**
- * The relay between the clients and the origins. It logs the status of each response, and changes
- * only `Cache-Control` and the validators, where a scenario says so, and the port of a redirect.
+ * A relay between the clients and the origins, which logs the status of each response. It changes
+ * only the port of a redirect and, if a scenario asks for it, `Cache-Control` and the validators.
  *
- * It has a second port, which is another origin for browsers. Like a CDN, that one lets every page
- * read its responses, but allows no further request headers in a preflight.
+ * It also listens on a second port, which browsers treat as another origin. Like a CDN, that port
+ * lets every page read its responses, but allows no extra request headers in a preflight.
  */
 import http from 'node:http';
 import { pipeline } from 'node:stream';
 
 import { reply, startOrigin } from '../../lib/servers/origin.mjs';
 
-/** The statuses with which servers send a file's `Cache-Control`, also when they refuse. */
+/** The statuses with which servers send a file's `Cache-Control`, including two errors. */
 const OF_THE_FILE = [200, 206, 304, 412, 416];
 
 const TYPES = { html: 'text/html', js: 'text/javascript' };
@@ -18,7 +18,7 @@ const TYPES = { html: 'text/html', js: 'text/javascript' };
 export class Relay {
   /** The URL that clients use. */
   url;
-  /** The texts of pages and scripts for browsers, by their paths. */
+  /** The source of the pages and scripts for browsers, by path. */
   pages = new Map();
   #cdnUrl;
   #routes = [];
@@ -68,7 +68,7 @@ export class Relay {
 
 function forward({ port, cacheControl, hasNoValidators, log }, request, response) {
   const { method, url } = request;
-  // An origin may close a kept connection just as it is used again.
+  // Disable keep-alive, because an origin may close a connection just as it is reused.
   const headers = { ...request.headers, connection: 'close' };
   const outgoing = http.request({ host: '127.0.0.1', port, method, path: url, headers });
   outgoing.on('error', () => response.destroy());

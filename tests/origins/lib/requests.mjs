@@ -64,7 +64,7 @@ export function isRight(name, answer, state) {
   return check?.(answer, state) ?? false;
 }
 
-/** Whether a 200's `Content-Length` counts its text, or the form that `Content-Encoding` names. */
+/** Whether a 200's `Content-Length` equals its text's length, or is smaller if it is compressed. */
 export function hasRightLength({ status, text, encoding, length }) {
   if (status !== 200 || length === null) return true;
   return encoding === null ? Number(length) === text.length : Number(length) < text.length;

@@ -1,13 +1,13 @@
 /**
- * What happens to one file, and what is asked for it.
+ * The scenarios, each a sequence of requests for one file and changes to it.
  *
  * - `steps` names requests (`requests.mjs`) and events (`play.mjs`).
  * - `cacheControl` replaces the origin's header. A second value is for all but the first response.
  * - `hasNoValidators` removes the origin's `ETag` and `Last-Modified`.
- * - `options` are those of `HttpSemantics`.
+ * - `options` are passed to `HttpSemantics`.
  * - `origins` limits the scenario to some origins.
  * - `countsRequests` counts each request after the second as a download, too.
- * - `beatsControls` says that both controls give an outdated answer, and Tidecache must not.
+ * - `beatsControls` means that both controls give an outdated answer, and Tidecache must not.
  *
  * No result depends on the machine's speed. A lifetime is either too long to end during a test, or
  * one second, and then the step `expire` comes before the next request that could use it.
@@ -49,7 +49,7 @@ export const SCENARIOS = {
     cacheControl: [SHORT_THEN_STALE, LONG],
     steps: 'get rollBack expire getStale get',
   },
-  // These origins send `Last-Modified` and no lifetime, so the controls guess 36 days.
+  // These origins send `Last-Modified` and no lifetime, so the controls' heuristic gives 36 days.
   defaultTtl: {
     options: { defaultTtl: '1s' },
     origins: ['nginx', 'Apache'],
@@ -80,5 +80,5 @@ export const SCENARIOS = {
   'other cache modes': { cacheControl: [LONG], steps: 'get forceCache change noStore reload get' },
 };
 
-/** Returns the path below which the files of a scenario are. */
+/** Returns the URL path under which a scenario's files are served. */
 export const folderOf = (scenario) => `/${scenario.replaceAll(/\W+/g, '-')}/`;
