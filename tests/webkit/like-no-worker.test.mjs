@@ -1,6 +1,6 @@
 /**
- * Forms and downloads act under each kind of worker as they do without one, in all three browsers.
- * `cargo xtask soak seeds` adds the cases that last as long as a browser lets a worker live.
+ * Forms and downloads behave the same with each kind of service worker as without one, in all three
+ * browsers. `cargo xtask soak seeds` adds the slow cases that outlast a browser's worker timeouts.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, statSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { buildShop, follow, HALF, visitShop } from './lib/shop.mjs';
 
 /** Firefox gives up on a worker's response after 60 seconds, and WebKit after 70. */
 const BEYOND_WORKER_MS = 80_000;
-/** WebKit stops a worker 10 seconds after the last tab of its site. */
+/** WebKit stops a worker 10 seconds after the last tab has left its site. */
 const BEYOND_VISIT_MS = 25_000;
 const soakTest = longer(() => undefined, test);
 
@@ -55,7 +55,10 @@ async function hasStored() {
   return false;
 }
 
-/** Posts the site's own form and two of another site. Resolves with what both ends have seen. */
+/**
+ * Posts one same-origin form and two cross-site forms. Resolves with the titles of the resulting
+ * pages and the requests that the server received.
+ */
 async function sendForms(t, kind) {
   const site = await visitShop(t, tab, SITES[kind]);
   const titles = [await site.open('/notes')];
@@ -188,7 +191,7 @@ for (const browser of ['Chromium', 'Firefox', 'WebKit']) {
       formTests();
       downloadTests();
     }
-    // tests/browser has these for Chromium.
+    // For Chromium, these cases are in tests/browser.
     if (browser !== 'Chromium') fallbackTests();
     if (browser === 'Firefox') routedDownloadTests();
   });

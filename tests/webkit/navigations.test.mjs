@@ -1,4 +1,4 @@
-/** Pages that are really left, frozen and restored, in WebKit and in Chromium. */
+/** Tests of caches across real navigations and the back-forward cache, in WebKit and Chromium. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
@@ -70,7 +70,7 @@ const signIn = async () => {
 };
 const stored = () => tab.evaluate(() => kept());
 
-/** Calls that nobody awaits, each with the navigation and with what is stored after it. */
+/** Calls that are not awaited, each with the navigation that follows and the expected storage. */
 const LAST_CALLS = [
   ["cache.set('cart', 1)", LINK, { user: 'ada', cart: 1 }],
   ["cache.sync.delete('user')", RELOAD, {}],
@@ -84,7 +84,10 @@ const LAST_CALLS = [
   ],
 ];
 
-/** WebKit stores no value for a page that has been left. */
+/**
+ * Tests of writes at `pagehide`. They skip WebKit, which stores no value for a page once it is
+ * left.
+ */
 function lastWriteTests() {
   test("the changes of a page's last moment are stored", async (t) => {
     for (const [calls, how, wanted] of LAST_CALLS) {
@@ -135,7 +138,7 @@ function persistTests() {
   });
 }
 
-/** What the next page does, and what the first page has after Back. */
+/** What the next page does to the cache, and the entries that the first page has after Back. */
 const MEANWHILE = [
   ['nothing', () => {}, { user: 'ada', cart: 1 }],
   ['a sign-out', () => cacheOf().clear(), {}],
@@ -150,7 +153,10 @@ const MEANWHILE = [
   ],
 ];
 
-/** The next page has no channel, because Chromium discards a frozen page that gets a message. */
+/**
+ * Tests of going Back. The next page has no channel, because Chromium discards a frozen page that
+ * gets a message.
+ */
 function returnTests(browser) {
   for (const [what, meanwhile, wanted] of MEANWHILE) {
     test(`channel: after Back a page has what is stored, with ${what} meanwhile`, async (t) => {
@@ -165,7 +171,7 @@ function returnTests(browser) {
       await leave(BACK);
       // Chromium may drop a page that is still writing, and load it again.
       assert.ok(browser === 'Chromium' || (await tab.evaluate(() => 'cache' in globalThis)));
-      // This is what the page's own listener has seen, which was added before the package's.
+      // The entries that the page's `pageshow` listener saw. It was added before the package's.
       const seen = await tab.evaluate(async () =>
         atPageShow ? Object.fromEntries(await atPageShow) : kept(),
       );

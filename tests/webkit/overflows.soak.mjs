@@ -1,4 +1,4 @@
-/** Stack overflows inside the packed package, in each browser. */
+/** Tests that the packed package survives stack overflows, in each browser. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -12,7 +12,7 @@ const project = await makeProject('overflows-in-browsers', {
   'index.html': '<!doctype html><title>Overflows</title>',
 });
 
-/** Runs in the page. */
+/** Runs the stack overflow sweep in the page, with the package served at `from`. */
 async function sweepPage(from) {
   const { TTLCache } = await import(`${from}/node_modules/tidecache/index.js`);
   const { MODULES, sweepAll } = await import(`${from}/overflows.mjs`);

@@ -1,4 +1,4 @@
-/** Each part of the packed package in WebKit. */
+/** Tests each part of the packed package in WebKit. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -30,7 +30,7 @@ const [localRow, clusterRow, httpRow] = ['webkit', 'cluster-webkit', 'http-webki
   return (by, check) => row({ runtime: WEBKIT, version: tab.version, by }, check);
 });
 
-/** Opens a file of a folder on a new origin. */
+/** Serves `folder` on a new origin, and opens `file` in the tab. */
 async function visit(t, folder, file, answerTo) {
   const server = await serve(folder, answerTo);
   t.after(() => server.close());

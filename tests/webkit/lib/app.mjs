@@ -5,20 +5,21 @@ import { startOrigin } from '../../lib/servers/origin.mjs';
 
 const PAGE = '<!doctype html><link rel="icon" href="data:," /><script src="/page.js"></script>';
 
-/** Makes global what the entries export. */
+/** Source code that copies the exports of the entry points into the global scope. */
 export const GLOBALS = ['', '/persist', '/channel', '/http']
   .map((entry, at) => `import * as m${at} from 'tidecache${entry}'; Object.assign(self, m${at});`)
   .join('');
 
-/** Resolves with a script as the build of an application makes it for Safari. */
+/** Bundles a script for Safari, as an application's build would. */
 export async function bundle(resolveDir, contents) {
   const options = { bundle: true, write: false, target: 'safari17', logLevel: 'error' };
   return (await build({ stdin: { contents, resolveDir }, ...options })).outputFiles[0].text;
 }
 
 /**
- * Starts an origin with `scripts`. Any other path is a page that loads `/page.js` and ends with the
- * number of its request; its query gives its header fields. No answer comes for `/hold` once.
+ * Starts an origin that serves `scripts`. Any other path is a page that loads `/page.js` and ends
+ * with the number of requests for its URL. The query parameters become response headers. The first
+ * request for `/hold` gets no response.
  */
 export async function startApp(t, scripts) {
   const origin = await startOrigin(t, ({ url }, response, { pathname, searchParams }) => {

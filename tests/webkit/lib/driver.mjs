@@ -1,6 +1,6 @@
 /**
- * WebKitGTK and Chromium by plain WebDriver. Playwright drives only its own build of WebKit, and
- * switches Chromium's back-forward cache off. Firefox has a tab of the same shape.
+ * Drives WebKitGTK and Chromium with plain WebDriver, because Playwright drives only its own build
+ * of WebKit, and disables Chromium's back-forward cache. Firefox tabs have the same interface.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { PAGE_GIVE_UP_MS } from '../../lib/browsers/page-waits.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { until } from '../../lib/wait.mjs';
 
-/** Each starts its driver by `start`, and returns the capabilities that name the browser. */
+/** Each function launches its driver with `start`, and returns the browser's capabilities. */
 const DRIVERS = {
   async WebKit(start, port, home) {
     const stdio = ['ignore', 'pipe', 'ignore'];
@@ -28,7 +28,7 @@ const DRIVERS = {
       DBUS_SESSION_BUS_ADDRESS: 'disabled:',
       NO_AT_BRIDGE: '1',
       WEBKIT_DISABLE_COMPOSITING_MODE: '1',
-      // The browser is online even if the machine has only its loopback.
+      // Makes the browser report that it is online, even if the machine has only loopback.
       GIO_USE_NETWORK_MONITOR: 'base',
     };
     start(find('WEBKITDRIVER', ['WebKitWebDriver']), ['--host=127.0.0.1', `--port=${port}`], {
@@ -89,7 +89,7 @@ export async function openTab(browser) {
   };
   const close = () => {
     for (const { pid, stdout, exitCode, signalCode } of children.splice(0)) {
-      // Xvfb, which has the pipe, removes its socket first.
+      // Xvfb, the only child with a stdout pipe, gets SIGTERM so that it can remove its socket.
       if ((exitCode ?? signalCode) === null) process.kill(-pid, stdout ? 'SIGTERM' : 'SIGKILL');
     }
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });
@@ -116,7 +116,7 @@ export async function openTab(browser) {
       const isLoaded = () => document.readyState === 'complete';
       await until('the page has loaded', () => this.evaluate(isLoaded));
     },
-    /** Calls `work` in the page. Arguments and result cross as JSON. */
+    /** Calls `work` in the page. The arguments and the result are serialized as JSON. */
     async evaluate(work, ...args) {
       const script = `(async () => (${work})(...${JSON.stringify(args)}))()
         .then((value) => ({ value }), (error) => ({ thrown: String(error) }))

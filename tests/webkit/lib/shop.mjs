@@ -13,7 +13,7 @@ import { deferred } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
 import { register } from './app.mjs';
 
-/** Half of each download. It is more than browsers read to guess a type. */
+/** Half of each download. It is more than browsers read for MIME sniffing. */
 export const HALF = 'a'.repeat(50_000);
 
 const HTML = { 'content-type': 'text/html', 'cache-control': 'no-cache' };
@@ -49,9 +49,9 @@ export function follow(href) {
 }
 
 /**
- * Serves a built site, and opens it under its worker. A path that it lacks is a page whose title
- * is the number of `forms`. With `?file=NAME` it is a download, whose second half waits for
- * `release()`, as does the response to a form with `?slow`. `foreignUrl` is another site.
+ * Serves a built site, and opens it under its worker. An unknown path returns a page whose title is
+ * the number of `forms` posted. With `?file=NAME`, it returns a download whose second half waits
+ * for `release()`, as does the response to a form with `?slow`. `foreignUrl` is a cross-site URL.
  */
 export async function visitShop(t, tab, folder) {
   const forms = [];
