@@ -9,7 +9,7 @@
     try {
       return localStorage.getItem('vitepress-theme-appearance');
     } catch {
-      return null; // The browser gives this page no storage.
+      return null; // The browser blocks `localStorage` for this page.
     }
   };
   const apply = () => {
