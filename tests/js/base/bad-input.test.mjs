@@ -107,7 +107,7 @@ for (const [name, value, Class, advice] of OPTIONS) {
   });
 }
 
-test('options that are no object are a TypeError', () => {
+test('the constructor throws a TypeError if its options are not an object', () => {
   for (const options of [null, 5, 'lru', true]) {
     assert.throws(
       () => new TTLCache(options),
@@ -142,7 +142,7 @@ test('iterating keys() or entries() without await throws, and names the remedy',
   assert.deepEqual(keys, ['a']);
 });
 
-test('options that are undefined are options that are not given', async () => {
+test('an option that is undefined counts as omitted', async () => {
   const names = OPTIONS.map(([name]) => name).filter((name) => !['ttl', 'max'].includes(name));
   const options = Object.fromEntries(names.map((name) => [name, undefined]));
   const cache = new TTLCache(options);

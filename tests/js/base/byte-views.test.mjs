@@ -76,7 +76,7 @@ for (const [name, as] of Object.entries(FORMS)) {
     await check(cache);
   });
 
-  test(`a store may give what it keeps as ${name}`, async () => {
+  test(`a persist store may return its data as ${name}`, async () => {
     const snapshot = await dump(await filled());
     const persist = persistIn({ read: async () => as(snapshot), write: async () => undefined });
     const cache = new TTLCache({ persist });
@@ -111,7 +111,7 @@ test('shared memory is copied before it is read, since browsers decode no text o
   assert.ok(bytes.buffer instanceof ArrayBuffer);
 });
 
-test('a file does not grow by being opened, and brings back a Buffer as one', async (t) => {
+test('opening a persist file does not grow it, and restores a Buffer as one', async (t) => {
   const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-views-'));
   t.after(() => rm(folder, { recursive: true, force: true }));
   const name = path.join(folder, 'cache.bin');
@@ -207,7 +207,7 @@ test("an entry of an engine is read from a library's buffer", async () => {
   }
 });
 
-test('an entry that is cut off is not called newer', () => {
+test('a truncated entry is reported as foreign, not as a newer format', () => {
   const message = /was written by another program/;
   assert.throws(() => unwrapValue(Uint8Array.of(0xff, 1, 0), 'k'), { message });
 });

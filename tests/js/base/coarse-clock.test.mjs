@@ -40,7 +40,7 @@ const QUESTIONS = {
 
 for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
   for (const [name, isThere] of Object.entries(QUESTIONS)) {
-    test(`a long synchronous loop sees entries die: ${evictionPolicy}, ${name}`, async () => {
+    test(`entries expire during a long synchronous loop: ${evictionPolicy}, ${name}`, async () => {
       // A new turn of the event loop has no cached timestamp, so the entry's TTL starts now.
       await turn();
       const cache = new TTLCache({ evictionPolicy, cleanupInterval: false });
@@ -51,7 +51,7 @@ for (const evictionPolicy of ['lru', 'lfu', 'fifo']) {
 }
 
 for (const staleIfError of [0, '1h']) {
-  test(`a long loop of getOrSet sees entries die: staleIfError ${staleIfError}`, async () => {
+  test(`entries expire during a long loop of getOrSet: staleIfError ${staleIfError}`, async () => {
     await turn();
     const cache = new TTLCache({ cleanupInterval: false, staleIfError });
     cache.sync.set('a', 1, 15);
@@ -62,7 +62,7 @@ for (const staleIfError of [0, '1h']) {
   });
 }
 
-test('an entry that died while another turn ran is dead at the first look', async () => {
+test('an entry that expired during another turn is a miss at the first read', async () => {
   const cache = new TTLCache({ cleanupInterval: false });
   for (let round = 0; round < 3; round++) {
     cache.sync.set('a', 1, 40);
@@ -75,7 +75,7 @@ test('an entry that died while another turn ran is dead at the first look', asyn
   }
 });
 
-test('an entry that died while timers were faked is dead at the first look', async (t) => {
+test('an entry that expired while timers were faked is a miss at the first read', async (t) => {
   const { TTLCache: Fresh } = await loadFresh();
   const cache = new Fresh({ cleanupInterval: false });
   t.mock.timers.enable({ apis: ['setTimeout', 'setImmediate', 'setInterval'] });
@@ -136,7 +136,7 @@ test('periodic writes do not keep the coarse clock from being updated', async ()
   }
 });
 
-test('inserts into a cache with room do not keep the clock from being asked', async () => {
+test('inserts into a cache that is not full do not keep the clock from being read', async () => {
   for (let phase = 0; phase < 33; phase++) {
     const late = await readLate(phase, { maxSize: 100_000, defaultTtl: 6e5 }, (sync, at) => {
       if (at % 29 === 0) sync.set(`n${at}`, 1);

@@ -26,7 +26,7 @@ async function faked(toFake, work) {
   }
 }
 
-test('an LRUCache made before fake timers goes by them', async () => {
+test('an LRUCache follows fake timers that are installed after it was created', async () => {
   const cache = new LRUCache({ max: 10, ttl: 60_000 });
   cache.set('before', 1).get('before');
   await faked(TIME, (clock) => {
@@ -77,7 +77,7 @@ test('an LRUCache notices a fake clock that comes without fake timers', async ()
   });
 });
 
-test('running all fake timers ends, whether they tell the time or not', async () => {
+test('runAll of fake timers terminates, whether or not the clock is faked too', async () => {
   for (const toFake of [TIME, TIMERS]) {
     await faked(toFake, async (clock) => {
       const cache = new TTLCache({ defaultTtl: '5m' });

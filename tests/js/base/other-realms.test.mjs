@@ -27,7 +27,7 @@ test('equal arguments of two realms have one key', async () => {
   }
 });
 
-test('a Date made under fake timers is one before and after them', async () => {
+test('equal Dates have the same key with and without fake timers', async () => {
   let runs = 0;
   const wrapped = withCache(new TTLCache(), () => ++runs);
   const before = new Date(5);
@@ -55,7 +55,7 @@ test('an instance of a class that adds to a Date or a Map still needs a key', as
   }
 });
 
-test('bytes of another realm go out and come back as what they are', async () => {
+test('binary values from another realm keep their type in a round trip', async () => {
   for (const code of [
     'new Uint8Array([1, 2])',
     'new Uint8Array([1, 2]).buffer',

@@ -88,7 +88,7 @@ test('a server of NATS is named without its login', async () => {
   await cache.close();
 });
 
-test("an error of ioredis is passed on without its command's words", async () => {
+test('an error of ioredis is passed on without the arguments of its command', async () => {
   const refused = async () => {
     const command = { name: 'hello', args: ['3', 'AUTH', 'default', HUSH] };
     throw Object.assign(new Error('WRONGPASS invalid username-password pair'), { command });
@@ -106,7 +106,7 @@ test("an error of ioredis is passed on without its command's words", async () =>
   await cache.close();
 });
 
-virtualTest('a token is good with the line end of its file', async (t) => {
+virtualTest('a token may end with the newline of its file', async (t) => {
   const node = new CacheNode({ tokens: ['t0ken\n'] });
   t.after(() => node[Symbol.asyncDispose]());
   const { url } = await node.listen();

@@ -29,7 +29,7 @@ const WAYS = {
 };
 
 for (const [name, makeWay] of Object.entries(WAYS)) {
-  test(`${name}: however many wait, a signal has one listener, and none afterwards`, async () => {
+  test(`${name}: waiting calls share one abort listener, and remove it at the end`, async () => {
     const { promise, resolve } = withResolvers();
     const ask = makeWay(promise);
     const { signal } = new AbortController();
@@ -44,7 +44,7 @@ for (const [name, makeWay] of Object.entries(WAYS)) {
     assert.equal(getEventListeners(signal, 'abort').length, 0);
   });
 
-  test(`${name}: the signal ends the waiting of all`, async () => {
+  test(`${name}: aborting the signal ends all waiting calls`, async () => {
     const ask = makeWay(new Promise(() => undefined));
     const controller = new AbortController();
     const calls = KEYS.map((key) => ask(key, controller.signal));

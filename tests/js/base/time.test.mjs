@@ -58,7 +58,7 @@ async function lives(cache, tick) {
   }
 }
 
-test('fake timers that come after the cache move its time', async () => {
+test('entries expire by fake timers that are installed after the cache was created', async () => {
   const cache = new TTLCache();
   cache.sync.set('held', 1, '1h');
   cache.sync.get('held');
@@ -72,12 +72,12 @@ test('fake timers that come after the cache move its time', async () => {
   await cache.close();
 });
 
-test('fake timers that come before the cache move its time', async () => {
+test('entries expire by fake timers that are installed before the cache is created', async () => {
   await withSinon((clock) => lives(new TTLCache({ maxSize: 5 }), (ms) => clock.tick(ms)));
   await withMock((timers) => lives(new TTLCache({ maxSize: 5 }), (ms) => timers.tick(ms)));
 });
 
-test('fake timers that come before the package move its time', async () => {
+test('entries expire by fake timers that are installed before the import', async () => {
   await withSinon(async (clock) => {
     const fresh = await loadFresh();
     const cache = new fresh.TTLCache();
@@ -131,7 +131,7 @@ test('Date.setSystemTime moves the time without timers', async () => {
   });
 });
 
-test('a Date.now that somebody replaced is asked every time', async () => {
+test('a replaced Date.now is called on every read', async () => {
   const cache = new TTLCache();
   const { now } = Date;
   let time = now();
@@ -149,7 +149,7 @@ test('a Date.now that somebody replaced is asked every time', async () => {
   }
 });
 
-test('the sweep frees what nobody asks for, within its interval', () =>
+test('the sweep removes unread expired entries within its interval', () =>
   withSinon(async (clock) => {
     const { told, onEvicted } = recorder();
     const cache = new TTLCache({ defaultTtl: '10s', onEvicted });
@@ -162,7 +162,7 @@ test('the sweep frees what nobody asks for, within its interval', () =>
     assert.equal(clock.countTimers(), 0, 'there is nothing more to wait for');
   }));
 
-test('cleanupInterval says how often, and false never', () =>
+test('cleanupInterval sets how often the sweep runs, and false disables it', () =>
   withSinon(async (clock) => {
     const quick = recorder();
     const never = recorder();
@@ -180,7 +180,7 @@ test('cleanupInterval says how often, and false never', () =>
     assert.equal(never.told.length, 0);
   }));
 
-test('one timer sweeps, whatever is set', () =>
+test('a cache uses one timer for the sweep, whatever is set', () =>
   withSinon(async (clock) => {
     const cache = new TTLCache({ cleanupInterval: '1s' });
     for (const ttl of [Infinity, '30d', 500, '1h', 1, '2s', '90d', 1_500]) {
@@ -194,7 +194,7 @@ test('one timer sweeps, whatever is set', () =>
     assert.equal(clock.countTimers(), 0);
   }));
 
-test('an entry that dies soon is swept soon, however long those before it live', () =>
+test('an entry with a short TTL is swept soon, even after entries with long TTLs', () =>
   withSinon(async (clock) => {
     const { told, onEvicted } = recorder();
     const cache = new TTLCache({ onEvicted });
@@ -210,7 +210,7 @@ test('an entry that dies soon is swept soon, however long those before it live',
     assert.deepEqual(told[2], ['longer', 1, 'expired']);
   }));
 
-test('an entry that lives longer than timers can wait is swept in its time', () =>
+test('an entry whose TTL exceeds the longest timer delay is swept on time', () =>
   withSinon(async (clock) => {
     const { told, onEvicted } = recorder();
     const delays = [];
@@ -250,7 +250,7 @@ test('an interval longer than timers can wait, and one of Infinity, are kept', (
     assert.equal(clock.countTimers(), 0);
   }));
 
-test('entries that never die need no timer', () =>
+test('entries that never expire need no timer', () =>
   withSinon(async (clock) => {
     const cache = new TTLCache({ defaultTtl: Infinity });
     await cache.set('a', 1);
@@ -262,7 +262,7 @@ test('entries that never die need no timer', () =>
     assert.equal(clock.countTimers(), 0);
   }));
 
-test('many entries that die together are freed in steps that let others run', () =>
+test('many entries that expire together are swept in steps that yield to the event loop', () =>
   withSinon(async (clock) => {
     const cache = new TTLCache({ defaultTtl: '1s', cleanupInterval: '1s' });
     for (let at = 0; at < 30_000; at++) {

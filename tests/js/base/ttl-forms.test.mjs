@@ -48,7 +48,7 @@ const FORMS = {
 
 for (const [kind, make] of Object.entries(KINDS)) {
   for (const [name, call] of Object.entries(CALLS)) {
-    test(`${name} takes a duration, options and the Date of the end: ${kind}`, async () => {
+    test(`${name} accepts a duration, options or an expiry Date: ${kind}`, async () => {
       for (const [form, how] of Object.entries(FORMS)) {
         const { cache, clock } = make();
         await call(cache, how);

@@ -28,7 +28,7 @@ test(
 );
 
 test(
-  'a duration and the Date of the end say how long an entry lives, wherever options may',
+  'a duration or an expiry Date sets the TTL wherever options are accepted',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     const lives = {
@@ -52,7 +52,7 @@ test(
 );
 
 test(
-  'a miss is the default, and null and false values are no misses',
+  'a miss returns the default value, and null and falsy values are hits',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     for (const value of [null, false, 0, '', NaN]) {
@@ -68,7 +68,7 @@ test(
 );
 
 test(
-  'keys are any well-formed strings, distinct as such',
+  'any well-formed string is a key, and different strings are different keys',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     const keys = [
@@ -122,7 +122,7 @@ test(
 );
 
 test(
-  'the longest value is carried',
+  'a value of the maximum size can be stored and read',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     const value = new Uint8Array(2 ** 20).map((_, at) => at * 31);
@@ -199,7 +199,7 @@ test(
 );
 
 test(
-  'many keys at once, more than a node takes at once',
+  'batch calls handle more keys than a node accepts concurrently',
   withCluster({}, async (cluster) => {
     // A node that started a millisecond after the others misses writes until it is warm, and a read
     // of all replicas would miss there.
@@ -220,7 +220,7 @@ test(
 );
 
 test(
-  'if one pair is wrong, none is set',
+  'setMany stores nothing if one pair is invalid',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     await assert.rejects(
@@ -288,7 +288,7 @@ test(
 );
 
 test(
-  'connect resolves when the nodes are there, and nodes says how they are',
+  'connect resolves when the nodes are reachable, and nodes shows their states',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     await cache.connect();
@@ -364,7 +364,7 @@ test(
 );
 
 test(
-  'a thousand operations at once wait for their turn',
+  'a thousand concurrent operations are queued and succeed',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     const keys = Array.from({ length: 1000 }, (_, at) => `k${at}`);

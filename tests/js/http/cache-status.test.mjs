@@ -22,7 +22,7 @@ async function said(cacheStatus) {
   return statuses;
 }
 
-test('a name is a token, or else a string', async () => {
+test('the cache name in Cache-Status is a token if possible, or else a quoted string', async () => {
   const miss = ';fwd=uri-miss;fwd-status=200;stored';
   for (const [name, written] of [
     ['tidecache', 'tidecache'],

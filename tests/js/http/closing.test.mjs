@@ -86,7 +86,7 @@ test('a response that arrives after close is served in full, and not stored', as
   assert.deepEqual(await state(), before);
 });
 
-test('a caller who does not read keeps nobody from closing', async (t) => {
+test('an unread body does not block close', async (t) => {
   const { cache } = await start(t);
   const long = new Uint8Array(5 << 20);
   const get = cache.fetch(async () => new Response(long, FRESH));

@@ -75,7 +75,7 @@ test('a full disk makes room, and tries once more', async (t) => {
   assert.equal((await bodies()).length, 4 - told('evicted').length);
 });
 
-test('a disk that stays full stores nothing, and fails nobody', async (t) => {
+test('on a disk that stays full, nothing is stored and no request fails', async (t) => {
   let isFull = false;
   const decide = ({ name }) =>
     isFull && ['handle.write', 'appendFile', 'writeFile'].includes(name)
@@ -157,7 +157,7 @@ test('files that are temporarily unreadable are kept for the next start', async 
   assert.deepEqual([asked, (await bodies()).length], [['a'], 1]);
 });
 
-test('a burst of more than there is room for leaves no body without its record', async (t) => {
+test('a burst that exceeds the limit leaves no orphaned body file', async (t) => {
   const { bodies, cache, found, get } = await start(t, () => undefined, { maxEntries: 20 });
   const names = Array.from({ length: 200 }, (_, at) => `n${at % 150}`);
   await Promise.all(names.map(get));

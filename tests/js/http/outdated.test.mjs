@@ -42,7 +42,7 @@ async function interrupted(meanwhile) {
   return asked() - before;
 }
 
-test('a response that nobody touches meanwhile is stored', async () => {
+test('a slow response is stored if nothing invalidates it meanwhile', async () => {
   assert.equal(await interrupted(async () => {}), 0);
 });
 

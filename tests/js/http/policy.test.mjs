@@ -72,7 +72,7 @@ function differences(ours, theirs) {
   return Object.keys(ours).filter((name) => !isDeepStrictEqual(ours[name], theirs[name]));
 }
 
-test('every difference from http-cache-semantics has a name and a section', () => {
+test('every difference from http-cache-semantics is a listed exception', () => {
   const seed = Number(process.env.SEED ?? 1);
   const random = new Random(seed);
   const alone = new Map(EXCEPTIONS.map(({ name }) => [name, 0]));

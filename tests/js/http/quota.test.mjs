@@ -87,7 +87,7 @@ test('no more opaque responses are kept than the route allows, if they come at o
   await cache.close();
 });
 
-test('a worker that asks the cache nothing opens no storage, at its start or later', async () => {
+test('a worker that never uses the cache opens no storage, at its start or later', async () => {
   const before = start(Infinity);
   await before.fill('a', 1);
   await before.cache.close();

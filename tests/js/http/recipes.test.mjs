@@ -91,7 +91,7 @@ test('each hook can read the body of a request that has failed', async () => {
   assert.deepEqual(read, ['name=Ada', 'name=Ada']);
 });
 
-test('the event stored tells other content from the same, whatever the validators say', async () => {
+test('the stored event reports changed content, regardless of validators', async () => {
   const bodies = ['one', 'one', 'two', 'two', 'three'];
   const answer = (count) => new Response(bodies[count - 1], { headers: { etag: `"${count}"` } });
   const { ask, events } = start(answer, () => ({ fallback: new StaleWhileRevalidate() }));

@@ -197,7 +197,7 @@ test('variants are kept apart by what Vary names', async (t) => {
   assert.equal(origin.asked.length, 2);
 });
 
-test('a part is cut from a whole body, and never stored as one', async (t) => {
+test('a range is served from a complete body, and never stored as a complete body', async (t) => {
   const origin = await startOrigin(t, (request, response) => {
     const isPart = request.headers.range !== undefined;
     const headers = { 'cache-control': 'max-age=60', etag: '"v"' };
@@ -245,7 +245,7 @@ test('HEAD is answered from a stored GET', async (t) => {
   assert.deepEqual(origin.asked, ['GET /']);
 });
 
-test("a client's own condition is answered with 304", async (t) => {
+test("a client's own conditional request is answered with 304", async (t) => {
   const origin = await startOrigin(t, (_, response) =>
     reply(response, { 'cache-control': 'max-age=60', etag: '"v"' }),
   );

@@ -100,7 +100,7 @@ const REMOVALS = {
 };
 
 for (const [what, remove] of Object.entries(REMOVALS)) {
-  test(`${what} reaches what another context has asked for before`, async () => {
+  test(`${what} also applies to a running request of another context`, async () => {
     const browser = new Browser().install();
     const open = () => createCache({ name: 'app', partition: () => 'ann' });
     const [storing, other] = [open(), open()];

@@ -150,7 +150,7 @@ test('visitors without credentials are not given the cookie of one another', asy
   assert.equal(origin.asked.length, 2);
 });
 
-test('files of precache carry nobody’s cookie', async (t) => {
+test('precached files are served without Set-Cookie', async (t) => {
   const { cache, origin } = await setUp(t, { 'cache-control': 'max-age=60' }, { shared: true });
   await cache.precache([{ url: origin.url, revision: '1' }]);
   const response = await cache.handler()(new Request(origin.url));
@@ -158,7 +158,7 @@ test('files of precache carry nobody’s cookie', async (t) => {
   assert.deepEqual(response.headers.getSetCookie(), []);
 });
 
-test('CachePolicy has each client ask for what sets a cookie, unless it is public', () => {
+test('CachePolicy revalidates a response with Set-Cookie, unless it is public', () => {
   const request = { headers: { 'cache-control': 'max-stale' } };
   const isReused = (control, shared) => {
     const headers = { 'cache-control': control, 'set-cookie': 'a=b' };

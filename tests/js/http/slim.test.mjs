@@ -44,7 +44,7 @@ test('requests bypass the cache until init has loaded the module', async () => {
   assert.equal(network.asked, 3);
 });
 
-test('while the module is on its way nobody waits for it, unless the network fails', async (t) => {
+test('requests do not wait for a module that is loading, unless the network fails', async (t) => {
   const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-slim-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const storage = { directory };

@@ -57,7 +57,7 @@ test('NetworkFirst asks each time, and serves what it has when the origin is gon
   await assert.rejects(get(`${origin.url}/never-seen`), TypeError);
 });
 
-test('NetworkFirst gives nothing to a caller who has given up', async () => {
+test('NetworkFirst serves no stored response to a caller that has aborted', async () => {
   const network = ({ signal }) =>
     signal.aborted ? Promise.reject(signal.reason) : Promise.resolve(new Response('x'));
   const cache = createCache({ storage: 'memory' });
@@ -140,7 +140,7 @@ test("a request with cache: 'no-store' keeps the stored response", async (t) => 
   assert.equal(await text(origin.url), '1');
 });
 
-test('NetworkOnly stores nothing, and CacheOnly asks nobody', async (t) => {
+test('NetworkOnly stores nothing, and CacheOnly never uses the network', async (t) => {
   const origin = await counting(t);
   const network = cached(new NetworkOnly());
   assert.deepEqual([await network.text(origin.url), await network.text(origin.url)], ['1', '2']);

@@ -23,7 +23,7 @@ const ignoreVary = new CacheFirst({ matchOptions: { ignoreVary: true } });
 const strategies = { HttpSemantics: new HttpSemantics(), CacheFirst: ignoreVary };
 
 for (const [name, strategy] of Object.entries(strategies)) {
-  test(`${name} gives nobody what other credentials have got`, async (t) => {
+  test(`${name} never serves a response to a request with other credentials`, async (t) => {
     const origin = await startOrigin(t, echo);
     const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-http-'));
     t.after(() => rm(directory, { recursive: true, force: true }));
@@ -46,7 +46,7 @@ for (const [name, strategy] of Object.entries(strategies)) {
   });
 }
 
-test('a partition joins what is asked for with several tokens', async (t) => {
+test('requests with different tokens share responses within a partition', async (t) => {
   const origin = await startOrigin(t, echo);
   const cache = createCache({ storage: 'memory', partition: () => 'Ann' });
   const get = cache.fetch(fetch);

@@ -37,7 +37,7 @@ test('a write that no route answers makes the stored response invalid', async ()
   assert.equal(await ask('/a'), '3', 'a write to another URL does not');
 });
 
-test('a fragment makes no other URL, for writes as for purges', async () => {
+test('writes and purges ignore the fragment of a URL', async () => {
   const { ask, cache } = start();
   assert.deepEqual([await ask('/a#top'), await ask('/a')], ['1', '1']);
   assert.equal(await ask('/a', { method: 'POST', body: 'x' }), '2');

@@ -39,7 +39,7 @@ for (const [entry, modules] of [
   ['index.js', ['core.wasm']],
   ['cluster.js', ['client.wasm', 'node.wasm']],
 ]) {
-  test(`${entry} carries the modules that lie beside it`, async () => {
+  test(`${entry} embeds the same modules as the .wasm files of the package`, async () => {
     const code = await readFile(packageFile(entry), 'utf8');
     const carried = [...code.matchAll(/"([^"\\\n]{2000,})"/g)].map(([, text]) =>
       Buffer.from(readModuleText(text)),

@@ -171,7 +171,7 @@ test('once init has succeeded, further calls do nothing', async () => {
   assert.equal(await cache.get('a'), 1);
 });
 
-test('the default entry may be started early, by hand', async () => {
+test('the default entry point can be initialized early with init', async () => {
   const { TTLCache, init } = await loadFresh('index.js');
   await init(bytes);
   assert.equal(await new TTLCache().set('a', 1), true);

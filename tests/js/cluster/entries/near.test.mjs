@@ -213,7 +213,7 @@ test('a client that is closed keeps nothing in a near cache that another has tak
 
 /** A socket may emit all messages of one chunk before any Promise callback runs. */
 test(
-  'a copy that a push outdates in the turn of its answer is not kept',
+  'no copy is kept if its invalidation arrives in the same turn as the answer',
   withCluster({ ids: ['a'] }, async (cluster) => {
     await cluster.warm();
     const gate = new Gate(cluster.address('a').address);
@@ -289,7 +289,7 @@ function mute(cluster, id) {
 }
 
 test(
-  'a near cache that forgets or fails costs a read, no more',
+  'a near cache that loses entries or fails only costs an extra read',
   withCluster({}, async (cluster) => {
     const { cache, near } = await withCopy(cluster);
     await near.clear();

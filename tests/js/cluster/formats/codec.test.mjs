@@ -25,7 +25,7 @@ function roundTrip(value) {
 /** Returns a structured value with this raw text, as an attacker might store it. */
 const text = (written) => ({ bytes: new TextEncoder().encode(written), flags: 2 });
 
-test('bytes and text go as they are, so that other clients of RESP read and write them', () => {
+test('bytes and strings are stored unchanged, so other RESP clients can use them', () => {
   const bytes = encode(KEY, new Uint8Array([1, 2, 255]), undefined);
   assert.deepEqual(bytes, { bytes: new Uint8Array([1, 2, 255]), flags: 0 });
   const hello = encode(KEY, 'mötley', undefined);
@@ -141,7 +141,7 @@ test('encode throws for an unsupported value, and names its path', () => {
   assert.throws(() => encode(KEY, { deep: [() => 1] }, undefined), { message: /\.deep\[0\]/ });
 });
 
-test('the depth has an end, in both directions', () => {
+test('encode and decode both limit the nesting depth', () => {
   let value = [];
   for (let depth = 0; depth < 1e6; depth++) value = [value];
   assert.throws(() => encode(KEY, value, undefined), FAILS);

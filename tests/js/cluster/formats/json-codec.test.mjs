@@ -59,7 +59,7 @@ test('bytes that are not JSON in UTF-8 are refused without being quoted', () => 
 });
 
 test(
-  'a cache with it reads JSON that was stored as bytes, and names the key of what fails',
+  'a cache with jsonCodec reads JSON that was stored as bytes, and errors name the key',
   withCluster({ ids: ['a'] }, async (cluster) => {
     const cache = cluster.client({ codec: jsonCodec });
     const other = cluster.client();

@@ -55,7 +55,7 @@ test('batches that overlap in opposite orders load each key once', async (given)
   assert.ok(asked.length <= orders.length, asked.join(' '));
 });
 
-test('free keys load at once, and what another client leaves takes one more call', async (given) => {
+test('unleased keys load first, and keys that another client omits load later', async (given) => {
   const { cluster, cache, loader, asked } = given;
   const [begun, theirs] = [deferred(), deferred()];
   const slow = () => (begun.resolve(), theirs.promise);

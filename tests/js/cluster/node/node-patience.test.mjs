@@ -64,7 +64,7 @@ async function linkInVirtualTime(t, isRemote) {
   return { link, told, wait };
 }
 
-test('a silent peer is asked whether it is there, and given up after a minute', async (t) => {
+test('an idle peer is pinged, and disconnected after a minute without an answer', async (t) => {
   const { link, told, wait } = await linkInVirtualTime(t, true);
   wait(19_000);
   assert.deepEqual(told, []);
@@ -80,7 +80,7 @@ test('a silent peer is asked whether it is there, and given up after a minute', 
   assert.deepEqual(told, ['ping', 'ping', 'ping', 1001]);
 });
 
-test('a port may be silent for ever', async (t) => {
+test('a port has no idle timeout', async (t) => {
   const { told, wait } = await linkInVirtualTime(t, false);
   wait(100 * 60_000);
   assert.deepEqual(told, []);

@@ -68,7 +68,7 @@ test('a command may be cut anywhere between frames', async (t) => {
   assert.deepEqual(await client.take(2), ['OK', '1']);
 });
 
-test('a token in the second protocol opens the node and is never selected', async (t) => {
+test('a token in the second WebSocket subprotocol logs in, and is never selected', async (t) => {
   const { url } = await listening(t, { tokens: ['old', 'secret~/+='] });
   for (const token of ['secret~/+=', 'old']) {
     const client = await Client.open(url, { token });
@@ -166,7 +166,7 @@ test('a client that does not read is not answered further, and loses nothing', a
   assert.ok(answers.every((answer) => answer === value));
 });
 
-test('a client that sends on and does not read is held back by its own socket', async (t) => {
+test('a client that keeps sending without reading gets backpressure from its socket', async (t) => {
   const { node, url } = await listening(t);
   const [slow, other] = [await Client.open(url), await Client.open(url)];
   assert.deepEqual(await other.ask(['SET', 'a', 'x'.repeat(1 << 20)]), ['OK']);
@@ -243,7 +243,7 @@ test('a new epoch ends the connections of the old one and starts empty', async (
   assert.equal(node.epoch, 2);
 });
 
-test('a node that is closed says goodbye and frees its port', async (t) => {
+test('closing a node closes its connections and frees its port', async (t) => {
   const { node, url } = await listening(t);
   const [client, deaf] = [await Client.open(url), await Client.open(url)];
   deaf.socket.pause();

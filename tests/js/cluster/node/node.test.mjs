@@ -196,7 +196,7 @@ test('a request that is not for a node is refused with the status that says why'
   await assert.rejects(node.fetch('http://node.test/'), invalid('TypeError'));
 });
 
-test('pages of an allowed origin may ask, others may not even before they ask', async (t) => {
+test('CORS: an allowed origin may send requests, and others fail at the preflight', async (t) => {
   const node = opened(t, { origins: ['https://app.test'] });
   const url = 'http://node.test/v1/frames';
   const preflight = (origin) =>
@@ -222,7 +222,7 @@ async function nodeWithMegabyte(t, options) {
   return node;
 }
 
-test('long replies are made as they are read, and no longer than somebody reads', async (t) => {
+test('long replies are streamed with backpressure, only while the client reads', async (t) => {
   const node = await nodeWithMegabyte(t);
   const gets = commands(...Array.from({ length: 100 }, () => ['GET', 'a']));
   const before = node.getStats().commands;

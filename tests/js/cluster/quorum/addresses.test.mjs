@@ -89,7 +89,7 @@ test('ports, workers and transports need an id', async () => {
   }
 });
 
-test('options of a node are read, and an id of its own wins', () => {
+test('the options of a node are read, and an explicit id wins', () => {
   const options = { address: ['localhost', 5000], id: 'a', weight: 3, zone: 'east' };
   const { id, weight, zone } = read(options);
   assert.deepEqual({ id, weight, zone }, { id: 'a', weight: 3, zone: 'east' });

@@ -174,7 +174,7 @@ byEachWay('get returns a stored value until it is deleted', async ({ client, put
   assert.equal(await get('k'), undefined);
 });
 
-byEachWay('touch, clear, load and fill do what they say', async ({ client, put, get }) => {
+byEachWay('touch, clear, load and fill work', async ({ client, put, get }) => {
   const touch = () => client.touch(bytes('a:1'), TTL, TIMEOUT);
   assert.equal(await touch(), false);
   await put('a:1', 'one');
@@ -269,7 +269,7 @@ byEachWay("nodes that reject the login have the cause 'auth'", async (cluster) =
   assert.ok(nodes[0].frames < 20, 'greeted again after pauses, not in a loop');
 });
 
-test('a transport that fails is tried again, and no Promise is lost', () =>
+test('a failing transport is retried, and every call settles', () =>
   withCluster('transport', async ({ nodes, put, states }) => {
     await put('k', 'value');
     for (let round = 0; round < 6; round += 1) {
@@ -280,7 +280,7 @@ test('a transport that fails is tried again, and no Promise is lost', () =>
     }
   }));
 
-test('a port that is hung up stays down', () =>
+test('a port that the node has closed stays down', () =>
   withCluster('port', async ({ client, nodes, put, get, states }) => {
     await client.connect();
     nodes[1].hangUp();
@@ -294,7 +294,7 @@ test('a port that is hung up stays down', () =>
     });
   }));
 
-byEachWay('closing rejects what is under way and hangs up', async (cluster) => {
+byEachWay('close rejects running calls and closes the links', async (cluster) => {
   const { client, nodes, put, get, way } = cluster;
   await client.connect();
   for (const node of nodes) node.change('silent');

@@ -167,7 +167,7 @@ test(
 );
 
 test(
-  'close ends what is under way, and everything after it',
+  'close ends running calls, and later calls reject',
   withCluster({}, async (cluster) => {
     const cache = partly(cluster, ['a'], 2, { timeout: '5s' });
     await cache.get('k', 0, { consistency: 'one', ...BRIEF }).catch(() => undefined);

@@ -50,7 +50,7 @@ function counting() {
 }
 
 for (const protocol of ['ws', 'http']) {
-  test(`one node after the other is away, and no call fails (${protocol})`, () =>
+  test(`no call fails during a rolling restart (${protocol})`, () =>
     withNodes(async ({ connect, end, again }) => {
       const cache = await connect({ protocol });
       const failures = [];
@@ -85,7 +85,7 @@ for (const protocol of ['ws', 'http']) {
     }));
 }
 
-test('calls fail soon while all nodes are down, and a thousand are no thousand attempts', () =>
+test('calls fail fast while all nodes are down, and share their connection attempts', () =>
   withNodes(async ({ connect, end }) => {
     const Counting = counting();
     const cache = await connect({ WebSocket: Counting });

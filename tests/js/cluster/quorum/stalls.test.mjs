@@ -63,7 +63,7 @@ test('calls succeed that were made before or during a block of the event loop', 
   assert.deepEqual([states, cache.getStats().failovers], [[], 0]);
 });
 
-virtualTest('a timeout gets the time of a block back, three times at most', async () => {
+virtualTest('a blocked event loop extends a timeout, at most three times', async () => {
   const run = (work) => timeOf(() => new Promise((resolve) => work(startTimeout(1000, resolve))));
   assert.equal(await run(() => {}), 1000);
   assert.equal(await run(() => block(5000)), 6250);

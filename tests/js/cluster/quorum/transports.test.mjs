@@ -74,7 +74,7 @@ test(
 );
 
 test(
-  'a client talks by HTTP where the address says so',
+  'a client uses HTTP for an http address',
   withServers({}, async ({ urls, connect }) => {
     const WebSocket = counting();
     const nodes = urls.map((url) => url.replace('ws:', 'http:'));
@@ -118,7 +118,7 @@ test('an optional package is looked for from the program, then from its folder',
 });
 
 test(
-  'a token opens the nodes, by WebSocket and by HTTP, given or asked for',
+  'a token, as a string or a function, logs in over WebSocket and HTTP',
   withServers({ tokens: ['old', 's3cr3t'] }, async ({ urls, connect }) => {
     const http = urls.map((url) => url.replace('ws:', 'http:'));
     for (const nodes of [urls, http]) {
@@ -203,7 +203,7 @@ test(
 );
 
 test(
-  'a near cache hears of writes by WebSocket',
+  'a near cache gets invalidations over WebSocket',
   withServers({}, async ({ connect }) => {
     const near = new TTLCache({ maxSize: 10 });
     const [cache, other] = [
@@ -312,7 +312,7 @@ test(
 );
 
 test(
-  'a client goes over to the nodes of another epoch, and the old ones refuse it',
+  'a client switches to the nodes of a new epoch, and the old nodes reject it',
   withServers({}, async ({ nodes, urls, connect }) => {
     const cache = connect({ WebSocket: ws.WebSocket });
     await cache.set('k', 1);
@@ -330,7 +330,7 @@ test(
   }),
 );
 
-test('the same epoch again gives a node another address, and disturbs nothing', async () => {
+test('reconfigure with the same epoch moves a node, and no call fails', async () => {
   const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id }));
   const links = nodes.map((node) => {
     const { port1, port2 } = new MessageChannel();

@@ -101,7 +101,7 @@ test('bytes come back as a new Uint8Array each time, whatever view they came in'
   }
 });
 
-test('bytes of another realm are bytes', () => {
+test('bytes mode accepts bytes from another realm', () => {
   const store = new TTLCache({ storage: bytes() }).sync;
   store.set('key', vm.runInNewContext('new Uint8Array([1, 2, 3])'));
   assert.deepEqual(store.get('key'), new Uint8Array([1, 2, 3]));
@@ -167,7 +167,7 @@ test('wrong options are a TypeError', () => {
   new TTLLFUCache({ storage: bytes(), maxWeight: 100 });
 });
 
-test('an entry weighs eight and the bytes of its key and value', async () => {
+test('an entry weighs eight bytes plus its key and value', async () => {
   const cache = new TTLCache({ storage: bytes(), maxWeight: 2_000_000 });
   let sum = 0;
   for (const [at, key] of TEXTS.entries()) {

@@ -18,7 +18,7 @@ const make = (options) => {
   return { cache, clock };
 };
 
-test('a load gives copies, to those who join as well', async () => {
+test('each caller of a shared load gets its own copy', async () => {
   const { cache } = make();
   const calls = [1, 2].map(() => cache.getOrSet('a', async () => Uint8Array.of(1, 2)));
   const [first] = await Promise.all(calls);

@@ -114,7 +114,7 @@ test('where memory cannot grow, a set is ERR_CACHE_MEMORY and nothing has change
   compare(full);
 });
 
-test('a cache whose memory was full works on as soon as something has left', async () => {
+test('a cache that ran out of memory works again once an entry is removed', async () => {
   const full = await fill();
   const { cache, store, held } = full;
   for (const key of [...held.keys()].slice(0, 100)) {

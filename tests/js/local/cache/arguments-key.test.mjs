@@ -191,7 +191,7 @@ for (const [name, argument] of Object.entries({
   });
 }
 
-test('default keys are unique to the wrap', async () => {
+test('default keys are unique to each call of withCache', async () => {
   const cache = new TTLCache();
   const make = (result) =>
     withCache(cache, function same() {
@@ -203,7 +203,7 @@ test('default keys are unique to the wrap', async () => {
   assert.deepEqual([await anonymous(), await another()], [1, 2]);
 });
 
-test('no key of one wrap is a key of another, whatever their names and arguments', async () => {
+test('two wrapped functions never share a key, whatever their names and arguments', async () => {
   const cache = new TTLCache();
   const lists = [[], [null], [null, null], [0], [1], ['a'], ['#2'], [{}], [true]];
   const wraps = Array.from({ length: 120 }, (_, at) => {

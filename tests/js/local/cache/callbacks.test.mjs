@@ -204,7 +204,7 @@ test('an error listener is called until it is removed, even if another throws', 
   );
 });
 
-test('callbacks that cause evictions without end let the program go on', async () => {
+test('callbacks that cause endless evictions do not block the event loop', async () => {
   let calls = 0;
   const { cache: endless } = makeCache(() => {
     endless.sync.set(`k${++calls}`, 0);

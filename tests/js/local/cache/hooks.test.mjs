@@ -232,7 +232,7 @@ test('hooks of different keys do not wait for each other', async () => {
   assert.equal(await slow, true);
 });
 
-test('a hook that fails lets those behind it go on', async () => {
+test('a failing hook does not block later calls', async () => {
   const cache = makeCache({
     preSet: async (key, value) => {
       if (value === 1) {
@@ -272,7 +272,7 @@ for (const [name, remove] of Object.entries({
   clear: (cache) => cache.clear(),
   "a transaction's delete": (cache) => cache.transaction((tx) => tx.delete('a')),
 })) {
-  test(`${name} during a slow hook voids the set that is in it`, async () => {
+  test(`${name} during a slow hook cancels the pending set`, async () => {
     const gate = deferred();
     const { told, onEvicted } = recorder();
     const cache = makeCache({ preSet: () => gate.promise }, { onEvicted });
@@ -288,7 +288,7 @@ for (const [name, remove] of Object.entries({
   });
 }
 
-test('a delete of another key voids nothing', async () => {
+test('a delete of another key does not cancel a pending set', async () => {
   const gate = deferred();
   const cache = makeCache({ preSet: () => gate.promise });
   const set = cache.set('a', 1);
@@ -308,7 +308,7 @@ test('a cache that closes during a slow hook rejects the set', async () => {
   assert.ok(status === 'rejected' ? reason.code === 'ERR_CACHE_CLOSED' : value === false);
 });
 
-test('conditions are judged when the hook is done', async () => {
+test('the conditions of a set are checked after its hook', async () => {
   const gates = [deferred(), deferred()];
   let calls = 0;
   const cache = makeCache({ preSet: () => gates[calls++].promise });

@@ -208,7 +208,7 @@ test('a cache that was stopped before its first use does not sweep until it is s
   }
 });
 
-test('stopped caches still evict, and what is dead and evicted counts as expired', async () => {
+test('a stopped cache still evicts, and an expired victim counts as expired', async () => {
   let now = 0;
   const { told, onEvicted } = recorder();
   const cache = new TTLCache({ maxSize: 2, clock: { now: () => now }, onEvicted });
@@ -224,7 +224,7 @@ test('stopped caches still evict, and what is dead and evicted counts as expired
   ]);
 });
 
-test('the named caches have their policy and insist on a limit', async () => {
+test('the named cache classes have their policy and require a limit', async () => {
   for (const [Cache, name] of [
     [TTLLRUCache, 'TTLLRUCache'],
     [TTLLFUCache, 'TTLLFUCache'],

@@ -25,7 +25,7 @@ const upper = (keys) => keys.map((key) => [key, key.toUpperCase()]);
 const valuesOf = async (call) => [...(await call).values()];
 const statsOf = (cache, ...names) => names.map((name) => cache.getStats()[name]);
 
-test('each missing key is asked for once; what is left out or added is not stored', async () => {
+test('the loader gets each missing key once; omitted or extra keys are not stored', async () => {
   const { cache: root, loader, runs, asked } = setUp();
   const cache = root.namespace('n');
   await cache.set('b', null);

@@ -36,7 +36,7 @@ test('a miss is loaded and stored, a hit is served', async () => {
   assert.deepEqual({ hits, misses, loads, loadErrors, coalesced }, expected);
 });
 
-test('those who ask for one key share one load', async () => {
+test('concurrent calls for one key share one load', async () => {
   const { cache, loader, runs } = setUp();
   const all = [1, 2, 3].map(() => cache.getOrSet('a', loader));
   const other = cache.getOrSet('b', loader);
@@ -51,7 +51,7 @@ test('those who ask for one key share one load', async () => {
   assert.equal(cache.getStats().coalesced, 2);
 });
 
-test('a load that fails fails for all, once, and is not kept', async () => {
+test('a failed load rejects all its callers, counts once, and is not cached', async () => {
   const { cache, loader, runs } = setUp();
   const all = [1, 2].map(() => cache.getOrSet('a', loader));
   await turn();
@@ -78,7 +78,7 @@ test('undefined, skip() and shouldCache keep a value out', async () => {
   assert.equal(cache.size, 0);
 });
 
-test('setOptions in the loader adds to what the call says', async () => {
+test('setOptions in the loader adds to the options of the call', async () => {
   const cache = new TTLCache({ defaultTtl: 1 });
   const loader = ({ setOptions }) => {
     setOptions({ ttl: 9_000 });
@@ -214,7 +214,7 @@ test('a set during a load stays', async () => {
   assert.equal(await cache.get('a'), 'set');
 });
 
-test('invalidateTags ends both windows, expire begins them', async () => {
+test('invalidateTags ends both stale windows, and expire starts them', async () => {
   const { cache, clock } = setUp({ staleWhileRevalidate: 50, staleIfError: 50 });
   const skipping = ({ skip }) => (skip(), 2);
   await cache.set('a', 1, { tags: ['t'] });
@@ -256,7 +256,7 @@ test('staleIfError does not apply to a caller that aborts', async () => {
   await assert.rejects(asked, /enough/);
 });
 
-test('fresh: true takes nothing that is older than the call', async () => {
+test('fresh: true returns nothing that is older than the call', async () => {
   const { cache, loader, runs } = setUp({ staleIfError: 50, staleWhileRevalidate: 50 });
   const before = cache.getOrSet('a', loader);
   await turn();

@@ -61,7 +61,7 @@ virtualTest('keys.map of the methods of a distributed cache', async () => {
   }
 });
 
-test('a default that is given counts, whatever it is', async () => {
+test('an explicit default value is used, whatever it is', async () => {
   const cache = new TTLCache();
   for (const value of [0, 1, null, [], new Map(), 'a', Symbol('a')]) {
     assert.equal(await cache.get('a', value), value);
@@ -69,7 +69,7 @@ test('a default that is given counts, whatever it is', async () => {
   assert.deepEqual(await Promise.all(KEYS.map((key, at) => cache.get(key, at))), [0, 1, 2]);
 });
 
-test('keys.map(cache.touch, cache) gives each the default life', async () => {
+test('keys.map(cache.touch, cache) gives each entry the default TTL', async () => {
   const cache = new TTLCache({ defaultTtl: '1h' });
   await cache.setMany(
     KEYS.map((key) => [key, 1]),

@@ -60,7 +60,7 @@ test('caches that are dropped without a close give their wasm memory back', asyn
   assert.ok(bytes < 12 * least, `${bytes} bytes for rounds of ${least} bytes`);
 });
 
-test('caches that are closed give it back at once', async () => {
+test('closed caches free their wasm memory immediately', async () => {
   const { bytes, least } = await run('dropped-caches.mjs', 'close', amount('4', '20'));
   assert.ok(bytes < 2 * least, `${bytes} bytes for rounds of ${least} bytes`);
 });

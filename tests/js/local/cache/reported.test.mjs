@@ -95,7 +95,7 @@ test('a transaction whose time ran out while the program was busy is not applied
   assert.equal(cache.size, 0);
 });
 
-test('a fake clock that jumps ahead lets entries die, one that starts at zero does not', async (t) => {
+test('entries expire if a fake clock jumps ahead, but not if it starts at zero', async (t) => {
   const { TTLCache: Fresh } = await loadFresh();
   const cache = new Fresh({ defaultTtl: 1_000 });
   await cache.set('a', 1);
@@ -130,7 +130,7 @@ test('calls share a run also while a hook of their read is slow', async () => {
   assert.equal(runs, 1);
 });
 
-test('a copy that is undefined is refused, and nothing has changed', async () => {
+test('set rejects if clone returns undefined, and nothing has changed', async () => {
   const cache = new TTLCache({ clone: () => undefined });
   await assert.rejects(cache.set('a', 1), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
   assert.equal(cache.size, 0);

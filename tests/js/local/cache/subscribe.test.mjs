@@ -50,7 +50,7 @@ const KINDS = {
 };
 
 for (const [kind, optionsOf] of Object.entries(KINDS)) {
-  test(`listeners hear of all changes and of nothing else, with ${kind}`, () =>
+  test(`listeners are called for every change and nothing else, with ${kind}`, () =>
     forSeeds(longer(amount(2, 5), 20), async (random) => {
       const root = new TTLCache({ maxSize: 4, clock: manualClock(), ...optionsOf() });
       const places = [root, root.namespace('n')].flatMap((cache) =>

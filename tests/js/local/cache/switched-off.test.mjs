@@ -55,7 +55,7 @@ test('enabled: false leaves the persisted file unchanged', () =>
     await after.close();
   }));
 
-test('a failure is not kept either', async () => {
+test('a disabled cache does not cache errors either', async () => {
   let runs = 0;
   const cache = new TTLCache({ enabled: false });
   const load = async () => {

@@ -213,7 +213,7 @@ test('a timeout ends also runs that leave no time for timers', async (t) => {
   await assert.rejects(run, isTimeout);
 });
 
-test('a timeout longer than timers can be is kept', () =>
+test('a timeout above the longest timer delay is honoured', () =>
   withFakeTimers(async (clock) => {
     const cache = new TTLCache();
     const tx = cache.transaction({ timeout: '30d' });
@@ -274,7 +274,7 @@ test('a call that is under way when its transaction ends rejects or has its answ
   }
 });
 
-test('a transaction on a cache that closes meanwhile says so', async () => {
+test('a transaction reports it if the cache closes meanwhile', async () => {
   const cache = new TTLCache();
   const tx = cache.transaction();
   await tx.set('a', 1);

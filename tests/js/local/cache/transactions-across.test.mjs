@@ -83,7 +83,7 @@ for (const storage of ['values', 'bytes']) {
     await assert.rejects(cache.getOrSet('a', down), /down/);
   });
 
-  test(`a commit voids the load of a key it wrote (${storage})`, async () => {
+  test(`a commit invalidates a running load of a key that it wrote (${storage})`, async () => {
     const { cache } = make();
     const { promise, resolve } = deferred();
     const loads = ['set', 'deleted', 'other'].map((key) => cache.getOrSet(key, () => promise));

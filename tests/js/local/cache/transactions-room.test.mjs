@@ -41,7 +41,7 @@ async function written(cache, keys) {
 }
 
 for (const evictionPolicy of Object.values(EvictionPolicy)) {
-  test(`${evictionPolicy}: no write of a commit or setMany leaves for another`, async () => {
+  test(`${evictionPolicy}: the writes of a commit or setMany do not evict each other`, async () => {
     const limits = [
       { maxSize: 10 },
       { maxWeight: 10, weigh: () => 1 },

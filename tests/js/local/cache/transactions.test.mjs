@@ -15,7 +15,7 @@ async function cacheWith(entries, options) {
 
 const entriesOf = async (cache) => Object.fromEntries(await cache.items());
 
-test('the function form commits when the function returns, and gives what it gave', async () => {
+test('the function form commits when the function returns, and has its result', async () => {
   const cache = await cacheWith({ from: 10, to: 0 });
   const moved = await cache.transaction(async (tx) => {
     const amount = await tx.get('from');

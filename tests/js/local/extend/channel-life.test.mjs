@@ -120,7 +120,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(await b.get('config'), undefined);
   });
 
-  test(`a change elsewhere voids the load that is under way here (${storage})`, async () => {
+  test(`a change in another cache invalidates a running load (${storage})`, async () => {
     const { channel, a, b } = await pair();
     const changes = [
       () => a.set('k', 'newer'),

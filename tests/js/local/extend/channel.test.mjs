@@ -179,7 +179,7 @@ test('warm: a cache starts empty after warmTimeout if no other cache answers', a
   assert.equal(await cache.get('k'), undefined);
 });
 
-test('bad options are refused when they are made', () => {
+test('invalid channel options throw immediately', () => {
   for (const none of [undefined, null, 5]) assert.throws(() => broadcast(none), wrong);
   for (const none of [undefined, null, 5, {}, { post() {} }]) {
     assert.throws(() => joinBy(none), wrong);
@@ -215,7 +215,7 @@ class Model {
   }
 }
 
-test('any order, loss and repetition give what the model gives', () =>
+test('caches match the model when messages are reordered, lost or duplicated', () =>
   forSeeds(amount(10, 60), async (chance) => {
     const channel = new ScheduledChannel();
     const clock = manualClock();

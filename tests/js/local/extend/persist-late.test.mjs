@@ -50,7 +50,7 @@ for (const [change, version, count] of [
   ['get', 1, 0],
   ['set', 2, 0],
 ]) {
-  test(`a ${change} before a late store has version ${version} is ${count} writes`, async (t) => {
+  test(`a ${change} before a late store of version ${version}: ${count} writes`, async (t) => {
     const { cache, errors, writes, answer } = await late(t);
     await cache[change]('theirs', 2);
     t.mock.timers.tick(LIMIT - 1);

@@ -43,7 +43,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(to.size, 1);
   });
 
-  test(`stale windows come back, and what is over does not (${storage})`, async () => {
+  test(`load restores stale windows, but not entries past them (${storage})`, async () => {
     const clock = manualClock();
     const from = make({ clock, defaultTtl: 100 });
     await from.set('revalidates', 'old', { staleWhileRevalidate: 100 });
@@ -90,7 +90,7 @@ for (const storage of ['values', 'bytes']) {
     assert.equal(await to.getOrSet('a', () => 'up'), 'up');
   });
 
-  test(`keys of namespaces come back in theirs, whatever they are called (${storage})`, async () => {
+  test(`load restores keys into their namespaces, whatever their names (${storage})`, async () => {
     const from = make();
     const users = from.namespace('users');
     const admins = users.namespace('5:x.\0');
@@ -199,7 +199,7 @@ test('a namespace is refused by dump and load, and the cache goes on', async () 
   assert.equal(await space.get('a'), 1);
 });
 
-test('a value that cannot be carried is named with its namespace', async () => {
+test('the error for a value that cannot be serialized names its namespace', async () => {
   const cache = new TTLCache();
   await cache.namespace('n').set('bad', () => 1);
   await assert.rejects(dump(cache), { code: 'ERR_CACHE_SERIALIZATION', key: 'n:bad' });

@@ -51,7 +51,7 @@ test('a snapshot brings back values of every kind the codec carries', async () =
   }
 });
 
-test('a Buffer is one again, wherever it lies, and other arrays are what they were', async () => {
+test('load restores a nested Buffer as one, and keeps the type of other arrays', async () => {
   const from = new TTLCache();
   const part = new Uint8Array([0, 1, 2]).subarray(1);
   const page = { body: Buffer.from('moin'), part, parts: new Map([['a', [Buffer.alloc(0)]]]) };
@@ -73,7 +73,7 @@ test('keys of every kind come back', async () => {
   assert.deepEqual((await to.items()).map(([key]) => key).sort(), [...keys].sort());
 });
 
-test('deadlines are absolute, and what has died is neither written nor loaded', async () => {
+test('deadlines are absolute, and expired entries are neither written nor loaded', async () => {
   const clock = manualClock(1_000);
   const from = new TTLCache({ clock });
   await from.set('dead', 1, 10);
@@ -141,7 +141,7 @@ test('weights are computed again, and a weigher that throws loads nothing', asyn
   assert.equal(broken.size, 0);
 });
 
-test('every cut and every flipped bit is refused, and nothing is loaded', async () => {
+test('load rejects any truncation or flipped bit, and loads nothing', async () => {
   const from = new TTLCache();
   for (let at = 0; at < 3; at++) await from.set(`key ${at}`, { at });
   const snapshot = await dump(from);
@@ -212,7 +212,7 @@ test('dump rejects for a closed cache and for anything that is not a cache', asy
   await assert.rejects(dump(cache), { code: 'ERR_CACHE_CLOSED' });
 });
 
-test('bad options are refused when they are made', () => {
+test('invalid persist options throw immediately', () => {
   for (const none of [undefined, null, 5, {}, { read() {} }]) {
     assert.throws(() => persistIn(none), wrong);
   }

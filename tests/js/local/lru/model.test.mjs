@@ -158,7 +158,7 @@ test('a cache that is large enough for its own hash table matches lru-cache', ()
   assert.ok(twins.ours.size > 4_900);
 });
 
-test('JSON.stringify writes what it does of lru-cache, and no clock', () => {
+test('JSON.stringify gives the same output as for lru-cache, without the clock', () => {
   const { ours, theirs } = new Twins({ max: 2, ttl: 5 });
   const [written, expected] = [ours, theirs].map((cache) => JSON.parse(JSON.stringify(cache)));
   assert.deepEqual(written, { max: 2, maxSize: 0, evictionPolicy: 'lru', ...expected });

@@ -52,7 +52,7 @@ test('a cache that is large enough for its own hash table matches the model', ()
     maxWeight: random.below(100) + 1,
   })));
 
-atScale(test)('a full cache of 16,400 entries does as its twin', () =>
+atScale(test)('a full cache of 16,400 entries matches the model', () =>
   forSeeds(longer(1, POLICIES.length), async (random, seed) => {
     const setup = {
       ...drawSetup(random, { maxSize: 16_400, keys: 50_000 }),

@@ -89,7 +89,7 @@ for (const grows of [false, true]) {
   });
 }
 
-test('memory that another cache lets grow is seen by all', () => {
+test('all caches still work after one of them has grown the shared memory', () => {
   isGrowing = false;
   const still = new TTLCache({ maxSize: 8 });
   still.sync.set('held', 1);

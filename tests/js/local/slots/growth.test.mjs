@@ -128,7 +128,7 @@ for (const evictionPolicy of ['lru', 'sieve', 'adaptive']) {
   });
 }
 
-test('removals that are remembered for other tabs are seldom looked through', async () => {
+test('the log of removals for other tabs is rarely scanned', async () => {
   const { isRemoved, noteRemoval } = await loadSource('local/extend/persist/removals.ts');
   let walks = 0;
   class Walked extends Map {

@@ -121,7 +121,7 @@ test('keys with equal hashes have separate entries', () => {
   }
 });
 
-test('a full cache finds what it holds by hashes that it kept', () =>
+test('a full cache finds its entries by their saved hashes', () =>
   forSeeds(amount(1, 3), (random) => {
     const maxSize = TABLE_SIZE / 4;
     const cache = new TTLCache({ maxSize }).sync;
@@ -179,7 +179,7 @@ test('with moderate collisions the index stays a table and finds all keys', () =
     assert.equal(index.map, undefined);
   }));
 
-test('a Map that is full is followed by another, and what it holds is found', () =>
+test('the index adds another Map when one is full, and finds all keys', () =>
   forSeeds(amount(3, 8), (random) => {
     const pairs = [];
     const index = new MapIndex(16);

@@ -33,7 +33,7 @@ test('a missing key has no policy mark, and reading a mark does not count as a u
   assert.equal(mark('a'), undefined);
 });
 
-test('LRU and FIFO tell the order in which entries leave', async () => {
+test('the marks of LRU and FIFO give the eviction order', async () => {
   for (const policy of ['lru', 'fifo']) {
     const { cache, mark } = await open(policy, 3);
     for (const key of ['a', 'b', 'c']) cache.set(key, 1);
@@ -43,7 +43,7 @@ test('LRU and FIFO tell the order in which entries leave', async () => {
   }
 });
 
-test('LFU tells how often an entry was used', async () => {
+test('the mark of LFU gives the use count of an entry', async () => {
   const { cache, mark } = await open('lfu', 10);
   cache.set('a', 1);
   assert.equal(mark('a'), 1);
@@ -51,7 +51,7 @@ test('LFU tells how often an entry was used', async () => {
   assert.equal(mark('a'), 101);
 });
 
-test('SIEVE tells whether an entry was used since the hand passed it', async () => {
+test('the mark of SIEVE shows whether an entry was used since the hand passed it', async () => {
   const { cache, mark } = await open('sieve', 2);
   cache.set('a', 1);
   cache.set('b', 1);
@@ -63,7 +63,7 @@ test('SIEVE tells whether an entry was used since the hand passed it', async () 
   assert.equal(mark('a'), 0, 'the hand has passed it, and taken its credit');
 });
 
-test('S3-FIFO tells the queue and the credit', async () => {
+test('the mark of S3-FIFO gives the queue and the credit of an entry', async () => {
   const { cache, mark } = await open('s3-fifo', 100);
   const filled = Array.from({ length: 100 }, (_, at) => `k${at}`);
   for (const key of filled) cache.set(key, 1);
@@ -75,7 +75,7 @@ test('S3-FIFO tells the queue and the credit', async () => {
   assert.equal(mark(small) & 4, 4, 'what was used in the small queue moves on');
 });
 
-test('W-TinyLFU tells the region', async () => {
+test('the mark of W-TinyLFU gives the region of an entry', async () => {
   const { cache, mark } = await open('w-tinylfu', 100);
   const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
   for (let round = 0; round < 4; round++) {
@@ -92,7 +92,7 @@ test('W-TinyLFU tells the region', async () => {
   assert.ok(isProtected > 20, `${counts}`);
 });
 
-test('`adaptive` tells how often a key was used again, and whether its entry is new', async () => {
+test('the mark of `adaptive` gives the reuse count, and whether an entry is new', async () => {
   const { cache, mark } = await open('adaptive', 10);
   const told = (key) => ({ reuses: (mark(key) >> 2) & 7, isNew: (mark(key) & 64) !== 0 });
   cache.set('a', 1);

@@ -32,7 +32,7 @@ const QUESTIONS = {
 };
 
 for (const [name, isThere] of Object.entries(QUESTIONS)) {
-  test(`an entry is alive until its deadline and dead at it: ${name}`, async () => {
+  test(`an entry is live before its deadline and expired at it: ${name}`, async () => {
     for (const [moment, expected] of [
       [99, true],
       [99.999, true],
@@ -91,7 +91,7 @@ test('a TTL is milliseconds, a string with a unit, or Infinity', async () => {
   }
 });
 
-test('an entry without end is there after a thousand years', async () => {
+test('an entry with a TTL of Infinity is still there after a thousand years', async () => {
   const { cache, clock } = makeCache({ defaultTtl: Infinity });
   await cache.set('a', 1);
   clock.advance(1_000 * 365 * 86_400_000);
@@ -302,7 +302,7 @@ for (const wrong of [NaN, undefined, '12', Infinity, -Infinity, null]) {
   });
 }
 
-test('a clock that moves with every reading never shows half an entry', async () => {
+test('results stay consistent with a clock that advances at every reading', async () => {
   let time = 0;
   for (let ttl = 1; ttl < 40; ttl++) {
     const cache = new TTLCache({ clock: { now: () => time++ }, cleanupInterval: false });

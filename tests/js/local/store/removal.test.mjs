@@ -138,7 +138,7 @@ test('clear removes every entry in one step and counters go on', async () => {
   assert.equal(await cache.get('a'), 3);
 });
 
-test('dead entries that nobody has freed are cleared like others', async () => {
+test('clear treats expired entries that were not swept yet like others', async () => {
   for (const end of ['clear', 'close']) {
     const { cache, clock, told } = makeCache({ notifyOn: REASONS });
     await cache.set('dead', 1, 10);

@@ -60,7 +60,7 @@ test('every policy stays within a maxSize that keeps changing', () =>
     }
   }));
 
-test('Node shows what a cache holds', async () => {
+test('inspect shows the entries of a cache', async () => {
   const cache = new TTLCache();
   assert.equal(inspect(cache), 'TTLCache(0) Map(0) {}');
   await cache.set('ada', { name: 'Ada' });

@@ -137,7 +137,7 @@ test('a namespace has defaults; its sync, hooks and callbacks know its keys', as
   await assert.rejects(space.get('c'), { code: 'ERR_CACHE_CLOSED' });
 });
 
-test('update and compareAndSet change in one step', async () => {
+test('update and compareAndSet are atomic', async () => {
   const cache = new TTLCache();
   assert.equal(await cache.update('a', (old) => (old ?? 0) + 1), 1);
   assert.equal(await cache.update('a', (old) => old + 1, { tags: ['t'] }), 2);

@@ -128,7 +128,7 @@ test('a set keeps the frequency of a held key in LFU', async () => {
   assert.equal(await lfu.get('a'), 'again');
 });
 
-test('LFU breaks ties by recency, and an entry that comes anew starts anew', async () => {
+test('LFU breaks ties by recency, and a reinserted key starts with a new count', async () => {
   const { lfu } = await fullCaches();
   await lfu.getMany(['c', 'a', 'b']);
   assert.equal(await victimOf(lfu), 'c');

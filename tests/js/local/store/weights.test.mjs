@@ -107,7 +107,7 @@ test('maxWeight does not limit the number of entries of weight 0', async () => {
   assert.equal(cache.size, 1_001);
 });
 
-test('fractions add up exactly enough', async () => {
+test('fractional weights add up precisely enough', async () => {
   const { cache, told } = makeCache({ maxWeight: 1 });
   for (let at = 0; at < 10; at++) {
     await cache.set(`k${at}`, 0.1);
