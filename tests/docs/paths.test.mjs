@@ -49,7 +49,7 @@ test('the paths that released versions print still lead to a page', () => {
   assert.deepEqual(missingIn(RELEASED.join(' ')), []);
 });
 
-test('the first page of the manual links to each page that is for reading', async () => {
+test('docs/index.md links to every page except reference and pointer pages', async () => {
   const listed = await run('git', ['ls-files', '*.md'], { cwd: inRoot('docs') });
   const index = read('docs/index.md');
   const isLeftOut = (name) => name === 'index' || name.startsWith('reference/');

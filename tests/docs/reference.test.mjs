@@ -23,7 +23,7 @@ const sections = new Map(
     .map((text) => [text.slice(0, text.indexOf('\n')) || 'index', text]),
 );
 
-test('the reference says what the doc comments say', () => {
+test('the reference is up to date with the doc comments', () => {
   for (const [file, text] of pages) {
     const remedy = `\`node xtask/docs/reference.mjs\` writes ${file} anew`;
     assert.equal(readFileSync(inRoot(file), 'utf8'), text, remedy);
@@ -54,7 +54,7 @@ test('the reference has no comments for the linter', () => {
   for (const [file, text] of pages) assert.ok(!text.includes('eslint-'), file);
 });
 
-test('the table of members says what each kind of cache offers and refuses', async (t) => {
+test('the table in api.md shows which members each kind of cache supports', async (t) => {
   const node = new CacheNode();
   t.after(() => node[Symbol.asyncDispose]());
   const { url } = await node.listen();

@@ -66,7 +66,7 @@ test('the site check reports broken links, anchors and images, and external file
   ]);
 });
 
-test('a site below a path has its links below that path', async () => {
+test('the site check reports links outside the base path', async () => {
   const folder = inRoot('target/docs-site/sample-below');
   await mkdir(folder, { recursive: true });
   const links = '<a href="/base/">a</a><a href="index.html">b</a><a href="/index.html">c</a>';
@@ -94,7 +94,7 @@ const SCHEMES = ['light', 'dark'];
 
 for (const [at, name] of PAGES.entries()) {
   for (const colorScheme of longer([SCHEMES[at % 2]], SCHEMES)) {
-    test(`${name} reads well in ${colorScheme}, wide and narrow`, async () => {
+    test(`${name} passes axe and fits in ${colorScheme}, wide and narrow`, async () => {
       const viewport = { width: 1280, height: 800 };
       const { page, wrong, close } = await visit(name, { colorScheme, viewport });
       await page.evaluate(AXE);
@@ -119,7 +119,7 @@ for (const [at, name] of PAGES.entries()) {
   }
 }
 
-test('the playground works inside its page, has its colours, and leads back to the guides', async () => {
+test('the embedded playground works, follows the theme, and links back to the guides', async () => {
   const { page, wrong, close } = await visit('playground', { colorScheme: 'light' });
   const inside = page.frameLocator('iframe[title="The playground"]');
   // In a narrow frame, the link's text is shortened to one word.
@@ -148,7 +148,7 @@ test('the first page has a first example that can be copied', async () => {
   await close();
 });
 
-test('the table of members leads to the description of each', async () => {
+test('a row of the table in api.md links to the description of its member', async () => {
   const { page, close } = await visit('api', {});
   const row = page.getByRole('row', { name: /^increment/ });
   await row.getByRole('link').click();
@@ -239,7 +239,7 @@ describe('on a wide screen', () => {
     assert.deepEqual(cutOff, []);
   });
 
-  test('the search has the manual first, and the API where no other page fits', async () => {
+  test('the search ranks guides first, and the reference if no guide matches', async () => {
     for (const [words, expected] of Object.entries(SEARCHES)) {
       const [first] = await search(start.page, words);
       assert.match(first, expected, words);

@@ -50,7 +50,7 @@ test('the manual has the scores that follow from the listed tests', () => {
   }
 });
 
-test('the suite has as many tests as the figures say', () => {
+test('the suite has the expected numbers of required and optimal tests', () => {
   const count = (edition, kind) => testsOf(edition).filter((one) => one.kind === kind).length;
   assert.deepEqual([count('private', 'required'), count('private', 'optimal')], [147, 68]);
   assert.deepEqual([count('shared', 'required'), count('shared', 'optimal')], [157, 86]);

@@ -105,7 +105,7 @@ test('a compressed body goes through as it is', async () => {
   }
 });
 
-test('cookies stay apart', async () => {
+test('multiple Set-Cookie headers are not merged', async () => {
   assert.deepEqual((await ask('/cookies')).headers['set-cookie'], ['a=1', 'b=2']);
 });
 
@@ -148,7 +148,7 @@ test('no path leads to another origin', async () => {
   assert.equal((await ask('*', { method: 'OPTIONS' })).status, 400);
 });
 
-test('the origin learns who asks, and nothing of the connection', async () => {
+test('the origin gets X-Forwarded-* and Via, but no hop-by-hop headers', async () => {
   const headers = {
     connection: 'close, x-mine',
     'x-mine': '1',
@@ -171,7 +171,7 @@ test('an origin that hangs up is a 502, and TRACE is refused', async () => {
   assert.equal((await ask('/e', { method: 'TRACE' })).status, 501);
 });
 
-test('a POST goes through and makes what is stored invalid', async () => {
+test('a POST is forwarded and invalidates the stored response', async () => {
   await ask('/f');
   const { status } = await ask('/f', { method: 'POST', body: 'x' });
   assert.equal(status, 200);

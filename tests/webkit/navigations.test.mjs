@@ -89,7 +89,7 @@ const LAST_CALLS = [
  * left.
  */
 function lastWriteTests() {
-  test("the changes of a page's last moment are stored", async (t) => {
+  test('changes made at pagehide are persisted', async (t) => {
     for (const [calls, how, wanted] of LAST_CALLS) {
       const { leave } = await visit(t);
       await tab.evaluate(signIn);
@@ -100,7 +100,7 @@ function lastWriteTests() {
 }
 
 function persistTests() {
-  test('without a delay the first change is on the next page', async (t) => {
+  test('without the delay option, the first change is persisted immediately', async (t) => {
     const { leave } = await visit(t);
     await tab.evaluate(async () => {
       const real = setTimeout;
@@ -118,7 +118,7 @@ function persistTests() {
     ['at pagehide', `self.atPageHide = () => cache.clear(); ${LINK}`],
     ['during its merge', `cache.clear(); await holdWrite(); ${LINK}`],
   ]) {
-    test(`a clear holds, and blocks no other page: ${when}`, async (t) => {
+    test(`clear is persisted, and blocks no other page: ${when}`, async (t) => {
       const { leave } = await visit(t);
       await tab.evaluate(signIn);
       await leave(calls);
@@ -126,7 +126,7 @@ function persistTests() {
     });
   }
 
-  test('a page that returns finishes its writes, and undoes no removal', async (t) => {
+  test('after Back, a page finishes its writes and does not undo a delete', async (t) => {
     const { leave } = await visit(t);
     await tab.evaluate(signIn);
     await leave(`cache.set('cart', 1); ${LINK}`);

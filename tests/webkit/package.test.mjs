@@ -133,7 +133,7 @@ async function runBundle(t, script) {
   return tab.evaluate(() => globalThis.run());
 }
 
-test('`await using` ends each object, and so does a call of its method', async (t) => {
+test('`await using` disposes each object, and so does calling Symbol.asyncDispose', async (t) => {
   const script = `import { CacheNode, DistributedCache } from 'tidecache/cluster';
     self.run = async () => {
       const nodes = [{ id: 'a', address: new MessageChannel().port1 }];

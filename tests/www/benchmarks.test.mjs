@@ -4,7 +4,7 @@ import { test } from 'node:test';
 
 import { visit, waitForText } from './visit.mjs';
 
-test('a run shows each cell of each contestant with its spread', async () => {
+test('a run shows the time and spread of each benchmark case for each cache', async () => {
   await visit('benchmarks', async (page) => {
     await page.getByLabel('Entries', { exact: true }).selectOption('1000');
     await page.getByRole('button', { name: 'Run' }).click();

@@ -66,7 +66,7 @@ test('a write is on every node, and what a read finds is shown next to the butto
   });
 });
 
-test('without a node reads and writes go on, without two they fail and say why', async () => {
+test('calls succeed with one node killed, and fail with ERR_CACHE_QUORUM with two', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
@@ -85,7 +85,7 @@ test('without a node reads and writes go on, without two they fail and say why',
   });
 });
 
-test('a node that was cut off is old, and the hint or a read brings it up to date', async () => {
+test('a node that was cut off is outdated until a hint or read repair updates it', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
@@ -100,7 +100,7 @@ test('a node that was cut off is old, and the hint or a read brings it up to dat
   });
 });
 
-test('a paused node answers late, and goes on', async () => {
+test('a paused node does not block writes, and catches up when it is resumed', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
@@ -114,7 +114,7 @@ test('a paused node answers late, and goes on', async () => {
   });
 });
 
-test('a node that is started anew is empty, and takes only what is written later', async () => {
+test('a restarted node is empty, and stores only later writes', async () => {
   await visit('cluster', async (page) => {
     await openThree(page);
     await writeFirst(page);
@@ -164,7 +164,7 @@ test('messages are animated unless the user prefers reduced motion', async () =>
   assert.equal(await visit('cluster', watch, { reducedMotion: 'reduce' }), 0);
 });
 
-test('the nodes of a key are marked, and they are those that hold it', async () => {
+test('the nodes marked as the replicas of a key are the nodes that store it', async () => {
   await visit('cluster', async (page) => {
     await button(page, 'Repeat').click();
     await page.waitForFunction(() => {

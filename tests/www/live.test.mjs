@@ -67,14 +67,14 @@ test('a larger capacity holds more, another policy keeps the entries', async () 
   });
 });
 
-test('a short lifetime ends, and the page counts it', async () => {
+test('entries with a short TTL expire, and the page counts the expirations', async () => {
   await visit('live', async (page) => {
     await slide(page, 'ttl', 0);
     await waitForCount(page, 'expirations', 5);
   });
 });
 
-test('the code is that of the sliders, is copied, and runs', async () => {
+test('the example code matches the sliders, can be copied, and runs', async () => {
   const code = await visit('live', async (page) => {
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
     const read = () => page.textContent('.code pre');
@@ -184,7 +184,7 @@ test('the legend names and counts the regions of the selected policy', async () 
   });
 });
 
-test('the window of W-TinyLFU is the hundredth that it is said to be', async () => {
+test('the window of W-TinyLFU holds 1% of the entries', async () => {
   await visit('live', async (page) => {
     await liveLong(page);
     await slide(page, 'speed', 80);

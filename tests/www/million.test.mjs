@@ -19,7 +19,7 @@ function keepCounts() {
   new MutationObserver(keep).observe(count, changes);
 }
 
-test('a million entries: the page draws while it fills, has few rows, and reaches the last', async () => {
+test('a million entries: the page draws while filling, and scrolls to the last', async () => {
   await visit('live', async (page) => {
     await chooseMillion(page);
     await page.evaluate(keepCounts);

@@ -62,7 +62,7 @@ test('a loop of ten keys has the misses that can be counted by hand', async () =
   });
 });
 
-test('the page says which column of a log it took, and takes another', async () => {
+test('the page shows the detected key column of a log, and another can be selected', async () => {
   await visit('policies', async (page) => {
     const rows = Array.from({ length: 200 }, (_, at) => `<b>u${at % 5}</b>;/p/${at % 20}`);
     const buffer = Buffer.from(['Visits', 'User;URL', ...rows].join('\n'));
@@ -113,7 +113,7 @@ test('a trace that is dragged over the panel and dropped there runs', async () =
   }
 });
 
-test('numbers of 32 bits are the same trace as their text', async () => {
+test('a .u32 trace gives the same results as the same ids in a text file', async () => {
   await visit('policies', async (page) => {
     const ids = Uint32Array.from({ length: 2_000 }, (_, at) => (at * at) % 97);
     const files = [

@@ -83,7 +83,7 @@ test('tidecache-node lets the page in with its token, and not without', async (c
   });
 });
 
-test('a connection given up before it is open leaves the console quiet', async (context) => {
+test('abandoning a WebSocket during its handshake logs nothing to the console', async (context) => {
   const native = await Native.start({ flags: ['--origins', originOfPage()] });
   context.after(() => native.end());
   const slow = await TcpProxy.forTest(context, Number(new URL(native.ws).port));
@@ -100,7 +100,7 @@ test('a connection given up before it is open leaves the console quiet', async (
   });
 });
 
-test('a node that does not list the page is not reached, and the page says so', async (context) => {
+test('the page shows an error if it is not in the origins of a node', async (context) => {
   const { address } = await startNode(context, 'a', 'https://other.example');
   const work = async (page) => {
     await connect(page, [address]);

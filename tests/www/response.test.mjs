@@ -49,14 +49,14 @@ test('the page says why a response is not stored, with the RFC section', async (
   });
 });
 
-test('a line that is no header is named', async () => {
+test('the error for an invalid header line quotes that line', async () => {
   await visit('response', async (page) => {
     await page.getByLabel('Response', { exact: true }).fill('200 OK\nwhat is this');
     await page.getByText('a header line is "Name: value", not "what is this"').waitFor();
   });
 });
 
-test('the line names the end of each window, and shows minutes beside a day', async () => {
+test('the timeline labels the end of each window, and keeps short windows visible', async () => {
   await visit('response', async (page) => {
     await page.locator('.time-line').waitFor();
     const marks = await page.locator('.time-line text').allTextContents();

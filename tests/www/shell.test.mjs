@@ -106,7 +106,7 @@ test("the first screen's saved cache survives a reload, and follows a second tab
 });
 
 for (const panel of PANELS) {
-  test(`#/${panel}: nothing moves while it fills, and a phone shows the results first`, async () => {
+  test(`#/${panel} has no layout shift, and a phone shows the results first`, async () => {
     const watch = async (page) => {
       await untilFilled(page, panel);
       return page.evaluate(() => {
@@ -135,7 +135,7 @@ for (const panel of PANELS) {
   });
 }
 
-test('the page has the colours that the reader chose on the site, at once and when they change', async () => {
+test('the page uses the theme chosen on the docs site, on load and on change', async () => {
   const name = 'vitepress-theme-appearance';
   const isDark = (page) => page.evaluate(() => document.documentElement.matches('.dark'));
   // Set the theme from another same-origin document, as the site that embeds the playground does.
@@ -162,7 +162,7 @@ test('the page has the colours that the reader chose on the site, at once and wh
   await visit('', work, { colorScheme: 'light' });
 });
 
-test('the documentation is a link away, from below its site and from the demonstration', async () => {
+test('the Documentation link works on the documentation site and on the demo server', async () => {
   await visit('', async (page) => {
     const link = page.getByRole('link', { name: 'Documentation', exact: true });
     const address = await link.getAttribute('href');
@@ -176,7 +176,7 @@ test('the documentation is a link away, from below its site and from the demonst
   });
 });
 
-test('the demonstration serves every page and picture that the manual leads to', async () => {
+test('the demo server serves every page and image that the manual links to', async () => {
   await visit('', async (page) => {
     const { origin } = new URL(page.url());
     const paths = new Set(['/index.md']);
@@ -191,7 +191,7 @@ test('the demonstration serves every page and picture that the manual leads to',
   });
 });
 
-test('a link shows its panel, names the page and moves the focus', async () => {
+test('a link shows its panel, sets the page title and moves the focus', async () => {
   await visit('', async (page) => {
     await page.getByRole('link', { name: 'Cluster', exact: true }).press('Enter');
     await page.locator('cluster-panel').waitFor();

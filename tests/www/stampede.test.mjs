@@ -56,7 +56,7 @@ async function figures(page) {
   return { byHand, shared, stale };
 }
 
-test('it opens on stampedes by hand, one query for each key, and no wait with stale windows', () =>
+test('get and set stampede, getOrSet queries once per key, and stale windows avoid waits', () =>
   withPanel(async (page) => {
     const { byHand, shared, stale } = await figures(page);
     // A key is loaded every 5.25 s, which is five or six times in half a minute.
@@ -136,7 +136,7 @@ test('while the database is down, stale windows answer until they end, and all l
     assert.ok(byHand.age <= 5);
   }));
 
-test('the sliders set the requests and the queries: with few and quick ones, nobody waits', () =>
+test('with the sliders at a low request rate and fast queries, no request is slow', () =>
   withPanel(async (page) => {
     await slide(page, 'rate', 0);
     await slide(page, 'query', 50);

@@ -35,7 +35,7 @@ async fn ask(server: SocketAddr, method: &str, path: &str, body: &str) -> (u16, 
 }
 
 #[tokio::test]
-async fn hundred_requests_at_once_read_the_database_once() {
+async fn hundred_concurrent_requests_read_the_database_once() {
     let (server, app) = start().await;
     // Holding the lock blocks the database read until all requests have arrived.
     let articles = app.database.articles.lock().await;
@@ -63,7 +63,7 @@ async fn readers_get_what_was_written_last() {
 }
 
 #[tokio::test]
-async fn error_of_the_database_reaches_the_client_and_is_not_kept() {
+async fn database_error_reaches_the_client_and_is_not_cached() {
     let (server, app) = start().await;
     app.database.is_down.store(true, Relaxed);
     let answer = ask(server, "GET", "/articles/1", "").await;

@@ -46,7 +46,7 @@ impl Drop for Visit {
 }
 
 #[wasm_bindgen_test]
-async fn second_visit_shows_at_once_what_the_first_has_loaded_and_then_new_tides() {
+async fn second_visit_shows_cached_tides_immediately_and_then_refreshes_them() {
     const URL: &str = r#"data:application/json,{"name":"Here","about":"","high":["08:20"]}"#;
     let visit = Visit::begin(URL);
     visit.sees("Loading").await;
@@ -66,7 +66,7 @@ async fn visitor_is_told_why_there_are_no_tides() {
 }
 
 #[wasm_bindgen_test]
-async fn old_value_is_served_when_the_timer_of_the_browser_ends_the_wait() {
+async fn soft_timeout_serves_the_stale_value_using_a_browser_timer() {
     let cache = Cache::builder()
         .default_ttl(Duration::from_millis(10))
         .stale_if_error(Duration::from_secs(60))
