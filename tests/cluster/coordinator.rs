@@ -1,7 +1,8 @@
-//! The cluster's rules, one short story each: three nodes A, B and C, three clients.
+//! Tests of the coordinator: one short scenario for each rule of the cluster protocol, with three
+//! nodes (A, B and C) and three clients.
 //!
-//! `tests/cluster/sim.rs` looks for what nobody thought of; here stands what everybody should know.
-//! Time is virtual and nothing goes wrong but what the story says.
+//! `tests/cluster/sim.rs` searches for unexpected failures, while these tests show the expected
+//! behaviour. Time is virtual, and the only faults are those that a scenario injects.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "coordinator/bursts.rs"]
@@ -80,13 +81,13 @@ const B: u32 = 1;
 const C: u32 = 2;
 const KEY: &[u8] = b"user:1";
 
-/// Three nodes, N = 3, R = W = 2.
+/// Returns a simulated cluster of three nodes, with N = 3 and R = W = 2.
 fn three() -> World {
     let quorum = Quorum { replicas: 3, read: 2, write: 2 };
     World::settled(Plan::calm(1, 3, quorum, Rules::ALL))
 }
 
-/// Makes a request and lets everything come of it.
+/// Makes a request, runs the simulation past its timeout, and returns its outcome.
 fn ask(world: &mut World, client: u32, action: Action) -> Outcome {
     let id = world.request(client, action);
     world.run_for(1_100);
@@ -94,7 +95,7 @@ fn ask(world: &mut World, client: u32, action: Action) -> Outcome {
     world.history.ops[id].outcome.clone().expect("every request ends by its deadline")
 }
 
-/// Stores the request's own number, by which the history knows it again.
+/// Writes `KEY`. The value is the request's number, so that the history can identify the write.
 fn put(world: &mut World, client: u32) -> Outcome {
     let value = sim::history::value_of(world.history.ops.len(), 8);
     let ttl = Duration::from_secs(30);
@@ -157,7 +158,7 @@ fn one_silent_node_of_three_fails_nothing() {
     }
 }
 
-/// Only a hint may bring C up to date here: nobody reads.
+/// The test does no reads, so only a hint can update C.
 #[test]
 fn a_replica_that_missed_a_write_gets_a_hint() {
     let mut world = three();
@@ -170,7 +171,7 @@ fn a_replica_that_missed_a_write_gets_a_hint() {
     assert!(holds(&mut world, C));
 }
 
-/// Nobody would tell it otherwise: what it still holds is below no other node's floor.
+/// Without a hint, C would never learn of the clear: its entry is not below any other node's floor.
 #[test]
 fn a_node_that_missed_a_clear_gets_a_hint() {
     let mut world = three();
@@ -194,7 +195,8 @@ fn ask_other_key(world: &mut World, client: u32) -> Outcome {
     ask(world, client, Action::Put { key: b"other".to_vec(), value, flags: 0, ttl })
 }
 
-/// Only read repair may bring C up to date here: the writer, who keeps the hint, stays cut off.
+/// Only read repair can update C here, because the writer, which has the hint, stays cut off from
+/// C.
 #[test]
 fn a_read_of_all_repairs_a_replica_that_missed_the_write() {
     let mut world = three();
@@ -261,7 +263,8 @@ fn a_key_is_a_miss_after_the_nodes_that_held_it_restart_empty() {
     assert!(is_hit(&get(&mut world, 2)));
 }
 
-/// Each floor is the start of its node, the latest the highest; W = N needs a version above all.
+/// Each node's floor follows from its start time, so the last node to start has the highest. With W
+/// = N, the write needs a version above all floors.
 #[test]
 fn a_write_that_needs_every_replica_waits_for_every_floor() {
     let quorum = Quorum { replicas: 2, read: 1, write: 2 };
@@ -325,7 +328,7 @@ fn one_client_loads_and_the_others_get_what_it_stored() {
     assert_eq!(outcomes.iter().filter(|outcome| is_hit(outcome)).count(), 2);
 }
 
-/// The lease would go on for as long as the longest operation.
+/// Without the release, the lease would last as long as the longest allowed operation.
 #[test]
 fn a_released_lease_is_available_to_another_client_immediately() {
     let mut world = three();

@@ -1,9 +1,11 @@
-//! Whether clients of real nodes saw what the cluster promises, by the simulator's own checker.
+//! Checks a recorded history of real clients and nodes against the cluster's guarantees, using the
+//! simulator's checker.
 //!
-//! tests/cluster-e2e writes down what its clients asked and were answered and names the file by
-//! `HISTORY=`. What only a simulator sees is not checked: which node knew what, and when.
+//! tests/cluster-e2e records the requests and outcomes of its clients, and passes the file's path
+//! in `HISTORY`. The checks that only a simulator can make are skipped: which node knew which
+//! version, and when.
 #![cfg(not(target_arch = "wasm32"))]
-// What the simulator needs beside that.
+// The simulator's modules also contain code that this test does not use.
 #![allow(dead_code)]
 #![allow(clippy::cast_possible_wrap, clippy::struct_excessive_bools)]
 
@@ -31,7 +33,7 @@ use record::{Answer, Call, Record, What};
 use tidecache::cluster::{Hit, Outcome};
 use tidecache::wire::Version;
 
-/// Without `HISTORY=` it is one that was recorded while all three nodes were restarted.
+/// Without `HISTORY`, this checks a history that was recorded while all three nodes were restarted.
 #[test]
 fn a_recorded_history_of_real_clients_keeps_the_guarantees() {
     let path = env::var("HISTORY").unwrap_or_else(|_| {
@@ -50,7 +52,7 @@ fn a_recorded_history_of_real_clients_keeps_the_guarantees() {
     );
 }
 
-/// Puts every beginning and end into the order in which they happened.
+/// Feeds the start and the end of every request to the checker, in chronological order.
 fn replay(record: &Record) -> History {
     let mut history = History::new(&record.plan);
     let versions = versions(record);
@@ -76,8 +78,8 @@ fn replay(record: &Record) -> History {
     history
 }
 
-/// Returns the highest version by which each value was seen: a writer is not told its own. What it
-/// was acknowledged as is that or higher.
+/// Returns the highest version with which each value was read, since writers do not learn their
+/// versions. The acknowledged version of a write is at least that high.
 fn versions(record: &Record) -> BTreeMap<&str, Version> {
     let mut versions = BTreeMap::new();
     for call in &record.calls {
@@ -122,7 +124,8 @@ fn outcome(
 const PLAN: &str = "plan nodes=3 replicas=3 read=2 write=2 max_ttl=86400000 max_drift=0 \
                     timeout=1000\n";
 
-/// Returns what is wrong with a history whose plan is [`PLAN`]; a version is its milliseconds.
+/// Returns the violations in a history that has the plan [`PLAN`]. In `lines`, `v10` is a version
+/// and `e10` an expiry time, both in milliseconds.
 fn wrong(lines: &[&str]) -> Vec<String> {
     let version = |ms: u64| {
         let bytes = Version::new(network::EPOCH_MS + ms, 0, 1).to_bytes();
@@ -134,7 +137,7 @@ fn wrong(lines: &[&str]) -> Vec<String> {
         let words = line.split(' ').map(|word| match word.split_at_checked(1) {
             Some(("v", ms)) if ms.parse::<u64>().is_ok() => version(ms.parse().expect("a number")),
             Some(("e", ms)) if ms.parse::<u64>().is_ok() => ends(ms.parse().expect("a number")),
-            // Moments are written in milliseconds.
+            // `@10` is a timestamp in milliseconds.
             Some(("@", ms)) => format!("{ms}000000"),
             _ => word.to_string(),
         });
@@ -167,7 +170,8 @@ fn checker_accepts_a_valid_history() {
 #[test]
 fn checker_finds_each_violated_guarantee() {
     for (promise, lines) in [
-        // The second is not older in real time: both were under way at once.
+        // The two writes were concurrent, so the value that is read second is not older in real
+        // time.
         (
             "G1: ",
             &[

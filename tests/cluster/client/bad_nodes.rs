@@ -12,7 +12,8 @@ use crate::support::{TIMEOUT, connected, until};
 struct Nodes(Child);
 
 impl Nodes {
-    /// Starts the nodes ten minutes ago, runs `past`, and corrects their clock.
+    /// Starts the nodes with their clock ten minutes behind, runs the JavaScript `past`, and then
+    /// corrects the clock.
     fn after(past: &str) -> (Self, ClientBuilder) {
         let module = format!(
             "import {{ load }} from './tests/lib/package.mjs';
@@ -79,7 +80,7 @@ async fn a_node_that_started_ahead_is_down_with_one_warning() {
         for value in 0..5 {
             cache.set("k", &value).await.unwrap();
         }
-        // It still counts for `connect`.
+        // The node `b` still counts toward the quorum of `connect`.
         connected(options.write_quorum(3)).await;
         return;
     }

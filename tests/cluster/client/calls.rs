@@ -14,7 +14,7 @@ struct User {
 #[tokio::test]
 async fn a_client_reads_what_another_has_written_until_it_is_deleted() {
     let nodes = three_nodes(&[]);
-    // The first call connects, to nodes that have just started.
+    // These clients connect on their first call, to nodes that have just started.
     let (writer, reader) = (options(&nodes).build().unwrap(), options(&nodes).build().unwrap());
     let ada = User { name: "Ada".into() };
     writer.set("user", &ada).await.unwrap();
@@ -98,7 +98,7 @@ async fn a_near_copy_serves_reads_of_one_replica_until_the_key_changes() {
     near.get::<i32>("k").await.unwrap();
     assert_eq!(near.stats().near_hits, hits, "its own write drops the copy at once");
     writer.clear().await.unwrap();
-    // Also a loop that waits for nothing else hears of it.
+    // Even a busy loop that awaits nothing but `get` receives the invalidation.
     while near.get::<i32>("k").await != Ok(None) {}
 }
 

@@ -1,4 +1,4 @@
-//! Nodes that are killed, silent, replaced, or of another cluster.
+//! Node failures: nodes that are killed, unresponsive or replaced, or belong to another cluster.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};

@@ -1,6 +1,6 @@
-//! What the client guarantees on every backend (docs/distributed/overview.md), beside a client of
-//! the npm package, which reaches an engine directly or through a gateway.
-//! tests/engines/all-backends/guarantees.test.mjs has the rules for JavaScript.
+//! Tests the Rust client's guarantees on every backend (docs/distributed/overview.md). A second
+//! client, from the npm package, reaches the engine directly or through a gateway.
+//! tests/engines/all-backends/guarantees.test.mjs tests the guarantees for JavaScript.
 
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -52,7 +52,7 @@ async fn nats_and_its_gateway_keep_the_guarantees() {
 /// Real servers, and `peer.cache`, a client in JavaScript.
 struct Backend {
     peer: Peer,
-    /// Nodes or a gateway.
+    /// The `tidecache-node` processes: cluster nodes or a gateway.
     natives: Vec<Node>,
     options: ClientBuilder,
     is_engine: bool,
@@ -91,7 +91,8 @@ impl Backend {
         connected(self.options.clone()).await
     }
 
-    /// Lets more time pass than the clocks of two clients of nodes may differ: versions decide.
+    /// With nodes, waits longer than the clocks of two clients may differ, because versions are
+    /// timestamps and decide which write wins.
     async fn outlast_clocks(&self) {
         let_time_pass(if self.is_engine { 0 } else { 600 }).await;
     }
@@ -103,7 +104,7 @@ async fn keeps_the_guarantees(mut backend: Backend) {
     until("all servers are up", async || are_up() == backend.servers).await;
     both_languages_read_each_other(&mut backend.peer, &cache).await;
     both_languages_share_one_load(&mut backend, &cache).await;
-    // These wait for clocks.
+    // These checks mostly wait for time to pass, so they run concurrently.
     join3(
         entries_expire(&cache),
         a_lease_lasts_as_long_as_its_loader(&backend),
@@ -137,14 +138,15 @@ async fn both_languages_read_each_other(peer: &mut Peer, cache: &Client) {
 }
 
 async fn both_languages_share_one_load(backend: &mut Backend, cache: &Client) {
-    // Nodes answer in order: after one round the key has been missed, after two the lease refused.
-    // A load that ends between these two is repeated. On engines the second client reads again.
+    // Nodes reply in order. After one extra read (a round), a concurrent load has missed the key,
+    // and after two its lease has been denied. If the first load ends between those two steps, the
+    // value is loaded again. On engines, the second client reads again.
     let (consistency, name) =
         if backend.is_engine { (Consistency::Quorum, "quorum") } else { (Consistency::All, "all") };
     let (peer, all) = (&mut backend.peer, cache.with_consistency(consistency));
     let round = async || all.get::<String>("other").await.unwrap();
     let js_round = format!("await peer.cache.get('other', {{ consistency: '{name}' }});");
-    // Nodes that have just started refuse loaded values.
+    // Nodes that have just started reject loaded values, so each client does a read first.
     round().await;
     peer.run(&js_round);
     let loads = AtomicU32::new(0);
@@ -216,7 +218,8 @@ async fn a_call_after_a_delete_does_not_wait_for_the_older_load(backend: &Backen
     let older = async {
         backend.outlast_clocks().await;
         cache.delete("again").await.unwrap();
-        // Renewed, the lease would last a minute, which only the time tells from its return.
+        // If the older load kept renewing its lease, this call would wait a minute. Only a timeout
+        // can tell that apart from a released lease.
         let newer = timeout(Duration::from_secs(30), cache.get_with("again", async { 2 }));
         assert_eq!(newer.await, Ok(Ok(2)));
         1
@@ -226,7 +229,7 @@ async fn a_call_after_a_delete_does_not_wait_for_the_older_load(backend: &Backen
 }
 
 async fn a_value_of_an_older_shape_is_loaded_anew(cache: &Client) {
-    /// A type that cannot read what it writes.
+    /// A type that cannot deserialize its own serialized form.
     #[derive(Debug, serde::Serialize, serde::Deserialize)]
     struct Lossy {
         #[serde(skip_serializing)]
@@ -256,7 +259,8 @@ async fn clear_leaves_another_cache_alone(backend: &Backend, cache: &Client) {
     assert_eq!(text(&other, "kept").await, None);
 }
 
-/// Each language loads, while the same client, another, or the other language makes a change.
+/// Rust and JavaScript each load a key while it is changed by the same client, by another client,
+/// or from the other language.
 async fn a_load_undoes_no_change(backend: &mut Backend) {
     let (cache, other) = (backend.client().await, backend.client().await);
     for (change, left) in [("set", Some("newer")), ("delete", None), ("clear", None)] {

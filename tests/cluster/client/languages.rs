@@ -1,5 +1,5 @@
-//! Rust and JavaScript share tags, stale values, refreshes and notes. `guarantees.rs` runs this on
-//! every backend.
+//! Rust and JavaScript clients share tags, stale values, refreshes, and the notes that release
+//! waiting clients. `guarantees.rs` runs these checks on every backend.
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 

@@ -1,5 +1,6 @@
-//! A lease and the note of a load last two seconds on a server's clock, so a pause can end them.
-//! A test accepts what follows from that only if it has measured the time or the pause.
+//! Keeps the tests of leases from being flaky. A lease, and the note that releases waiting clients,
+//! last two seconds on a server's clock, so they can expire while a process is paused. A test
+//! accepts the effects of that only if it has measured a long enough duration or pause.
 
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -11,12 +12,13 @@ use tidecache::cluster::Client;
 
 use crate::support::let_time_pass;
 
-/// A little less than a lease, since clocks round.
+/// Slightly less than a lease's two seconds, to allow for the rounding of clocks.
 const LEASE_MIN: Duration = Duration::from_millis(1900);
 /// Pauses up to a quarter of a lease cannot keep a client from renewing it, or from reading a note.
 const HARMLESS_PAUSE: Duration = Duration::from_millis(500);
 
-/// For a test of a short load. Start it before the call that takes the lease.
+/// Measures whether the lease of a short load may have expired. Start it before the call that takes
+/// the lease.
 pub(crate) struct LeaseTimer(Instant);
 
 impl LeaseTimer {
@@ -42,7 +44,8 @@ impl LeaseTimer {
     }
 }
 
-/// For a test that outlasts a lease, or would if the client had the fault that it looks for.
+/// Measures pauses, for a test that runs longer than a lease, or would do so if the client had the
+/// bug that the test looks for.
 pub(crate) struct Pauses {
     last_answer: Cell<Instant>,
     longest: Cell<Duration>,

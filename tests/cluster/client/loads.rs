@@ -1,4 +1,4 @@
-//! `get_with`: one load in the cluster.
+//! Tests of `get_with`, which runs only one loader per key across the cluster.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -74,12 +74,12 @@ async fn when_the_call_that_loads_is_dropped_another_one_loads() {
         let Either::Right((_, hanging)) = select(Box::pin(hanging), has_begun).await else {
             panic!("the load has ended");
         };
-        // The node answers in order, so the next call waits after this read.
+        // The node replies in order, so `next.get_with` is already waiting when this read returns.
         let dropping = next.get::<u8>("other").map(|_| drop(hanging));
         assert_eq!(join(next.get_with(key, async { 2 }), dropping).await.0, Ok(2));
     }
-    // A lease that arrives for a dropped call is returned. Renewed, it would last a minute, which
-    // only the time tells from that.
+    // A lease that is granted to a dropped call is released. If it were renewed, it would last a
+    // minute, and only a timeout can tell the two cases apart.
     assert_eq!(cache.get_with("early", pending::<u8>()).now_or_never(), None);
     cache.get::<u8>("other").await.unwrap();
     let load = tokio::time::timeout(Duration::from_secs(30), other.get_with("early", async { 3 }));
@@ -93,7 +93,7 @@ async fn a_call_does_not_take_the_value_of_a_lookup_that_began_before_it() {
     other.set("k", &1).await.unwrap();
     let mut early = Box::pin(cache.get_with("k", async { 0 }));
     assert_eq!(early.as_mut().now_or_never(), None);
-    // The node answers in order, so the lookup has its value after this.
+    // The node replies in order, so `early` has received its value when this read returns.
     cache.get::<u8>("other").await.unwrap();
     other.set("k", &2).await.unwrap();
     assert_eq!(join(cache.get_with("k", async { 0 }), early).await, (Ok(2), Ok(1)));

@@ -1,4 +1,4 @@
-//! Options and arguments that are checked before anything is sent.
+//! Validation of options and arguments, which happens before anything is sent.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -97,7 +97,7 @@ fn the_error_for_an_invalid_option_names_the_remedy() {
 
 #[test]
 fn an_invalid_argument_fails_before_a_connection_is_needed() {
-    // Outside a runtime, a call that went on would fail with `NoRuntime`.
+    // There is no runtime here, so a call that passed validation would fail with `NoRuntime`.
     futures::executor::block_on(async {
         let (cache, long) = (three().build().unwrap(), "ä".repeat(513));
         let too_long = ClientError::KeyTooLong { bytes: 1026, limit: 1024 };

@@ -1,4 +1,5 @@
-//! A TCP relay before a node, so that the node can be silent, or come back at the same address.
+//! A TCP relay in front of a node. With it, a test can make the node unresponsive, or replace the
+//! node at the same address.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -17,15 +18,15 @@ pub(crate) struct Relay {
 
 #[derive(Default)]
 struct Shared {
-    /// Without one, connections are accepted and never read.
+    /// The node's address. If it is `None`, connections are accepted but never read.
     target: Mutex<Option<String>>,
     accepted: AtomicUsize,
-    /// So many of the first connections carry nothing any more.
+    /// The first `silenced` connections no longer forward any data.
     silenced: AtomicUsize,
 }
 
 impl Relay {
-    /// Starts a relay that leads nowhere; it ends with the runtime.
+    /// Starts a relay that accepts connections but forwards nothing. It stops with the runtime.
     pub(crate) async fn silent() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}", listener.local_addr().unwrap());
@@ -53,17 +54,17 @@ impl Relay {
         relay
     }
 
-    /// Leads new connections to this node.
+    /// Forwards new connections to `node`.
     pub(crate) fn lead_to(&self, node: &Node) {
         *self.shared.target.lock().unwrap() = Some(node.address.clone());
     }
 
-    /// Has the connections that exist carry nothing any more, without closing them.
+    /// Stops forwarding data on the existing connections, without closing them.
     pub(crate) fn silence(&self) {
         self.shared.silenced.store(self.accepted(), SeqCst);
     }
 
-    /// Returns how many connections were made to it.
+    /// Returns how many connections the relay has accepted.
     pub(crate) fn accepted(&self) -> usize {
         self.shared.accepted.load(SeqCst)
     }

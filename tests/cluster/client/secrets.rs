@@ -1,4 +1,4 @@
-//! Tokens and TLS.
+//! Authentication with tokens, and TLS.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -58,7 +58,7 @@ async fn a_function_is_asked_for_the_token_again_until_the_node_takes_it() {
     assert_eq!(ASKED.load(SeqCst), 4);
 }
 
-/// Asks the node at `HOST:PORT` for a ticket, as the server of an application does.
+/// Requests a ticket from the node at `HOST:PORT`, as an application server would.
 async fn ticket_of(host: String) -> std::io::Result<String> {
     let (mut stream, mut reply) = (TcpStream::connect(&host).await?, String::new());
     let head = format!("POST /v1/tickets HTTP/1.0\r\nhost: {host}\r\n");
@@ -85,7 +85,8 @@ async fn token_for_gets_the_id_and_address_of_each_node() {
     assert_eq!(cache.get("k").await, Ok(Some(1)));
 }
 
-/// Starts a node with a self-signed certificate for 127.0.0.1, and returns that.
+/// Starts a node with a self-signed certificate for 127.0.0.1. Returns the node and the
+/// certificate.
 fn node_with_tls(name: &str, more: &[&str]) -> (Node, Vec<u8>) {
     let (cert, key) = (file(&format!("{name}.pem")), file(&format!("{name}.key")));
     let made = Command::new("openssl")

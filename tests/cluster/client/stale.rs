@@ -40,7 +40,8 @@ pub(crate) async fn number(cache: &Client, key: &str) -> Option<u8> {
     cache.get(key).await.unwrap()
 }
 
-/// Returns what a call gets whose loader fails after `meanwhile`; `None` for that error.
+/// Calls `try_get_with` with a loader that awaits `meanwhile` and then fails. Returns the value
+/// that is served, or `None` if the call returns the loader's error.
 pub(crate) async fn failing(cache: &Client, key: &str, meanwhile: impl Future) -> Option<u8> {
     match cache.try_get_with(key, meanwhile.map(|_| Err("down"))).await {
         Err(LoadError::Loader(_)) => None,
@@ -167,7 +168,8 @@ async fn a_client_that_waits_for_a_refresh_gets_its_value_or_after_a_failure_the
         let lease = LeaseTimer::start();
         let mut waiting = Box::pin(maybe_done(other.get_with(key, async { 3 })));
         let load = async {
-            // The node answers in order, so each round takes the other call one request further.
+            // The node replies in order, so each iteration advances the waiting call by one
+            // request.
             for _ in 0..10 {
                 lease.assert_eq(&waiting.as_mut().now_or_never(), &None, &Some(()));
                 number(&other, "round").await;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use tidecache::cluster::{Client, ClientBuilder};
 
-/// The timeout of calls that have to be answered, and the longest that these nodes allow.
+/// The timeout for calls that must succeed. It is also the longest that the test nodes allow.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A process of `tidecache-node`, which is killed when this is dropped.
@@ -19,21 +19,22 @@ pub(crate) struct Node {
     _reservation: UdpSocket,
 }
 
-/// Reserves a port as `reservePorts` in JavaScript does, until the socket is dropped: no other test
-/// takes that of a killed node.
+/// Reserves a port until the socket is dropped, like `reservePorts` in the JavaScript tests. This
+/// keeps other tests from taking the port of a killed node.
 fn reserve_port() -> UdpSocket {
     static TRIES: AtomicU32 = AtomicU32::new(0);
     let reserve = |_| {
         let port = 12_000 + (std::process::id() + TRIES.fetch_add(1, Ordering::Relaxed)) % 10_000;
         let address = format!("127.0.0.1:{port}");
-        // A listener as the probe could live on in a process that another thread is starting.
+        // Probe with `connect`: a test listener could be inherited by a process that another thread
+        // is spawning, and keep the port in use.
         UdpSocket::bind(&address).ok().filter(|_| TcpStream::connect(&address).is_err())
     };
     (0..10_000).find_map(reserve).expect("a port is free")
 }
 
 impl Node {
-    /// Starts a node with these flags, on a port of its own.
+    /// Starts a node with these flags, on a reserved port.
     pub(crate) fn start(flags: &[&str]) -> Self {
         let reservation = reserve_port();
         let at = reservation.local_addr().unwrap().to_string();
@@ -50,7 +51,7 @@ impl Node {
             let event: serde_json::Value = serde_json::from_str(&line).ok()?;
             (event["event"] == "listening").then(|| event["at"].as_str().unwrap().to_string())
         });
-        // A node whose log is not read would stop.
+        // Keep draining stderr, since a node would block if nothing read its log.
         std::thread::spawn(move || lines.for_each(drop));
         let address = address.unwrap_or_else(|| panic!("the node has ended: {log}"));
         Self { child, address, _reservation: reservation }
@@ -60,7 +61,7 @@ impl Node {
         format!("ws://{}", self.address)
     }
 
-    /// Ends it as `kill -9` does.
+    /// Kills the process, like `kill -9`.
     pub(crate) fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -78,20 +79,20 @@ pub(crate) fn three_nodes(flags: &[&str]) -> [Node; 3] {
     [(); 3].map(|()| Node::start(flags))
 }
 
-/// Returns the options of a client of these nodes.
+/// Returns a client builder for these nodes.
 pub(crate) fn options(nodes: &[Node]) -> ClientBuilder {
     Client::builder().nodes(nodes.iter().map(Node::url)).timeout(TIMEOUT)
 }
 
-/// Returns a client that is connected, to nodes that take every write.
+/// Returns a client once it is connected and its nodes accept all writes.
 pub(crate) async fn connected(options: ClientBuilder) -> Client {
     let client = options.build().unwrap();
     client.connect().await.unwrap();
     client
 }
 
-/// Lets at least this time pass on a clock that the test cannot set, such as that of a server. The
-/// test must also pass if much more goes by.
+/// Sleeps for at least `millis`, for clocks that the test cannot set, such as a server's. The test
+/// must also pass if much more time elapses.
 pub(crate) async fn let_time_pass(millis: u64) {
     tokio::time::sleep_until(tokio::time::Instant::now() + Duration::from_millis(millis)).await;
 }
@@ -105,9 +106,9 @@ pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     }
 }
 
-/// Runs a module in Node and returns what it prints; panics if it fails. It has `assert`,
-/// `DistributedCache`, `jsonCodec`, `WebSocket`, `urls` (of `nodes`), and `entry(name)`, which
-/// imports an entry of the package, such as `redis`.
+/// Runs `script` as a module in Node and returns its stdout. Panics if it fails. The script can use
+/// `assert`, `DistributedCache`, `jsonCodec`, `WebSocket`, `urls` (the URLs of `nodes`), and
+/// `entry(name)`, which imports an entry point of the package, such as `redis`.
 pub(crate) async fn javascript(nodes: &[Node], script: &str) -> String {
     let urls: Vec<String> = nodes.iter().map(Node::url).collect();
     let module = format!(

@@ -1,5 +1,5 @@
-//! The tables of values.md, line by line through a node.
-//! The expressions of JavaScript are those of that page; the values of Rust are here.
+//! Checks that Rust and JavaScript read each other's values through a node, for each table row in
+//! values.md. The JavaScript expressions come from that page, and the Rust values are here.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
@@ -58,11 +58,12 @@ enum Untagged {
     Text(String),
 }
 
-/// A value of Rust, whatever its type. It is stored alone at a key, and in an array at `KEY[]`.
+/// A Rust value of any type. It is stored twice: alone at a key, and inside an array at `KEY[]`.
 trait Example {
     fn write<'a>(&'a self, cache: &'a Client, key: &'a str) -> LocalBoxFuture<'a, ()>;
 
-    /// Reads both keys as its type and returns the errors. Panics if it reads another value.
+    /// Reads both keys as this value's type, and returns the errors. Panics if it reads a different
+    /// value.
     fn read<'a>(&'a self, cache: &'a Client, key: &'a str) -> LocalBoxFuture<'a, Vec<ClientError>>;
 }
 
@@ -78,7 +79,7 @@ impl<T: Serialize + DeserializeOwned + Debug> Example for T {
         Box::pin(async move {
             let inside = cache.get::<[T; 1]>(&format!("{key}[]")).await;
             let found = [cache.get(key).await, inside.map(|array| array.map(|[item]| item))];
-            // The text tells -0 from 0, and takes NaN for NaN.
+            // Compare the `Debug` output, in which -0 differs from 0 and NaN equals NaN.
             let check = |found: Option<T>| {
                 assert_eq!(format!("{found:?}"), format!("{:?}", Some(self)), "{key}");
             };
@@ -87,7 +88,7 @@ impl<T: Serialize + DeserializeOwned + Debug> Example for T {
     }
 }
 
-/// The cell that names a line of a table, and the value of Rust for it.
+/// A table row: the text of the cell that identifies it, and its Rust value.
 type Line = (&'static str, Box<dyn Example>);
 
 fn line(name: &'static str, value: impl Example + 'static) -> Line {
@@ -176,8 +177,8 @@ fn not_read() -> Vec<Line> {
     ]
 }
 
-/// Returns the cells of the table below a heading, each line with its value. Panics unless `column`
-/// has the names of the `lines`.
+/// Returns the cells of each row of the table below `heading`, paired with the row's `Line`. Panics
+/// unless the cells in `column` equal the names of `lines`.
 fn table(heading: &str, column: usize, lines: Vec<Line>) -> Vec<(Vec<&'static str>, Line)> {
     let after = PAGE.split_once(&format!("### {heading}\n")).expect("the heading is there").1;
     let rows = after.lines().skip_while(|row| !row.starts_with("|-")).skip(1);
@@ -282,7 +283,7 @@ async fn javascript_copies_json_far_dates_and_every_typed_array_for_rust() {
 
 #[tokio::test]
 async fn a_value_with_a_type_of_javascript_is_an_error_and_is_not_deleted() {
-    /// It would fit every example that is an object, since it ignores all fields.
+    /// This type ignores all fields, so any example that is an object could deserialize to it.
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Empty {}
     let nodes = [Node::start(&[])];

@@ -32,7 +32,7 @@ pub(crate) async fn nobody_queues(options: &ClientBuilder) {
     .await;
 }
 
-/// Lets the calls of this client that are polled meanwhile get as far as their waiting.
+/// Does 20 reads, which gives concurrently polled calls of this client time to start waiting.
 pub(crate) async fn rounds(cache: &Client) {
     for _ in 0..20 {
         number(cache, "round").await;
@@ -87,7 +87,8 @@ async fn a_value_that_is_not_for_storing_frees_all(clients: &[Client], pauses: &
         "x".repeat(2 << 20)
     };
     clients[0].get_with(key, too_large).await.unwrap();
-    // The freed client cannot tell whether its load is current, so no later call may share it.
+    // A client that a note has released cannot tell whether its load is current, so no later call
+    // may share that load.
     let later = async {
         until("both load", async || loads.load(SeqCst) == 2 || pauses.may_have_ended_lease()).await;
         let were_freed = loads.load(SeqCst) == 2;
@@ -127,7 +128,8 @@ fn calls_of(peer: &mut Peer, command: &str) -> u32 {
     count.map_or(0, |(_, rest)| rest.split(',').next().unwrap().parse().unwrap())
 }
 
-/// Runs a command in Redis, given as arguments in Lua, where `lease` is the lease of the key `k`.
+/// Runs a Redis command. `words` are the Lua arguments of `redis.call`, in which the variable
+/// `lease` is the lease key of `k`.
 fn on_lease_of_k(peer: &mut Peer, words: &str) {
     let lease = "local lease = 'tidecache:' .. string.char(255) .. 'lease:k'";
     peer.run(&format!("await peer.server.ask('EVAL', `{lease} redis.call({words})`, '0')"));
@@ -141,7 +143,8 @@ async fn waiting_calls_share_their_requests_also_if_the_first_is_dropped_or_not_
     let (mut dropped, mut held) = (call(), call());
     let mut crowd = Box::pin(join_all((0..500).map(|_| call())));
     let load = async {
-        // No pause ends a lease without a TTL. The load is stored although the lease is another's.
+        // Replace the lease with one that has no TTL, so that no pause can end it. The loaded value
+        // is stored even though the lease now has another owner.
         on_lease_of_k(&mut peer, "'SET', lease, 'held'");
         advance(&cache, &mut dropped).await;
         advance(&cache, &mut held).await;
@@ -218,7 +221,7 @@ async fn a_load_is_dropped_with_the_last_call_that_waits_for_it() {
     rounds(&cache).await;
     assert!(!end.is_canceled());
     drop(second);
-    // After a minute it would be dropped anyway, which only the time tells from this.
+    // The load would be dropped after a minute anyway, so only a timeout can detect the bug.
     tokio::time::timeout(HOUR / 120, end.cancellation()).await.unwrap();
     assert_eq!(cache.get_or_load("k", async { 3 }).await, Ok(3));
 }

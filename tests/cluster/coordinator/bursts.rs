@@ -11,7 +11,7 @@ use super::sim::plan::Plan;
 use super::sim::world::World;
 use super::{KEY, is_hit, is_stored, put, three};
 
-/// Begins a thousand reads and a thousand writes of one key at once, and returns their numbers.
+/// Starts 1,000 reads and 1,000 writes of one key concurrently, and returns their request numbers.
 fn burst(world: &mut World) -> (Vec<usize>, Vec<usize>) {
     let get = Action::Get { key: KEY.to_vec(), consistency: Consistency::Quorum };
     let reads: Vec<usize> = (0..1_000).map(|_| world.request(0, get.clone())).collect();
@@ -25,7 +25,7 @@ fn burst(world: &mut World) -> (Vec<usize>, Vec<usize>) {
     (reads, writes)
 }
 
-/// A program that begins a thousand operations at once expects all of them to work.
+/// An application that starts a thousand concurrent operations expects all of them to succeed.
 #[test]
 fn a_burst_of_requests_is_queued_and_none_fails_as_busy() {
     let mut world = three();
@@ -39,7 +39,7 @@ fn a_burst_of_requests_is_queued_and_none_fails_as_busy() {
     assert_eq!(world.clients[0].coordinator.stats().busy, 0);
 }
 
-/// What waited for the lost node goes to the others, which have much to answer already.
+/// The requests that were queued for the lost node move to the other nodes, which are already busy.
 #[test]
 fn a_burst_loses_nothing_when_one_node_is_lost_before_it_or_during_it() {
     for is_before in [true, false] {
@@ -60,7 +60,7 @@ fn a_burst_loses_nothing_when_one_node_is_lost_before_it_or_during_it() {
     }
 }
 
-/// Two silent nodes of seven have all that they can have under way: other keys do not wait.
+/// Two unresponsive nodes of seven have reached their in-flight limit. Other keys must not wait.
 #[test]
 fn requests_to_unresponsive_nodes_do_not_delay_keys_on_other_nodes() {
     let quorum = Quorum { replicas: 3, read: 2, write: 2 };
@@ -93,7 +93,7 @@ fn more_than_ten_thousand_requests_that_wait_are_refused_by_the_client() {
     assert_eq!(alone.done.len(), 20_000, "there is room again");
 }
 
-/// Whoever has begun to write does not read the copy of what was there before.
+/// A client that has started a write must not read the old value from its near cache.
 #[test]
 fn a_write_that_waits_ends_the_near_copy_of_its_key() {
     let mut alone = Alone::greeted(1, 8);
@@ -111,7 +111,7 @@ fn put_long(alone: &mut Alone, id: u64, kib: usize) {
     alone.ask(id, Action::Put { key: b"k".to_vec(), value, flags: 0, ttl: 9 * TIMEOUT });
 }
 
-/// Has three nodes answer the write that was the `nth` to begin.
+/// Makes all three nodes acknowledge the `nth` write that was sent.
 fn apply(alone: &mut Alone, nth: usize) {
     let writes = alone.sent.iter().filter(|sent| sent.2 == Purpose::Write);
     let asked: Vec<(u32, u64)> =
@@ -137,7 +137,7 @@ fn at_most_a_megabyte_of_values_is_in_flight_to_a_node() {
     assert_eq!(alone.count(Purpose::Read), 2, "a read has nothing to wait for");
 }
 
-/// Else a short value that was set later would be there first, and be overwritten.
+/// Otherwise a later, shorter write would arrive first and be overwritten by the earlier one.
 #[test]
 fn a_write_does_not_overtake_the_values_that_wait() {
     let mut alone = Alone::greeted(3, 0);

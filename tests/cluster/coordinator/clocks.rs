@@ -1,4 +1,5 @@
-//! One node of three whose clock is far off: what docs/nodes/quorum-cluster.md says of that.
+//! Clock skew: one node of three has a very wrong clock. docs/nodes/quorum-cluster.md describes the
+//! expected behaviour.
 
 use tidecache::cluster::NodeState::{self, Down, Up};
 
@@ -25,7 +26,7 @@ fn one_wrong_clock_of_three_fails_nothing() {
     }
 }
 
-/// What it held and knew of versions is as far ahead as its clock was when it started.
+/// The versions that such a node stores and knows are as far ahead as its clock was at its start.
 #[test]
 fn a_node_that_started_with_a_wrong_clock_fails_nothing() {
     for wrong in [A, B, C] {

@@ -1,4 +1,4 @@
-//! What a new epoch does with what is under way.
+//! The effects of a new epoch on requests in flight, hints and near copies.
 
 use std::collections::BTreeSet;
 
@@ -62,7 +62,7 @@ fn an_epoch_that_is_not_higher_is_refused_and_changes_nothing() {
     assert_eq!(alone.states(), [NodeState::Up]);
 }
 
-/// Changes to the second epoch, with one node, and greets that node.
+/// Changes to epoch 2, with one node, and completes the handshake with that node.
 fn change_epoch(alone: &mut Alone) {
     assert_eq!(alone.coordinator.reconfigure(alone.now(), config(1, 2, 0)), Ok(()));
     alone.drain();

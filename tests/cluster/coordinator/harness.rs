@@ -13,7 +13,7 @@ use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 pub(crate) const WALL_MS: u64 = 1_700_000_000_000;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A coordinator alone.
+/// A coordinator without real nodes, and a record of its outputs.
 pub(crate) struct Alone {
     pub(crate) coordinator: Coordinator,
     pub(crate) ms: u64,
@@ -33,7 +33,7 @@ impl Alone {
         Self { coordinator, ms: 0, sent: vec![], sent_at: vec![], done: vec![], dropped: vec![] }
     }
 
-    /// Returns one whose links are all greeted.
+    /// Returns a coordinator that has completed the handshake with every node.
     pub(crate) fn greeted(nodes: u32, near: u32) -> Self {
         Self::greeted_of(config(nodes, 1, near))
     }
@@ -45,7 +45,8 @@ impl Alone {
         alone
     }
 
-    /// Returns one with three greeted nodes, and those in the order in which it asks them for `k`.
+    /// Returns a coordinator with three connected nodes, and the nodes in the order in which it
+    /// queries them for the key `k`.
     pub(crate) fn three() -> (Self, [u32; 3]) {
         let alone = Self::greeted(3, 0);
         let replicas = alone.replicas();
@@ -56,7 +57,7 @@ impl Alone {
         self.coordinator.replicas(b"k").try_into().expect("a key has three replicas")
     }
 
-    /// Lets `ms` pass, and wakes the coordinator only when it has asked for that.
+    /// Advances the time by `ms`, and wakes the coordinator only when its deadline is due.
     pub(crate) fn wait(&mut self, ms: u64) {
         for _ in 0..ms {
             self.ms += 1;
@@ -131,7 +132,7 @@ impl Alone {
         self.last_write(node).1
     }
 
-    /// Answers the last write to `node`, also if a greeting has followed it.
+    /// Answers the last write to `node`, even if a handshake was sent after it.
     pub(crate) fn answer_write(&mut self, node: u32, reply: Reply) {
         self.handle(Input::Reply { node, id: self.last_write(node).0, reply });
     }
@@ -189,7 +190,7 @@ pub(crate) fn hello_of(wall_ms: u64, max_ttl_ms: u64, max_op_ms: u64) -> Reply {
     Reply::Hello { epoch: 1, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms }
 }
 
-/// Returns the greeting of a node whose clock has to pass `floor_ms` first.
+/// Returns the handshake reply of a node that rejects writes until its clock passes `floor_ms`.
 pub(crate) fn cold(wall_ms: u64, floor_ms: u64) -> Reply {
     let (max_ttl_ms, max_op_ms, max_drift_ms) = (86_400_000, 5_000, 500);
     Reply::Hello { epoch: 1, wall_ms, max_ttl_ms, max_op_ms, max_drift_ms, floor_ms }
@@ -211,7 +212,7 @@ pub(crate) fn put_of(key: &[u8]) -> Action {
     Action::Put { key: key.to_vec(), value: b"value".to_vec(), flags: 0, ttl }
 }
 
-/// Returns the write of a value that was loaded with the version of `ms`.
+/// Returns a `Fill` action, which stores a loaded value, with the version `version(ms)`.
 pub(crate) fn fill_of(ms: u64) -> Action {
     let ticket = LoadLease { key: b"k".to_vec(), version: version(ms) };
     Action::Fill { ticket, value: b"value".to_vec(), flags: 0, ttl: Duration::from_secs(60) }

@@ -1,4 +1,4 @@
-//! Which missed writes a node gets when it is back.
+//! Hinted handoff: which missed writes a node receives when it comes back.
 
 use tidecache::cluster::{Action, Config, Input, Purpose};
 use tidecache::wire::Reply;

@@ -1,4 +1,4 @@
-//! A quorum counts nodes, and not addresses.
+//! Node identities: a node that is reachable at several addresses counts only once in a quorum.
 
 use tidecache::cluster::{Consistency, Input, NodeState};
 

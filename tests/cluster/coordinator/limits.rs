@@ -1,4 +1,4 @@
-//! What the nodes allow, and who has a say in it.
+//! The nodes' limits on TTLs and timeouts, and which limit applies if the nodes disagree.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello_of};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Returns a coordinator whose nodes allow what is told: lives and operations in milliseconds.
+/// Returns a coordinator whose three nodes have reported these limits: the maximum TTL and the
+/// maximum operation time, in milliseconds.
 fn told(limits: [(u64, u64); 3]) -> Alone {
     let mut alone = Alone::new(3, 0);
     for (node, (max_ttl_ms, max_op_ms)) in (0..).zip(limits) {
@@ -65,7 +66,7 @@ fn a_call_may_ask_for_what_a_quorum_allows() {
     assert_eq!(refused.cause, Cause::Refused);
 }
 
-/// What waits for a greeting is looked at again when the node has said what it allows.
+/// A request that waits for a handshake is checked again once the node has reported its limits.
 #[test]
 fn a_queued_write_is_not_sent_to_a_node_whose_handshake_has_a_lower_ttl_limit() {
     let mut alone = Alone::new(3, 0);

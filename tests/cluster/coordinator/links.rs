@@ -1,4 +1,5 @@
-//! The coordinator and its links.
+//! How the coordinator handles its links to nodes: handshakes, congestion, late replies and
+//! retries.
 
 use std::time::Duration;
 
@@ -59,7 +60,7 @@ fn a_rejected_handshake_fails_the_waiting_calls_with_its_cause() {
     }
 }
 
-/// What is asked for before any node has told the time is not sent to any.
+/// No request is sent to any node until some node has reported its time.
 #[test]
 fn the_error_names_every_replica_if_all_links_are_down() {
     for action in [
@@ -135,7 +136,8 @@ fn no_further_request_is_sent_on_a_congested_link_or_above_the_in_flight_limit()
     assert!(causes.contains(&Cause::Timeout) && causes.contains(&Cause::Busy));
 }
 
-/// A load that waits for another one reads again, and asks its replicas in another order perhaps.
+/// A load that waits for another load reads the key again, possibly from the replicas in a
+/// different order.
 #[test]
 fn a_late_reply_to_the_first_read_of_a_load_does_not_count_for_the_next_read() {
     let mut alone = Alone::greeted(3, 0);
@@ -165,8 +167,8 @@ fn a_late_reply_to_the_first_read_of_a_load_does_not_count_for_the_next_read() {
     assert!(matches!(&alone.done[..], [(1, Outcome::Hit(_))]));
 }
 
-/// The node's clock is behind by more than clocks may be apart: it takes the write when its clock
-/// has come that far, although nobody waits for it.
+/// The node's clock is behind by more than the allowed drift. It accepts the write once its clock
+/// has caught up, even though the call has already returned.
 #[test]
 fn a_replica_whose_clock_is_behind_gets_the_write_in_the_end() {
     let mut alone = Alone::greeted(3, 0);
@@ -203,7 +205,7 @@ fn a_hint_that_is_ahead_of_the_clock_of_its_node_is_retried_after_a_pause() {
     assert_eq!(alone.coordinator.load(), [0, 0, 0]);
 }
 
-/// A node that refuses at once what it refused before could be asked as often as the link allows.
+/// Otherwise, a node that keeps rejecting a hint would be retried as fast as the link allows.
 #[test]
 fn a_rejected_hint_is_not_retried_immediately() {
     let refusals = [
@@ -240,7 +242,7 @@ fn a_hit_says_which_node_it_came_from() {
     assert!(matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if hit.node == node));
 }
 
-/// Many reads are begun until the first late answer comes; they would all wait for it.
+/// Many reads can start before the first late reply arrives, and all would wait for the slow node.
 #[test]
 fn a_node_that_turns_slow_is_asked_last_before_it_has_answered() {
     let mut alone = Alone::greeted(3, 0);

@@ -1,4 +1,4 @@
-//! A load, and a change of its key by a client whose clock is behind that of the loader.
+//! Races between a load and a change of its key by a client whose clock is behind the loader's.
 
 use tidecache::cluster::{Action, NodeState, Outcome, Quorum, Rules};
 
@@ -7,8 +7,8 @@ use super::sim::plan::Plan;
 use super::sim::world::World;
 use super::{A, B, C, KEY, get, holds, is_stored, put, three};
 
-/// Three nodes whose clocks are as far apart as they may be. Each client has its time from the
-/// node that happened to answer it soonest.
+/// Returns three nodes whose clocks differ by about the maximum allowed drift. Each client takes
+/// its time from the node that happened to reply fastest.
 fn with_skewed_clocks(seed: u64) -> World {
     let quorum = Quorum { replicas: 3, read: 2, write: 2 };
     let mut world = World::new(Plan::calm(seed, 3, quorum, Rules::ALL));
@@ -19,7 +19,7 @@ fn with_skewed_clocks(seed: u64) -> World {
     world
 }
 
-/// Makes a request and stops the time when it has ended.
+/// Makes a request, and runs the simulation only until that request has ended.
 fn until_done(world: &mut World, client: u32, action: Action) -> Outcome {
     let id = world.request(client, action);
     loop {
@@ -38,8 +38,8 @@ fn clear() -> Action {
     Action::Clear { namespace: Vec::new() }
 }
 
-/// Returns the world after client 0 has loaded the key. Client 2 does `before` just before the
-/// load, and client 1 does `meanwhile` as soon as it has begun.
+/// Returns the world after client 0 has loaded the key. Client 2 runs `before` just before the
+/// load, and client 1 runs `meanwhile` as soon as the load has begun.
 fn after_a_load(seed: u64, before: Option<Action>, meanwhile: Option<Action>) -> World {
     let mut world = with_skewed_clocks(seed);
     if let Some(action) = before {
@@ -142,7 +142,7 @@ fn slow_misses(world: &mut World) -> usize {
     (0..30).filter(is_slow).count()
 }
 
-/// Makes a node silent, and lets all clients notice.
+/// Makes a node unresponsive, and waits until all clients have noticed.
 fn silence(world: &mut World, node: u32) {
     world.cut(node, true);
     for client in 0..3 {

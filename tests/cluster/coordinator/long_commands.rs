@@ -1,4 +1,4 @@
-//! Commands with more bytes or words than a node takes.
+//! Commands that exceed a node's limits on bytes or arguments.
 
 use tidecache::cluster::ReplicaConfig;
 use tidecache::cluster::session::{Host, HostConfig, SessionStatus, Trust};
@@ -16,7 +16,8 @@ fn command(words: &[&[u8]]) -> Vec<u8> {
 #[test]
 fn a_command_beyond_the_limits_gets_one_error_and_the_session_goes_on() {
     let long = b"FLUSHDB\r\n".repeat(120_000);
-    // Ends two bytes before the limit, so that the length of the next word crosses it.
+    // The second key ends two bytes before the frame limit, so that the length prefix of the next
+    // argument crosses the limit.
     let rest = FRAME_BYTES_MAX - 2 - command(&[b"DEL", &long[..1 << 20], &long[..4000]]).len();
     let commands = [
         command(&[b"SET", b"k", &long, b"EX", b"5"]),

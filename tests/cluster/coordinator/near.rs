@@ -1,4 +1,4 @@
-//! The near cache as the coordinator keeps it.
+//! How the coordinator fills and invalidates the near cache.
 
 use tidecache::cluster::{Action, Consistency, Input, Outcome, Output};
 use tidecache::wire::{Push, Request as Message};
@@ -30,7 +30,7 @@ fn a_hit_is_kept_near_until_its_key_is_pushed() {
     assert_eq!(alone.dropped, [b"k"]);
 }
 
-/// Whoever asked may not keep what it got, and goes on using the older copy otherwise.
+/// The caller might not keep the new value, and would then go on using the older copy.
 #[test]
 fn a_newer_hit_drops_the_older_near_copy_before_it_is_returned() {
     let mut alone = Alone::greeted(1, 8);

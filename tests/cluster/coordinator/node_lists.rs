@@ -1,4 +1,5 @@
-//! A client whose list of nodes differs from that of the others would miss their writes.
+//! Mismatched node lists. A client whose list differs from the other clients' would miss their
+//! writes.
 
 use tidecache::cluster::{Cause, Config, Consistency, Input, NodeState, Purpose};
 use tidecache::wire::Reply;

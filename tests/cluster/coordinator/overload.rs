@@ -1,4 +1,4 @@
-//! More requests than the connections carry, for a long time; and a client that cannot run.
+//! Sustained overload, with more requests than the connections can carry, and stalls of the client.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,20 +9,21 @@ use tidecache::wire::{ReplicaRecord, Reply, Request as Message, Version};
 use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello, version};
 use crate::search::amount;
 
-/// A client whose three nodes are behind lines that queue what they cannot carry.
+/// A client with three nodes behind simulated network lines, which have a limited throughput and
+/// queue the excess.
 struct Lines {
     alone: Alone,
     round_trip_ms: u64,
     /// How many microseconds a line needs for a message.
     message_us: u64,
-    /// When each line has carried all that it was given, in microseconds.
+    /// For each line, the time at which its queue will be empty, in microseconds.
     free_us: [u64; 3],
-    /// The answers on their way, by their time and their number.
+    /// The replies in flight, keyed by arrival time and message id.
     answers: BTreeMap<(u64, u64), Input>,
-    /// The length of values; with 0 all messages take equally long.
+    /// The size of each value. If it is 0, all messages take equally long.
     bytes: usize,
     requests: u64,
-    /// The most operations that the coordinator had at a time.
+    /// The peak number of concurrent operations in the coordinator.
     most: usize,
 }
 
@@ -45,7 +46,8 @@ impl Lines {
         self.alone.ask(id, action);
     }
 
-    /// Offers `rate` requests a second, and returns how many a second succeed.
+    /// Makes `rate` requests per second for `seconds`, and returns the successful requests per
+    /// second.
     fn offer(&mut self, rate: u64, seconds: u64) -> u64 {
         let before = self.alone.done.len();
         for ms in 0..seconds * 1_000 {
@@ -110,7 +112,7 @@ fn the_window_follows_a_round_trip_that_grows_under_load() {
 fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
     let speeds = [(1, 5_000), (100, 20_000), (100, 2_000), (500, 5_000)];
     for (round_trip_ms, message_us) in speeds.into_iter().take(amount(2, usize::MAX)) {
-        // Five requests are eleven messages, on three lines.
+        // The capacity per second: five requests need eleven messages, spread over three lines.
         let fits = 3 * 5 * 1_000_000 / (11 * message_us);
         for times in [1, 3, 10] {
             let mut lines = Lines::new(round_trip_ms, message_us);
@@ -123,11 +125,12 @@ fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
     }
 }
 
-/// A node that is asked for digests alone answers very many, until it is asked for values.
+/// A node that only gets digest requests has a very high throughput, until it gets requests for
+/// values.
 #[test]
 fn nine_tenths_of_what_fits_succeed_when_digests_are_far_shorter_than_values() {
     let mut lines = Lines { bytes: 10_000, ..Lines::new(100, 10_000) };
-    // Five requests are seven values, on three lines.
+    // The capacity per second: five requests transfer seven values, spread over three lines.
     let fits = 3 * 5 * 100 / 7;
     lines.offer(5 * fits, 6);
     let rate = lines.offer(5 * fits, 6);
@@ -166,7 +169,7 @@ fn a_burst_that_needs_nearly_its_whole_timeout_succeeds() {
     }
 }
 
-/// Returns a client that has begun a read and a write, and was woken 1.5 s late.
+/// Returns a client that has started a read and a write, and has then stalled for 1.5 s.
 fn stalled() -> Alone {
     let mut alone = Alone::greeted(3, 0);
     alone.coordinator.excuse_stalls();

@@ -1,4 +1,4 @@
-//! Requests that wait for the time of a node, or for room on a link.
+//! Queued requests, which wait for a node to report its time or for capacity on a link.
 
 use tidecache::cluster::{Action, Consistency, Error, Input, Outcome, Purpose};
 use tidecache::wire::{Reply, Request as Message};

@@ -1,4 +1,4 @@
-//! What a read makes of replicas that disagree, are late or get lost.
+//! Quorum reads with replicas that disagree, reply late or disconnect.
 
 use tidecache::cluster::{
     Cause, Config, Consistency, Input, NodeState, Outcome, Purpose, ReadRepair,

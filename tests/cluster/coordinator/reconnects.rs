@@ -57,7 +57,7 @@ fn a_call_fails_when_its_connection_attempts_fail_and_the_next_call_dials_again(
     assert_eq!(alone.coordinator.take_dials(), 0b111);
 }
 
-/// The first to answer has died meanwhile, and the write is with it.
+/// Node 0 is already disconnected, and node 2 is lost while the write is in flight to it.
 #[test]
 fn a_write_that_loses_a_replica_on_the_way_dials_it_and_the_others() {
     let mut alone = short_of(1);

@@ -1,4 +1,5 @@
-//! Nodes that do not take who asks, and what is said of nodes that nobody waits for.
+//! Nodes that reject a client's token or node list, and how an early failure reports the nodes that
+//! have not replied yet.
 
 use std::time::Duration;
 
@@ -21,7 +22,8 @@ fn refuse(alone: &mut Alone, node: u32) {
     alone.handle(Input::Down { node });
 }
 
-/// No node will tell the time, and without it nothing is sent: that is known before the deadline.
+/// No request is sent before a node has reported its time. If the nodes reject the token, the
+/// failure is certain before the deadline.
 #[test]
 fn a_token_that_no_quorum_takes_fails_at_once_with_its_cause() {
     for action in [
@@ -68,7 +70,8 @@ fn refuse_nodes(alone: &mut Alone, node: u32) {
     alone.handle(Input::Lost { node });
 }
 
-/// Nodes that have heard it first take it, and others may write to those that refuse it.
+/// The nodes that saw this client's list first accept it, while other clients may write to the
+/// nodes that reject it.
 #[test]
 fn a_new_client_sends_only_handshakes_while_a_node_rejects_its_node_list() {
     let mut alone = Alone::new(5, 0);
@@ -94,7 +97,7 @@ fn a_new_client_sends_only_handshakes_while_a_node_rejects_its_node_list() {
     assert_eq!((alone.count(Purpose::Write), alone.done.len()), (3, 0));
 }
 
-/// So it is with ports, which could not be had again.
+/// This matters for message ports, which cannot be reopened.
 #[test]
 fn the_next_call_repeats_a_rejected_handshake_on_an_open_link() {
     let mut alone = Alone::new(1, 0);
@@ -113,7 +116,7 @@ fn the_next_call_repeats_a_rejected_handshake_on_an_open_link() {
     assert!(matches!(alone.done[3].1, Outcome::Hit(_)));
 }
 
-/// It has started anew, and heard a client first that all others refuse.
+/// Node 2 has restarted, and its first client had a node list that all other nodes reject.
 #[test]
 fn an_accepted_client_keeps_working_until_most_nodes_reject_its_node_list() {
     let mut alone = Alone::greeted(3, 0);
@@ -128,7 +131,7 @@ fn an_accepted_client_keeps_working_until_most_nodes_reject_its_node_list() {
     assert!(alone.coordinator.is_apart(), "most refuse it");
 }
 
-/// The third node was asked, and may answer any moment; it did not fail to do so in time.
+/// The third node may still reply at any moment, so it has not timed out.
 #[test]
 fn after_an_early_failure_a_node_without_a_reply_is_pending_and_not_timed_out() {
     for action in [

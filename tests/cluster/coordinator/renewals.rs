@@ -5,10 +5,10 @@ use tidecache::wire::{Reply, Request as Message};
 
 use super::harness::{Alone, MARKER, TIMEOUT, WALL_MS, cold, held, version};
 
-/// The longest timeout, its margin and the skew of the clocks. No removal succeeds any later.
+/// The longest timeout, plus its margin and the clock skew. No removal can succeed later than this.
 const SAFE_MS: u64 = 5_000 + 2_000 + 1_000;
 
-/// Greets as a node whose floor is 100 ms from now.
+/// Reconnects `node` as if it had restarted, with a floor 100 ms in the future.
 fn restart(alone: &mut Alone, node: u32) {
     alone.handle(Input::Up { node });
     alone.answer_last(node, cold(WALL_MS + alone.ms, WALL_MS + alone.ms + 100));
@@ -26,7 +26,7 @@ fn restarted() -> Alone {
     alone
 }
 
-/// Returns a renewal that has sent its read.
+/// Returns a client that has started to renew a tag marker, and has sent the read for it.
 fn reading() -> Alone {
     let mut alone = restarted();
     note(&mut alone, MARKER, 0);

@@ -1,4 +1,4 @@
-//! Replacements that meet no other write. `sim/replace.rs` has their races.
+//! Replacements of entries without concurrent writes. `sim/replace.rs` tests their races.
 
 use tidecache::cluster::{Outcome, Quorum, Rules};
 

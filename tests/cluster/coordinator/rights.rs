@@ -1,8 +1,8 @@
-//! Whatever a scoped token sends, others read what they would read without it, and it learns none
-//! of their keys. The node has room for all entries: eviction knows no tokens.
+//! Isolation of scoped tokens. No command sent with a scoped token changes what other clients read,
+//! or reveals their keys. The node has room for all entries, because eviction ignores tokens.
 //!
-//! Two nodes get the same commands of a token without limits; only one gets those of the scoped
-//! token. The names that it must not learn contain [`HIDDEN`].
+//! Two nodes get the same commands from an unrestricted token, and only one of them also gets the
+//! scoped token's commands. The names that the scoped token must not learn contain [`HIDDEN`].
 
 use tidecache::cluster::ReplicaConfig;
 use tidecache::cluster::session::{Host, HostConfig, Scope, Session, Token, Trust};
@@ -14,7 +14,7 @@ const START_MS: u64 = 1_000_000;
 const HIDDEN: &str = "hidden";
 const PREFIXES: [&str; 4] = ["team-", "team-1:", "team-1:a", ""];
 
-/// What others have: keys that share a beginning or a namespace with those of the scoped token.
+/// The keys of other clients. Some share a prefix or a namespace with the scoped token's keys.
 const KEYS: [&str; 7] = [
     "hidden",
     ":hidden",
@@ -28,7 +28,8 @@ const NAMESPACES: [&str; 6] = ["", "team", "team-1", "team-10", "team-1:a", "hid
 const PATTERNS: [&str; 7] =
     ["*", "team-*", "team-1:*", "team-1:a*", "team-1?*", "team[-:]*", "team\\-1:a*"];
 
-/// Each command of a node. K is a key, N a namespace, P a pattern, V a version and T a deadline.
+/// A template for each command of a node. K is a key, N a namespace, P a pattern, V a version and T
+/// a deadline.
 const COMMANDS: &str = "GET K,SET K 1,SET K 1 NX,SET K 1 GET,DEL K K,UNLINK K,MGET K K,\
     MSET K 1 K 2,EXISTS K K,TOUCH K,EXPIRE K 0,EXPIRE K 9 LT,PEXPIRE K 5,EXPIREAT K 1,\
     PEXPIREAT K T,PERSIST K,TTL K,PTTL K,SETEX K 9 1,PSETEX K 9 1,SETNX K 1,GETSET K 1,GETDEL K,\
@@ -57,7 +58,7 @@ fn the_search_for_rights_sends_every_command_of_the_node() {
     }
 }
 
-/// Its near copies would otherwise stay when others write.
+/// Without this gap in the sequence numbers, its near copies would survive other clients' writes.
 #[test]
 fn a_token_that_may_not_read_hears_of_a_gap_for_a_write() {
     let mut node = Node::new(&Scope { reads: false, ..Scope::ALL });
@@ -93,7 +94,7 @@ fn run(seed: u64, scope: &Scope) {
         let command = random.pick(&commands);
         input.extend(random.command(command, now_ms));
         if step == 150 {
-            // More namespaces than a node keeps floors for.
+            // Clear more namespaces than a node keeps floors for.
             for team in 0..1_100 {
                 input.extend(random.command(&format!("TC.CLEAR team-1:{team} V"), now_ms));
             }
@@ -124,7 +125,7 @@ fn run(seed: u64, scope: &Scope) {
     }
 }
 
-/// A node with a session of a token without limits.
+/// A node, and a session with an unrestricted token.
 struct Node {
     host: Host,
     other: Session,
@@ -153,7 +154,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into()
 }
 
-/// Xorshift.
+/// An xorshift random number generator.
 struct Random(u64);
 
 impl Random {
@@ -164,7 +165,7 @@ impl Random {
         all[(self.0 >> 8) as usize % all.len()]
     }
 
-    /// Returns a command in RESP, with values for its letters.
+    /// Fills the placeholders of `template` with random values, and returns the command as RESP.
     fn command(&mut self, template: &str, now_ms: u64) -> Vec<u8> {
         let fill = |word: &str| match word {
             "K" => self.pick(&KEYS).into(),

@@ -1,4 +1,5 @@
-//! Rules that need a story of their own: without the rule, the story ends otherwise.
+//! Protocol rules that need a dedicated scenario. Each scenario would end differently without its
+//! rule.
 
 use std::time::Duration;
 
@@ -22,8 +23,8 @@ fn written(alone: &Alone, node: u32) -> Version {
     }
 }
 
-/// After a restart a floor is ahead of the clock by the largest drift: whoever draws a version
-/// above one makes others wait for theirs.
+/// After a restart, a node's floor is ahead of the clock by the maximum drift. A client that chose
+/// a version above the floor would make other clients' writes wait.
 #[test]
 fn a_floor_is_not_observed_while_the_others_make_a_quorum() {
     let mut alone = Alone::greeted(3, 0);
@@ -68,8 +69,8 @@ fn the_first_round_of_a_write_waits_a_third_of_the_timeout() {
     assert!(matches!(alone.done[..], [(1, Outcome::Stored { rounds: 2, .. })]));
 }
 
-/// Each clear beside a write raises a floor above it, and a node that is silent is waited for less
-/// long each time.
+/// Each concurrent clear raises a floor above the write's version. With each round, the write waits
+/// less long for an unresponsive node.
 #[test]
 fn a_floor_that_rises_during_a_round_costs_one_more() {
     let mut alone = Alone::greeted(3, 0);
@@ -89,7 +90,8 @@ fn a_floor_that_rises_during_a_round_costs_one_more() {
     assert!(matches!(alone.done[..], [(1, Outcome::Stored { rounds: 4, .. })]));
 }
 
-/// As many knowers as that would cost more replicas than the read itself.
+/// With R = N / 2, waiting until N − R + 1 replicas know the version would involve more replicas
+/// than the read itself.
 #[test]
 fn a_read_of_half_the_replicas_waits_for_no_repair() {
     for (replicas, read, waits) in [(4, 2, false), (3, 2, true)] {
@@ -110,7 +112,7 @@ fn a_read_of_half_the_replicas_waits_for_no_repair() {
     }
 }
 
-/// A loader that takes longer than the TTL would else be called for every read.
+/// Otherwise, a loader that takes longer than the TTL would run for every read.
 #[test]
 fn the_ttl_of_a_loaded_value_starts_when_it_is_stored() {
     let day_ms = 86_400_000;
@@ -156,7 +158,8 @@ fn the_next_replica_grants_the_lease_if_the_first_is_down_or_unresponsive() {
     }
 }
 
-/// Whoever holds the lease says until when: nobody asks a hundred times, nor comes too late.
+/// A denial includes the lease's expiry time, so a waiting client neither polls constantly nor
+/// retries too late.
 #[test]
 fn a_denied_lease_is_requested_again_with_backoff_and_when_it_expires() {
     let mut alone = Alone::greeted(3, 0);
@@ -184,7 +187,7 @@ fn a_denied_lease_is_requested_again_with_backoff_and_when_it_expires() {
     );
 }
 
-/// Eight processes that need one report ask the database for it once, however long it takes.
+/// However long a load takes, the processes that need its value query the database only once.
 #[test]
 fn a_load_waits_for_another_one_as_long_as_its_lease_is_renewed() {
     let mut alone = Alone::greeted(3, 0);
@@ -211,7 +214,7 @@ fn a_load_waits_for_another_one_as_long_as_its_lease_is_renewed() {
     assert!((9_000..9_300).contains(&alone.ms), "{}", alone.ms);
 }
 
-/// The first one may be lost while the load runs.
+/// The replica that granted the lease may go down while the load runs.
 #[test]
 fn a_lease_is_renewed_on_all_replicas() {
     let mut alone = Alone::greeted(3, 0);
@@ -223,7 +226,8 @@ fn a_lease_is_renewed_on_all_replicas() {
     assert_eq!(alone.done, [(1, Outcome::Released)]);
 }
 
-/// The value was stored, and the lease given back, between its last read and its question.
+/// Another client may have stored the value and released the lease between this client's last read
+/// and its lease request.
 #[test]
 fn a_client_that_has_waited_for_a_lease_reads_again_before_it_loads() {
     for is_stored in [true, false] {
@@ -263,7 +267,8 @@ fn a_client_that_has_waited_for_a_lease_reads_again_before_it_loads() {
     }
 }
 
-/// Whoever only reads hears of the node that is asked last by greetings alone.
+/// A client that only reads does not query its slowest replica, so only handshakes can show that
+/// the replica is fast again.
 #[test]
 fn reads_eventually_return_to_a_node_that_was_slow_once() {
     let mut alone = Alone::greeted(3, 0);

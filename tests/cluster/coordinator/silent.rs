@@ -1,4 +1,4 @@
-//! Nodes that say nothing, and what the others make up for.
+//! Unresponsive (silent) nodes, and how the other nodes compensate for them.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use tidecache::wire::Reply;
 
 use super::harness::{Alone, TIMEOUT, WALL_MS, held, hello, hello_of, version};
 
-/// Returns the nodes that were last asked for a value.
+/// Returns the nodes that reads were sent to, in order.
 fn readers(alone: &Alone) -> Vec<u32> {
     alone.sent.iter().filter(|sent| sent.2 == Purpose::Read).map(|sent| sent.0).collect()
 }
 
-/// Whoever waits for the loaded value waits for this too.
+/// Every caller that waits for the loaded value also waits for this write.
 #[test]
 fn a_fill_that_one_node_refuses_waits_a_third_of_its_time_for_a_silent_one() {
     let mut alone = Alone::greeted(3, 0);
@@ -32,7 +32,7 @@ fn a_fill_that_one_node_refuses_waits_a_third_of_its_time_for_a_silent_one() {
     assert_eq!(alone.done, [(1, Outcome::NotStored)]);
 }
 
-/// The second falls silent before its repair, the third may know of something newer.
+/// The second replica stops responding before its repair, and the third may know a newer version.
 #[test]
 fn a_read_whose_repair_one_node_refuses_is_a_miss_while_another_is_silent() {
     let mut alone = Alone::greeted(3, 0);
@@ -49,7 +49,7 @@ fn a_read_whose_repair_one_node_refuses_is_a_miss_while_another_is_silent() {
     assert_eq!(alone.done, [(1, Outcome::Miss)]);
 }
 
-/// An open breaker orders its node last, and never makes a quorum fail.
+/// An open circuit breaker only moves its node to the end of the order. It never fails a quorum.
 #[test]
 fn a_node_with_an_open_breaker_is_still_asked_if_the_quorum_needs_it() {
     let mut alone = Alone::greeted(3, 0);
@@ -97,7 +97,8 @@ fn an_ack_that_is_handled_after_the_deadline_by_either_clock_does_not_count() {
     }
 }
 
-/// Lets time pass until the link to node 0 needs a check, and returns how long that has taken.
+/// Advances the time until the link to node 0 needs a health check. Returns the elapsed
+/// milliseconds.
 fn time_to_check(alone: &mut Alone) -> u64 {
     let begun = alone.ms;
     while alone.coordinator.take_checks() == 0 {

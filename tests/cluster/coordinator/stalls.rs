@@ -1,4 +1,4 @@
-//! Calls during which the client's own event loop stands still.
+//! Stalls: calls during which the client's own event loop is blocked.
 
 use tidecache::cluster::{Action, Consistency, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
@@ -67,7 +67,7 @@ fn a_short_stall_extends_a_call_only_if_it_covers_the_deadline() {
     }
 }
 
-/// A renewal may have passed the old version meanwhile.
+/// During the stall, a renewal may have rewritten the marker with a version above the removal's.
 #[test]
 fn a_removal_of_markers_takes_a_new_version_after_a_long_stall() {
     let removals = [Action::Delete { key: MARKER.to_vec() }, Action::Clear { namespace: vec![] }];

@@ -1,4 +1,4 @@
-//! Touches that something overtakes.
+//! `touch` in races with writes, evictions and node failures.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use tidecache::wire::{Reply, Version};
 use super::harness::{Alone, WALL_MS, held, version};
 use super::{B, C, KEY, ask, get, is_hit, is_stored, put, three};
 
-/// One of three replicas is down and another knows of a newer write by now: that is an answer, and
-/// one node that is down causes no errors.
+/// One of three replicas is down, and another reports a newer write. That reply counts as an
+/// answer, because a single node that is down must not cause errors.
 #[test]
 fn a_touch_that_a_write_overtakes_while_a_node_is_down_is_no_failure() {
     let mut alone = Alone::greeted(3, 0);
@@ -24,7 +24,7 @@ fn a_touch_that_a_write_overtakes_while_a_node_is_down_is_no_failure() {
     assert_eq!(alone.done, [(1, Outcome::Touched(false))]);
 }
 
-/// The same with the answers the other way round: the one that is overtaken comes first.
+/// Like the previous test, but the `Superseded` reply arrives first.
 #[test]
 fn a_touch_waits_for_the_remaining_replica_before_it_returns_false() {
     let mut alone = Alone::greeted(3, 0);
@@ -39,7 +39,7 @@ fn a_touch_waits_for_the_remaining_replica_before_it_returns_false() {
     assert_eq!(alone.done, [(1, Outcome::Touched(false))]);
 }
 
-/// B has evicted the value, C is silent: what a read finds can be touched.
+/// B has evicted the value and C is unresponsive. A value that a read finds can still be touched.
 #[test]
 fn a_value_that_one_replica_evicted_is_touched_while_another_is_silent() {
     let mut world = three();
@@ -58,7 +58,7 @@ fn readers(alone: &Alone) -> Vec<u32> {
     alone.sent.iter().filter(|sent| sent.2 == Purpose::Read).map(|sent| sent.0).collect()
 }
 
-/// The third might still make it a yes, but not for longer than a quarter of the time.
+/// The third replica could still make the result `true`, but gets only a quarter of the timeout.
 #[test]
 fn a_touch_that_a_write_overtakes_waits_a_quarter_of_its_time_for_a_silent_node() {
     let mut alone = Alone::greeted(3, 0);
@@ -92,7 +92,7 @@ fn a_touch_fails_without_a_quorum_of_answers() {
     assert!(matches!(alone.done[..], [(1, Outcome::Failed(_))]), "{:?}", alone.done);
 }
 
-/// Returns a touch that has read a value, and has sent the new deadline to all three nodes.
+/// Returns a client whose touch has read a value, and has sent the new deadline to all three nodes.
 fn touching() -> Alone {
     let mut alone = Alone::greeted(3, 0);
     alone.ask(1, Action::Touch { key: b"k".to_vec(), ttl: Duration::from_secs(60) });

@@ -1,4 +1,4 @@
-//! What a write makes of refusals, wrong clocks and lost nodes.
+//! Quorum writes with rejections, wrong clocks and lost nodes.
 
 use tidecache::cluster::{Action, Cause, Input, Outcome, Purpose};
 use tidecache::wire::Reply;
@@ -159,7 +159,7 @@ fn a_write_that_waits_for_a_late_replica_is_sent_to_a_node_that_comes_back() {
     assert_eq!(alone.count(Purpose::Write), 3);
 }
 
-/// Returns a write whose message to node 2 waits for that node's greeting.
+/// Returns a client with a write whose message to node 2 waits for that node's handshake.
 fn queued() -> Alone {
     let mut alone = Alone::greeted(3, 0);
     alone.handle(Input::Down { node: 2 });

@@ -1,8 +1,9 @@
-//! In place of the simulator's: of a real node nobody sees what it knows, so nothing is too little.
+//! A stub for `sim/memory.rs`. The versions that real nodes know cannot be observed, so all checks
+//! of them pass.
 
 use tidecache::wire::Version;
 
-/// What nodes have known.
+/// Stands in for the record of the versions that each node has known.
 #[derive(Debug)]
 pub(crate) struct Memory {
     nodes: u32,

@@ -1,8 +1,8 @@
-//! In place of the simulator's: real clients are checked without copies near them.
+//! A stub for `sim/near.rs`. The histories of real clients are checked without near caches.
 
 use tidecache::wire::Version;
 
-/// A copy of a record.
+/// An entry in a near cache.
 #[derive(Debug, Clone)]
 pub(crate) struct Copy {
     pub(crate) version: Version,

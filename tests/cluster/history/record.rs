@@ -1,4 +1,4 @@
-//! What clients wrote down, one line for each request.
+//! Parses the history files that real clients record, which have one line for each request.
 //!
 //! | line | |
 //! |---|---|
@@ -11,9 +11,9 @@
 //! | `CLIENT BEGUN ENDED load KEY LEASE` | `leased`: the loader begins |
 //! | `CLIENT BEGUN ENDED fill KEY LEASE VALUE TTL` | `stored`, `unstored` |
 //!
-//! Moments are nanoseconds since the simulator's epoch, by the clock that all processes of a
-//! machine share; the end of what has not ended is `-`, and the line says no more. A failure is
-//! `failed read|write REQUIRED RECEIVED NODE:STATE:MS…`. Each value is written once.
+//! Timestamps are nanoseconds since the simulator's epoch, on the clock that all processes of a
+//! machine share. If a request has not ended, `ENDED` is `-` and the line has no outcome. A failure
+//! is `failed read|write REQUIRED RECEIVED NODE:STATE:MS…`. Each value is written only once.
 
 use std::str::{FromStr, SplitWhitespace};
 use std::time::Duration;
@@ -25,27 +25,27 @@ use tidecache::wire::Version;
 
 use super::plan::Plan;
 
-/// A whole history.
+/// A parsed history file.
 #[derive(Debug)]
 pub(crate) struct Record {
     pub(crate) plan: Plan,
     pub(crate) calls: Vec<Call>,
 }
 
-/// One request.
+/// One recorded request, with its outcome.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) client: u32,
     pub(crate) begun: u64,
     pub(crate) ended: Option<u64>,
-    /// Empty for a clear.
+    /// The key, which is empty for a clear.
     pub(crate) key: Vec<u8>,
     pub(crate) what: What,
-    /// Of what has not ended, anything.
+    /// The outcome. It is meaningless if the request has not ended.
     pub(crate) answer: Answer,
 }
 
-/// What was asked.
+/// The operation of a request.
 #[derive(Debug)]
 pub(crate) enum What {
     Put { value: String, ttl: Duration },
@@ -57,7 +57,7 @@ pub(crate) enum What {
     Fill { lease: u64, value: String, ttl: Duration },
 }
 
-/// What was answered.
+/// The outcome of a request.
 #[derive(Debug)]
 pub(crate) enum Answer {
     Hit { value: String, version: Version, expires_at_ms: u64 },
@@ -104,7 +104,7 @@ impl Call {
         Self { client, begun, ended, key: key.into(), what, answer }
     }
 
-    /// Returns the value that it writes.
+    /// Returns the value that this request writes, if any.
     pub(crate) fn value(&self) -> Option<&str> {
         match &self.what {
             What::Put { value, .. } | What::Fill { value, .. } => Some(value),
@@ -112,7 +112,7 @@ impl Call {
         }
     }
 
-    /// Returns it as a coordinator is asked.
+    /// Converts this request to a coordinator's `Action`.
     pub(crate) fn action(&self) -> Action {
         let key = self.key.clone();
         let (value, flags) = (Vec::new(), 0);
@@ -155,7 +155,7 @@ impl Answer {
     }
 }
 
-/// Returns a ticket by which a fill finds its load; nobody is told the real one.
+/// Returns a made-up lease that links a fill to its load, since clients do not see the real one.
 pub(crate) fn ticket(key: &[u8], lease: u64) -> LoadLease {
     LoadLease { key: key.to_vec(), version: Version::new(0, 0, lease) }
 }
@@ -174,12 +174,12 @@ fn parse_plan(line: &str) -> Plan {
     plan.max_ttl_ms = value("max_ttl");
     plan.max_drift_ms = value("max_drift");
     plan.timeout_ms = value("timeout");
-    // A real process is kept waiting by others at any time.
+    // The operating system can pause a real process at any time.
     plan.faults.client_pause_ppm = 1;
     plan
 }
 
-/// `NODE:STATE:MS`. Which node it is is told apart by the letters of its name.
+/// Parses `NODE:STATE:MS`. The node's number is derived from the bytes of its name.
 fn parse_missing(text: &str) -> Missing {
     let mut parts = text.split(':');
     let mut part = || parts.next().expect("NODE:STATE:MS");

@@ -6,7 +6,7 @@
 use tidecache::cluster::{KnownVersion, Outcome};
 use tidecache::wire::Version;
 
-/// The requests so far.
+/// The requests so far, and the violations that they have shown.
 #[derive(Debug, Clone, Hash)]
 pub(crate) struct History {
     requests: Vec<Request>,

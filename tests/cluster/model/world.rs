@@ -68,7 +68,7 @@ struct Rest {
 }
 
 impl Story {
-    /// Returns a story whose only faults are reordered and lost messages.
+    /// Returns a scenario whose only faults are reordered and lost messages.
     pub(crate) const fn of(clients: [&'static [Do]; CLIENTS]) -> Self {
         Self { clients, restarts: 0, waits: 0, rules: Rules::ALL }
     }
@@ -181,7 +181,7 @@ impl World {
         self.rest.history.has_hit
     }
 
-    /// Whether all requests of the story have ended.
+    /// Whether all requests of the scenario have ended.
     pub(crate) fn is_done(&self, story: &Story) -> bool {
         let progress = self.rest.progress.iter().zip(story.clients);
         progress.into_iter().all(|(progress, all)| *progress == (all.len(), false))

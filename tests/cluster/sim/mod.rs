@@ -18,7 +18,7 @@
 #![allow(dead_code)]
 // A plan has a flag for each optional fault and feature.
 #![allow(clippy::struct_excessive_bools)]
-// Milliseconds and millionths are far from 2⁶³.
+// Milliseconds and parts per million stay far below 2⁶³, so the casts cannot wrap.
 #![allow(clippy::cast_possible_wrap)]
 
 pub(crate) mod bytes;

@@ -12,7 +12,7 @@ use super::history::{is_in, key_of};
 use super::network::MS;
 use super::world::World;
 
-/// The copies of one client.
+/// The model of one client's near cache.
 #[derive(Debug)]
 pub(crate) struct Shelf {
     copies: BTreeMap<Vec<u8>, Copy>,
@@ -21,7 +21,7 @@ pub(crate) struct Shelf {
     next_seq: Vec<u64>,
 }
 
-/// A copy of a record.
+/// An entry in the near cache.
 #[derive(Debug, Clone)]
 pub(crate) struct Copy {
     pub(crate) version: Version,

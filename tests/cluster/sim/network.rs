@@ -17,7 +17,7 @@ pub(crate) enum Event {
     Wake { client: u32 },
     /// A client learns that a link is up or down.
     Linked { link: Link, is_up: bool },
-    /// A link's send buffer is full, or is not any more.
+    /// A link's send buffer fills or drains.
     Full { link: Link, is_full: bool },
     /// A client makes a request.
     Act { client: u32 },
@@ -29,7 +29,7 @@ pub(crate) enum Event {
     Start { node: u32 },
     /// A node of a crash loop crashes again.
     Crash { node: u32 },
-    /// A second connection beside a silent link has been answered.
+    /// A node replies on the second connection that a client has opened to check a silent link.
     Checked { link: Link },
     /// A partition ends.
     Heal { link: usize },

@@ -69,7 +69,7 @@ impl World {
         self.schedule(pause * MS, Event::Start { node });
     }
 
-    /// Gives a client a new link to a node.
+    /// Opens a new connection from a client to a node.
     pub(crate) fn reconnect(&mut self, client: u32, node: u32) {
         let wire = self.wire(client, node);
         wire.renew(true);

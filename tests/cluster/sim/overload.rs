@@ -6,7 +6,8 @@ use super::network::{Event, Link, MS};
 use super::world::World;
 
 impl World {
-    /// Begins an overload of two or three timeouts, which is long enough for windows to shrink.
+    /// Begins an overload that lasts two or three timeouts, which is long enough for the client's
+    /// congestion windows to shrink.
     pub(crate) fn overload(&mut self, client: u32) {
         let end = (self.plan.life_ms * MS).saturating_sub(4 * self.plan.timeout_ms * MS);
         let until = end.min(self.now + self.dice.between(2, 3) * self.plan.timeout_ms * MS);

@@ -64,7 +64,7 @@ pub(crate) struct Actions {
 pub(crate) struct Faults {
     pub(crate) drop_ppm: u64,
     pub(crate) duplicate_ppm: u64,
-    /// A message takes up to a hundred times longer.
+    /// A message is delayed by a factor of up to 100.
     pub(crate) tail_ppm: u64,
     pub(crate) delay_us_max: u64,
     /// A message is corrupted, which closes its link. Needs [`Plan::has_bytes`].
@@ -81,19 +81,19 @@ pub(crate) struct Faults {
     pub(crate) partition_ppm: u64,
     /// A connection stays open but drops all messages, in one direction or both.
     pub(crate) dead_link_ppm: u64,
-    /// A node's wall clock is set, forward or back.
+    /// A node's wall clock jumps forward or back.
     pub(crate) step_ppm: u64,
     /// A client stalls for up to two timeouts.
     pub(crate) client_pause_ppm: u64,
     /// A client's wall clock jumps by more than the drift, and by up to an hour.
     pub(crate) client_step_ppm: u64,
-    /// A client's links become narrow, and it makes ten times the requests that they carry.
+    /// A client's links become slow, and it makes ten times the requests that they can carry.
     pub(crate) overload_ppm: u64,
     /// Whether all nodes may crash together.
     pub(crate) has_storms: bool,
     /// Whether a node may crash again right after its start.
     pub(crate) has_loops: bool,
-    /// Whether the buffers to a paused node fill.
+    /// Whether the send buffers of the links to a paused node fill up.
     pub(crate) has_full_buffers: bool,
     /// Whether the clients' clocks are off by up to an hour.
     pub(crate) has_wild_clients: bool,
@@ -106,7 +106,7 @@ pub(crate) struct Faults {
     pub(crate) silent: u32,
 }
 
-/// The shapes of clusters: nodes, N, R, W.
+/// The cluster configurations: number of nodes, replicas (N), read quorum (R), write quorum (W).
 pub(crate) const SHAPES: [(u32, u32, u32, u32); 8] = [
     (1, 1, 1, 1),
     (2, 2, 1, 2),

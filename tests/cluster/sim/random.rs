@@ -1,6 +1,6 @@
 //! Seeded random numbers.
 
-/// The generator `SplitMix64`.
+/// A `SplitMix64` random number generator.
 #[derive(Debug, Clone)]
 pub(crate) struct Dice(u64);
 
@@ -17,7 +17,7 @@ impl Dice {
         word ^ (word >> 31)
     }
 
-    /// Returns a number in `0..limit`, 0 if that is empty.
+    /// Returns a number in `0..limit`, or 0 if `limit` is 0.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
         ((u128::from(self.next()) * u128::from(limit)) >> 64) as u64
     }

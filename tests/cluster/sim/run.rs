@@ -204,8 +204,8 @@ impl World {
         }
     }
 
-    /// Lets a client run again in `pause` nanoseconds, which may cut a longer pause short. Its
-    /// timer fires then: a client whose timer stays overdue is still stalled.
+    /// Pauses a client for `pause` nanoseconds, which may cut a longer pause short. Its timer fires
+    /// when it resumes, because a client with an overdue timer still counts as stalled.
     pub(crate) fn pause_client(&mut self, client: u32, pause: u64) {
         self.clients[client as usize].paused_until = self.now + pause;
         self.schedule(pause, Event::Wake { client });

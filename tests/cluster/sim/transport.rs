@@ -27,7 +27,7 @@ impl World {
         self.schedule(delay, Event::ToNode { link, id, why, request });
     }
 
-    /// Fills the buffer of a link to a paused node.
+    /// Counts a message to a paused node, and reports congestion when the link's buffer is full.
     fn hold_up(&mut self, link: Link) {
         let until = self.nodes[link.node as usize].paused_until;
         if !self.plan.faults.has_full_buffers || until <= self.now {
@@ -130,7 +130,7 @@ impl World {
             if wire.loses_replies() || !wire.is_up || self.is_lost() {
                 continue;
             }
-            // Pushes of one connection do not overtake each other.
+            // Pushes on one connection arrive in order.
             let link = Link { client, node, generation: wire.generation };
             let at = (self.now + self.delay(link)).max(wire.push_at);
             self.wire(client, node).push_at = at;
@@ -162,14 +162,15 @@ impl World {
         self.feed_of(link.client, link.node, |node| Input::Reply { node, id, reply });
     }
 
-    /// Whether a client holds its messages to a node back, as their link is silent.
+    /// Whether a client considers its link to a node unresponsive, and holds its messages back.
     pub(crate) fn is_silent(&self, client: u32, node: u32) -> bool {
         let client = &self.clients[client as usize];
         let number = client.nodes.iter().position(|&other| other == node);
         number.is_some_and(|number| client.coordinator.is_silent(number as u32))
     }
 
-    /// Opens a second connection beside a silent link. A handshake and a `PING` are six messages.
+    /// Checks an unresponsive link by opening a second connection. The handshake and a `PING` take
+    /// six messages.
     pub(crate) fn check(&mut self, client: u32, node: u32) {
         let (wire, state) = (*self.wire(client, node), &self.nodes[node as usize]);
         if state.replica.is_some() && !wire.cuts_requests && !wire.cuts_replies {
@@ -180,7 +181,7 @@ impl World {
         }
     }
 
-    /// Replaces a link that is still silent when its check is answered.
+    /// Replaces a link that is still unresponsive when the second connection gets its reply.
     pub(crate) fn checked(&mut self, link: Link) {
         if self.is_current(link) && self.is_silent(link.client, link.node) {
             self.history.count_one("silent links replaced");

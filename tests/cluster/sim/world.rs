@@ -33,7 +33,7 @@ pub(crate) struct Node {
     pub(crate) newest: Version,
 }
 
-/// A client: its coordinator, its clocks and its copies.
+/// A simulated client: its coordinator, its clocks and the model of its near cache.
 pub(crate) struct Client {
     pub(crate) coordinator: Coordinator,
     pub(crate) wall: Wall,
@@ -262,7 +262,8 @@ impl World {
                 if until > self.now {
                     self.schedule(until - self.now, Event::Wake { client });
                 } else if self.clients[client as usize].wake_at <= self.now {
-                    // The next deadline may be this very moment again.
+                    // Reset this, so that the next deadline is scheduled even if it is the same
+                    // instant.
                     self.clients[client as usize].wake_at = u64::MAX;
                     self.feed(client, Input::Wake);
                 }

@@ -1,4 +1,5 @@
-//! The standard commands, as the usual clients send them, and the errors that they know.
+//! Parsing of the standard Redis commands as common clients send them, and the error replies that
+//! those clients expect.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use tidecache::wire::{
 #[cfg(feature = "node")]
 use tidecache::wire::{NewTtl, SetReply, Update, UpdateAction};
 
-/// Calls `see` with what the words of `line`, sent as an inline command and as an array, parse to.
+/// Parses `line` twice, as an inline command and as an array, and calls `see` with each result.
 fn parse(line: &str, see: impl Fn(Result<Command<'_>, CommandError>)) {
     let inline = [line.as_bytes(), b"\r\n"].concat();
     let mut array = Vec::new();
@@ -31,7 +32,7 @@ fn fails(line: &str, expected: CommandError) {
     parse(line, |command| assert_eq!(command, Err(expected), "{line}"));
 }
 
-/// Checks that `line` parses to a command with the words `expected`.
+/// Checks that `line` parses to a command whose arguments are `expected`.
 fn lists(line: &str, expected: &str) {
     parse(line, |command| {
         let words = match command.expect("it is a command") {
@@ -84,7 +85,7 @@ fn set_takes_its_four_options_in_any_order() {
     for line in ["NX XX", "EX 1 PX 1", "EX", "EXAT", "KEEPTTL EX 1", "ex1", "a-very-long-option"] {
         fails(&format!("SET k v {line}"), CommandError::Syntax);
     }
-    // The native server has these options, too.
+    // These options are supported only by the native server (the `node` feature).
     #[cfg(not(feature = "node"))]
     for line in ["KEEPTTL", "GET", "EXAT 9"] {
         fails(&format!("SET k v {line}"), CommandError::Syntax);

@@ -1,16 +1,17 @@
-//! A decoder that is fed, and watched.
+//! Feeds bytes to a decoder, and checks its memory use.
 
 use tidecache::wire::limits::DECODER_BYTES_MAX;
 use tidecache::wire::{Decoder, Value, WireError};
 
-/// What came out of a stream, and how it ended.
+/// The values that were decoded from a stream, and how the stream ended.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Heard {
     pub(crate) values: Vec<Value>,
     pub(crate) end: Result<(), WireError>,
 }
 
-/// Feeds `parts` one after the other and checks on the way that memory is paid for with bytes.
+/// Feeds `parts` to the decoder in order. After each part, checks that its memory is proportional
+/// to the bytes received.
 pub(crate) fn feed(mut decoder: Decoder, parts: &[&[u8]]) -> Heard {
     let (mut values, mut arrived) = (Vec::new(), 0);
     let mut end = Ok(());
@@ -42,14 +43,15 @@ pub(crate) fn feed(mut decoder: Decoder, parts: &[&[u8]]) -> Heard {
     Heard { values, end }
 }
 
-/// Checks that a decoder holds no more than `arrived` bytes have earned: itself, the room to grow,
-/// and 16 bytes for each element of at least three.
+/// Checks that a decoder's memory is bounded by the `arrived` bytes. The bound allows for the bytes
+/// themselves, spare capacity, and 16 bytes for each element, which takes at least 3 bytes of
+/// input.
 pub(crate) fn paid(decoder: &Decoder, arrived: usize) {
     assert!(decoder.bytes() <= 13 * arrived + 64, "{} for {arrived}", decoder.bytes());
     assert!(decoder.bytes() <= DECODER_BYTES_MAX, "{} for {arrived}", decoder.bytes());
 }
 
-/// Returns the only value of `bytes`.
+/// Decodes `bytes`, which must contain exactly one value.
 pub(crate) fn only(bytes: &[u8]) -> Value {
     let Heard { mut values, end } = feed(Decoder::of_replies(), &[bytes]);
     assert_eq!((values.len(), end), (1, Ok(())), "{}", bytes.escape_ascii());

@@ -1,4 +1,4 @@
-//! Bytes that mean harm.
+//! Malformed and malicious input to the decoder.
 
 use proptest::collection::vec;
 use proptest::prelude::any;
@@ -38,7 +38,7 @@ fn random_bytes_decode_the_same_however_the_input_is_split() {
     });
 }
 
-/// A broken message may be another message; it is an error or a message, never a panic.
+/// A corrupted message may decode to a different message or to an error, but must never panic.
 #[test]
 fn broken_messages_are_messages_or_typed_errors() {
     let inputs = (request(), reply(), push(), breaks());
@@ -81,7 +81,7 @@ fn a_declared_length_reserves_nothing() {
     let long = format!("${}\r\n", VALUE_BYTES_MAX + 1);
     assert_eq!(fails(Decoder::of_commands(), b"*1\r\n$1048577\r\n"), WireError::TooLong);
     assert_eq!(fails(Decoder::of_replies(), long.as_bytes()), WireError::TooLong);
-    // What is allowed is reserved only as it comes.
+    // Even for lengths within the limits, memory is allocated only as the data arrives.
     let mut decoder = Decoder::of_replies();
     let bytes = format!("*{ARGUMENTS_MAX}\r\n%{}\r\n${VALUE_BYTES_MAX}\r\nx", ARGUMENTS_MAX / 2);
     assert!(matches!(decoder.decode(&mut bytes.as_bytes()), Ok(None)));
@@ -176,7 +176,8 @@ fn a_decoder_gives_back_the_memory_of_a_large_message() {
     assert!(decoder.bytes() < 1024, "{}", decoder.bytes());
 }
 
-/// Checks that all ways to cut `bytes` give the same values and the same error.
+/// Checks that `bytes` give the same values and the same error when fed whole, as `parts`, and byte
+/// by byte.
 fn same(decoder: &dyn Fn() -> Decoder, bytes: &[u8], parts: &[&[u8]]) {
     let whole = feed(decoder(), &[bytes]);
     assert_eq!(feed(decoder(), parts), whole);
@@ -184,14 +185,14 @@ fn same(decoder: &dyn Fn() -> Decoder, bytes: &[u8], parts: &[&[u8]]) {
     assert_eq!(feed(decoder(), &bytewise), whole);
 }
 
-/// Returns why `bytes` are no message, whole and byte by byte.
+/// Returns the error from decoding `bytes`, and checks that no value was decoded.
 fn fails(decoder: Decoder, bytes: &[u8]) -> WireError {
     let Heard { end, values } = feed(decoder, &[bytes]);
     assert_eq!(values, [], "nothing is heard of a broken message");
     end.expect_err("it is broken")
 }
 
-/// A node with no time or no room for anything would make the whole cluster's clients fail.
+/// A node that reported an impossible time or a limit of zero would make all clients fail.
 #[test]
 fn a_greeting_with_limits_that_allow_nothing_is_refused() {
     let hello = |wall_ms, max_ttl_ms, max_op_ms| {

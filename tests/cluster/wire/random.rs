@@ -1,4 +1,4 @@
-//! Random messages, and random ways to cut and break their bytes.
+//! Proptest strategies for random messages, and for splitting and corrupting their bytes.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -11,8 +11,9 @@ use tidecache::wire::{Encoder, Protocol, Push, ReplicaRecord, Reply, Request, Va
 
 use crate::search::{amount, chosen_seed, longer};
 
-/// Runs `rule` on `cases` random inputs, or on a part of them. A failure prints the shortest
-/// input that fails and the seed; `SEED=7 cargo test --test wire` runs that one.
+/// Checks the property `rule` on `cases` random inputs, or on fewer in a short run. A failure
+/// prints the smallest failing input and the seed. `SEED=7 cargo test --test wire` runs only that
+/// seed.
 pub(crate) fn check<S: Strategy>(cases: u32, inputs: S, rule: impl Fn(S::Value)) {
     let (seed, cases) = (chosen_seed().unwrap_or(1), amount(cases / 40, longer(cases / 4, cases)));
     let mut bytes = [0; 32];
@@ -29,7 +30,7 @@ pub(crate) fn check<S: Strategy>(cases: u32, inputs: S, rule: impl Fn(S::Value))
     }
 }
 
-/// Strings of all bytes, some of them such as the protocol itself writes.
+/// Generates arbitrary byte strings, some of which consist of the protocol's own syntax characters.
 pub(crate) fn bytes(len_max: usize) -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         4 => vec(any::<u8>(), 0..24),
@@ -38,7 +39,7 @@ pub(crate) fn bytes(len_max: usize) -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-/// Texts without line breaks.
+/// Generates byte strings without line breaks.
 fn line() -> impl Strategy<Value = Vec<u8>> {
     vec(any::<u8>().prop_filter("no break", |byte| !matches!(byte, b'\r' | b'\n')), 0..24)
 }
@@ -60,7 +61,7 @@ fn scalar() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// Values of every type, nested as deep as is allowed.
+/// Generates values of every type, nested up to the maximum depth.
 pub(crate) fn value() -> impl Strategy<Value = Value> {
     let nested = scalar().prop_recursive(DEPTH_MAX as u32 - 1, 64, 8, |inner| {
         let pair = (inner.clone(), inner.clone());
@@ -104,7 +105,7 @@ pub(crate) fn request() -> impl Strategy<Value = Request> {
     ]
 }
 
-/// Why a node refuses: sentences, and what could be read as another reply.
+/// Generates reasons for `Reply::Refused`: arbitrary bytes, and texts that resemble other replies.
 fn reason() -> impl Strategy<Value = Vec<u8>> {
     let words = ["", "ERR", "ERR ", "ERR ERR ", "BUSY", "BUSY ", "CLOCK 7", "EPOCH 7", "EPOCH x"];
     let others = ["NOAUTH", "NOAUTH who", "TTL is too long", "busy", "OK", "\r\n+OK"];
@@ -154,7 +155,7 @@ pub(crate) fn push() -> impl Strategy<Value = Push> {
     )
 }
 
-/// Returns the bytes of `values`, one after the other.
+/// Returns the concatenated RESP3 encodings of `values`.
 pub(crate) fn encoded(values: &[Value]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&mut out, Protocol::Resp3);
@@ -164,7 +165,7 @@ pub(crate) fn encoded(values: &[Value]) -> Vec<u8> {
     out
 }
 
-/// What clients send: commands, inline ones among them, and empty ones.
+/// Generates a stream of client commands, including inline commands and empty ones.
 pub(crate) fn commands() -> impl Strategy<Value = Vec<u8>> {
     let words = vec(bytes(1200), 1..6).prop_map(|words| {
         let mut out = Vec::new();
@@ -180,12 +181,12 @@ pub(crate) fn commands() -> impl Strategy<Value = Vec<u8>> {
     vec(any, 0..8).prop_map(|all| all.concat())
 }
 
-/// Where to cut bytes.
+/// Generates the positions at which [`parts`] splits bytes.
 pub(crate) fn cuts() -> impl Strategy<Value = Vec<Index>> {
     vec(any::<Index>(), 0..24)
 }
 
-/// Returns `bytes` in parts, cut at `cuts`.
+/// Splits `bytes` at `cuts`.
 pub(crate) fn parts<'a>(bytes: &'a [u8], cuts: &[Index]) -> Vec<&'a [u8]> {
     let mut at: Vec<usize> = cuts.iter().map(|cut| cut.index(bytes.len() + 1)).collect();
     at.extend([0, bytes.len()]);
@@ -193,7 +194,8 @@ pub(crate) fn parts<'a>(bytes: &'a [u8], cuts: &[Index]) -> Vec<&'a [u8]> {
     at.windows(2).map(|ends| &bytes[ends[0]..ends[1]]).collect()
 }
 
-/// Ways to break bytes: another byte, one more, one less, a part twice.
+/// One corruption: its kind, its position and a byte. The kinds replace, remove or insert a byte,
+/// or append a copy of a part.
 pub(crate) type Break = (u8, Index, u8);
 
 pub(crate) fn breaks() -> impl Strategy<Value = Vec<Break>> {
@@ -204,7 +206,7 @@ pub(crate) fn breaks() -> impl Strategy<Value = Vec<Break>> {
     vec((0..4_u8, any::<Index>(), byte), 1..6)
 }
 
-/// Breaks `bytes`.
+/// Applies the corruptions in `breaks` to `bytes`.
 pub(crate) fn break_bytes(bytes: &mut Vec<u8>, breaks: &[Break]) {
     for (way, at, byte) in breaks {
         let at = at.index(bytes.len() + 1);

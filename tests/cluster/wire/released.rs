@@ -1,15 +1,16 @@
-//! What released clients and nodes have said is read, and written, byte for byte as it was.
+//! Wire compatibility: the recorded messages of released clients and nodes still decode, and encode
+//! to the same bytes.
 //!
-//! `tests/released/wire/lib/tape.mjs` says how the recorded conversations are written.
+//! `tests/released/wire/lib/tape.mjs` describes the format of the recordings.
 
 use std::fs;
 
 use tidecache::wire::{Command, Decoder, Encoder, Protocol, Push, Reply};
 
-/// The conversations in which the versioned commands are spoken.
+/// The recordings that contain versioned (`TC.*`) commands.
 const TAPES: [&str; 6] = ["client", "commands", "evicted", "fetch", "near", "tokens"];
 
-/// What can be compared of a release's conversations.
+/// How many messages of each kind were compared.
 #[derive(Default)]
 struct Seen {
     requests: usize,
@@ -42,7 +43,7 @@ fn messages_of_0_1_0_are_read_and_written_as_they_were() {
     assert!(seen.requests > 150 && seen.replies > 150 && seen.pushes > 0, "too little was seen");
 }
 
-/// Whether 0.1.0 itself did not know what was asked.
+/// Whether `answer` shows that 0.1.0 itself did not support the request.
 fn is_unknown(answer: &str) -> bool {
     answer.starts_with("-ERR ") || answer.starts_with("-UNSUPPORTED ")
 }
@@ -69,7 +70,7 @@ fn check_reply(said: &[u8], place: &str, seen: &mut Seen) {
     let mut bytes = Vec::new();
     reply.encode(&mut Encoder::new(&mut bytes, Protocol::Resp3));
     let is_kept = match reply {
-        // Something may be appended to it, which clients pass over.
+        // Newer versions may append fields to this reply, since clients ignore extra fields.
         Reply::Hello { .. } => behind_length(&bytes).starts_with(behind_length(said)),
         _ => bytes == said,
     };
@@ -96,7 +97,7 @@ fn behind_length(message: &[u8]) -> &[u8] {
     &message[end + 1..]
 }
 
-/// Returns the bytes of a line, with some of the right kind for each name.
+/// Converts a line of a recording to bytes, with a sample value for each `‹placeholder›`.
 fn bytes_of(line: &str) -> Vec<u8> {
     let (mut bytes, mut rest) = (Vec::new(), line);
     while let Some(letter) = rest.chars().next() {

@@ -1,4 +1,4 @@
-//! Redis' master moves, and proxies that hide replicas or close connections.
+//! Redis failovers, and proxies that hide replicas or close connections.
 
 use std::process::Command;
 use std::time::Instant;
@@ -10,14 +10,14 @@ use super::peer::Peer;
 use super::{copy_becomes, text};
 use crate::support::{TIMEOUT, until};
 
-/// Returns how many connections the server has accepted, including that of this question.
+/// Returns how many connections the server has accepted, including the one for this query.
 fn connections(peer: &mut Peer) -> u64 {
     let stats = peer.run("return peer.server.ask('INFO', 'stats')");
     let (_, rest) = stats.as_str().unwrap().split_once("total_connections_received:").unwrap();
     rest.lines().next().unwrap().trim().parse().unwrap()
 }
 
-/// Puts `peer.proxy` before the server, and returns its address.
+/// Starts `peer.proxy` in front of the server, and returns the proxy's URL.
 fn proxy(peer: &mut Peer) -> String {
     format!("redis://127.0.0.1:{}", peer.run("return peer.startProxy()"))
 }
@@ -114,7 +114,7 @@ async fn get_with_uses_the_entries_that_a_plain_get_misses_on_a_lagging_replica(
     direct.with_tags(["dropped"]).set("invalid", &1).await.unwrap();
     direct.invalidate_tag("dropped").await.unwrap();
     let url = proxy(&mut peer);
-    // Each `GET` asks for a key that does not exist.
+    // Simulates a lagging replica: the proxy rewrites each `GET` to a key that does not exist.
     peer.run(r"peer.proxy.up.rewrite = (text) => text.replace(/(\nGET\r\n\$\d+\r\n)t/g, '$1T')");
     let client = || peer.builder().engine(&url).build().unwrap();
     let cache = client();
@@ -147,7 +147,7 @@ async fn a_connection_for_near_copies_that_is_always_closed_is_reopened_after_pa
     assert!(start.elapsed().as_millis() >= 4 * 250, "{:?}", start.elapsed());
 }
 
-/// Runs itself in another process, whose standard error it can read.
+/// The test runs itself in a child process, so that it can read the warnings on stderr.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn load_when_unavailable_warns_of_the_cause_without_showing_a_password() {
     if let Ok(url) = std::env::var("TIDECACHE_TEST_ENGINE") {

@@ -1,4 +1,4 @@
-//! Servers that die, hang or refuse, and options that do not fit.
+//! Engine failures: servers that die, hang or reject commands, and unsupported options.
 
 use std::time::{Duration, Instant};
 
@@ -116,7 +116,7 @@ async fn a_failed_load_returns_lease_and_guard_and_a_closed_client_its_connectio
     Pauses::during(&watching, async |pauses| {
         let lease = LeaseTimer::start();
         let loader = async {
-            // A lease and a guard.
+            // Redis now has two keys: the lease and the guard of this load.
             let keys = peer.run("return peer.server.ask('DBSIZE')");
             lease.assert_eq(&keys.as_str(), &Some("2"), &Some("1"));
             Err::<u32, _>("no origin")
@@ -209,7 +209,7 @@ async fn a_full_bucket_keeps_the_markers_of_its_latest_entries_and_reports_all_r
     cache.set("last", "before").await.unwrap();
     copy_becomes(&near, "last", "before").await;
     assert_eq!(cache.delete("plain").await, Ok(false));
-    // Changes are reported in their order.
+    // Invalidations arrive in order, so the one for `plain` arrives before this one.
     cache.set("last", "after").await.unwrap();
     copy_becomes(&near, "last", "after").await;
     assert_eq!(text(&near, "plain").await, None);

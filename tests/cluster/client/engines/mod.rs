@@ -1,4 +1,5 @@
-//! The client on real servers of Redis, Valkey and NATS, beside the engines of the npm package.
+//! Tests of the Rust client with real Redis, Valkey and NATS servers, alongside the npm package's
+//! engines.
 
 mod failovers;
 mod faults;

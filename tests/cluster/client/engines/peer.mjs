@@ -1,7 +1,7 @@
 /**
- * The JavaScript side of the tests of engines: it starts the servers and holds a cache of the npm
- * package. Each line of the input is the body of an async function, as a JSON string; each line of
- * the output is its result. Everything ends with the input.
+ * The JavaScript side of the Rust client's engine tests. It starts the servers and has a cache from
+ * the npm package. Each line on stdin is the body of an async function, as a JSON string, and each
+ * line on stdout is a result. When stdin closes, the servers and this process stop.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -24,7 +24,7 @@ const hosts = (servers) => servers.map(({ port }) => `127.0.0.1:${port}`).join('
 const peer = {
   freeze,
 
-  /** Starts an engine, and returns its address. `more` are lines of its configuration. */
+  /** Starts an engine, and returns its URL. `more` has extra lines for its configuration. */
   async start(kind, more = []) {
     this.kind = kind;
     this.all = await {
@@ -64,7 +64,7 @@ const peer = {
     return [`rediss://127.0.0.1:${port}`, pem];
   },
 
-  /** Connects `peer.cache` to the engine, its gateway or nodes, with the defaults of the package. */
+  /** Connects `peer.cache` to the engine, a gateway or nodes, with the package's defaults. */
   async connect(backend = {}) {
     this.backend = backend;
     this.cache = await this.openCache();
@@ -95,7 +95,7 @@ const peer = {
     return cache;
   },
 
-  /** Puts `peer.proxy` before the server, and returns its port. */
+  /** Starts `peer.proxy` in front of the server, and returns the proxy's port. */
   async startProxy() {
     this.proxy = await TcpProxy.start(this.server.port);
     return this.proxy.port;
@@ -118,8 +118,8 @@ const peer = {
   },
 
   /**
-   * Puts lines before the servers at `ports`, and returns the ports of the lines. The members of a
-   * cluster announce them.
+   * Starts a TCP proxy in front of each server in `ports`, and returns the proxies' ports. The
+   * members of a Redis Cluster announce those ports instead of their own.
    */
   async openLines(ports) {
     this.lines = await Promise.all(ports.map((port) => TcpProxy.start(port)));

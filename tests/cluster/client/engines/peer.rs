@@ -1,4 +1,4 @@
-//! The process of `peer.mjs`, which holds the servers and a JavaScript client.
+//! Controls the child process `peer.mjs`, which runs the servers and a JavaScript client.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -9,7 +9,7 @@ use tokio::task::block_in_place;
 
 use crate::support::TIMEOUT;
 
-/// Ends with its servers when it is dropped.
+/// The child process. Dropping this stops the process and its servers.
 pub(crate) struct Peer {
     child: Child,
     answers: BufReader<ChildStdout>,
@@ -35,7 +35,7 @@ impl Peer {
         peer
     }
 
-    /// Runs the body of an async function, and returns its result.
+    /// Runs `code` in the peer as the body of an async JavaScript function, and returns its result.
     pub(crate) fn run(&mut self, code: &str) -> Value {
         let mut line = String::new();
         writeln!(self.child.stdin.as_ref().expect("a pipe"), "{}", Value::from(code)).unwrap();
@@ -56,7 +56,7 @@ impl Peer {
 
 impl Drop for Peer {
     fn drop(&mut self) {
-        // Closes the input first.
+        // `wait` first closes the child's stdin, which makes the child exit.
         let _ = self.child.wait();
     }
 }

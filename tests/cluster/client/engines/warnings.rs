@@ -8,7 +8,7 @@ use tidecache::cluster::{Client, ClientError};
 use super::peer::Peer;
 use crate::support::{Node, TIMEOUT, let_time_pass, options, until};
 
-/// Each scenario, and what its warning names. One has no warning.
+/// Each scenario, and a phrase that its warning must contain. `None` means no warning.
 const SCENARIOS: [(&str, Option<&str>); 8] = [
     ("full at the claim", Some("maxmemory")),
     ("full at the tag marker", Some("maxmemory")),
@@ -20,7 +20,7 @@ const SCENARIOS: [(&str, Option<&str>); 8] = [
     ("lost to a newer write", None),
 ];
 
-/// Runs itself in other processes, whose standard error it can read.
+/// The test runs itself in child processes, so that it can read the warnings on stderr.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn get_with_warns_once_if_a_claim_or_write_fails() {
     if let Ok(scenario) = std::env::var("TIDECACHE_TEST_SCENARIO") {
@@ -81,7 +81,8 @@ async fn run(key: &str) {
             assert_eq!(read().await.unwrap().0, 1);
             // A third refresh begins only after the first has ended.
             until("refreshes have failed", async || {
-                // A call whose own read is overtaken by the end of a refresh shares its error.
+                // If a refresh ends while this call is reading, the call shares the refresh's
+                // error.
                 assert!(matches!(
                     read().await,
                     Ok(Unencodable(1)) | Err(ClientError::Value { .. })
