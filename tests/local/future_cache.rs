@@ -1,4 +1,5 @@
-//! The cache that async tasks share: one load a key, whatever becomes of those who wait for it.
+//! Tests of `future::Cache`: concurrent calls share one load per key, even if callers are
+//! cancelled.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 #[path = "future_cache/entry.rs"]
@@ -34,7 +35,7 @@ use futures::future::{join, join_all};
 use tidecache::future::{BoxFuture, Cache, CacheBuilder};
 use tidecache::{Clock, ConfigError, Instant};
 
-/// A clock that all threads may move.
+/// A manual clock that any thread can advance.
 #[derive(Clone, Default)]
 struct Hands(Arc<AtomicU64>);
 
@@ -50,18 +51,18 @@ impl Clock for Hands {
     }
 }
 
-/// Futures that wait to be run in the background.
+/// A test spawner: it collects background futures until the test runs them.
 #[derive(Clone, Default)]
 struct Background(Arc<Mutex<Vec<BoxFuture<()>>>>);
 
 impl Background {
-    /// Runs them and returns how many there were.
+    /// Runs all collected futures to completion, and returns how many there were.
     fn run(&self) -> usize {
         let futures = std::mem::take(&mut *self.0.lock().unwrap());
         block_on(join_all(futures)).len()
     }
 
-    /// Polls each of them once.
+    /// Polls each collected future once.
     fn poll(&self) {
         let mut context = Context::from_waker(Waker::noop());
         self.0.lock().unwrap().retain_mut(|load| load.as_mut().poll(&mut context).is_pending());
@@ -70,7 +71,7 @@ impl Background {
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A cache whose entries live for a minute, with the options of `with`.
+/// Returns a cache with a TTL of one minute and the options from `with`, its clock and its spawner.
 fn timed(
     with: impl FnOnce(CacheBuilder<u32, u32>) -> CacheBuilder<u32, u32>,
 ) -> (Cache<u32, u32>, Hands, Background) {
@@ -88,7 +89,7 @@ fn poll<T>(future: &mut Pin<Box<impl Future<Output = T>>>) -> Poll<T> {
     future.as_mut().poll(&mut Context::from_waker(Waker::noop()))
 }
 
-/// Lets other tasks run, some times.
+/// Yields to other tasks several times.
 async fn pause() {
     let mut times = 10;
     std::future::poll_fn(|context| {
@@ -99,7 +100,7 @@ async fn pause() {
     .await;
 }
 
-/// Loads that are counted.
+/// A data source that counts its loads.
 #[derive(Clone, Default)]
 struct Source(Arc<AtomicUsize>);
 
@@ -158,7 +159,7 @@ fn tasks_that_are_cancelled_do_not_strand_the_others() {
     });
 }
 
-/// A call with a waker of its own, as a task has.
+/// A call that is polled by hand with its own waker, like a task.
 struct Task<'a, T>(Pin<Box<dyn Future<Output = T> + 'a>>, Arc<Wakes>);
 
 /// Counts how often a task is woken.
@@ -172,7 +173,7 @@ impl Wake for Wakes {
 }
 
 impl<'a, T> Task<'a, T> {
-    /// Polls a call that has to wait.
+    /// Polls a call once, and asserts that it is pending.
     fn begin(call: impl Future<Output = T> + 'a) -> Self {
         let mut task = Self(Box::pin(call), Arc::default());
         assert!(task.poll().is_pending());
@@ -271,7 +272,7 @@ fn all_who_wait_get_the_same_error() {
     let errors = block_on(join_all([fail("first"), fail("second"), fail("third")]));
     assert_eq!(errors, [(); 3].map(|()| Err(Arc::new("first"))));
     assert_eq!(block_on(fail("later")), Err(Arc::new("later")), "no error is kept");
-    // Who expects another kind of error loads itself.
+    // A waiter that expects a different error type runs its own loader.
     let (mut one, mut other) = (Box::pin(fail("down")), Box::pin(cache.get_with(1, async { 7 })));
     assert!(poll(&mut one).is_pending() && poll(&mut other).is_pending());
     assert_eq!((block_on(one), block_on(other)), (Err(Arc::new("down")), 7));

@@ -1,4 +1,4 @@
-//! The cache that threads share, call by call and under load.
+//! Tests of the thread-safe `sync::Cache`: single calls, and concurrent stress tests.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 #[path = "sync_cache/compute.rs"]
@@ -32,7 +32,7 @@ use std::time::Duration;
 use tidecache::sync::Cache;
 use tidecache::{Clock, Instant, RemovalReason};
 
-/// A clock that all threads may move.
+/// A manual clock that any thread can advance.
 #[derive(Clone, Default)]
 struct Hands(Arc<AtomicU64>);
 
@@ -56,7 +56,7 @@ fn timed(max_entries: usize) -> (Cache<u64, u64>, Hands) {
     (builder.clock(clock.clone()).build().unwrap(), clock)
 }
 
-/// A random walk: the next number after `seed`.
+/// Advances a linear congruential generator, and returns its next number.
 fn next(seed: &mut u64) -> u64 {
     *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
     *seed >> 33
@@ -253,7 +253,7 @@ fn tags_find_their_entries() {
     cache.insert_tagged("a", 1, minute, &["x", "y"]);
     cache.insert_tagged("b", 2, minute, &["x"]);
     cache.insert_tagged("c", 3, minute, &["y"]);
-    // Newer values without the tag do not have it.
+    // Overwriting an entry removes its old tags.
     cache.insert("b", 4);
     cache.insert_tagged("c", 5, minute, &["z"]);
     assert_eq!(cache.invalidate_tag("x"), 1);
@@ -399,7 +399,7 @@ fn a_loader_may_ask_for_its_own_key_and_may_panic() {
     assert_eq!(cache.get_or_insert_with(2, || 9), 9);
 }
 
-/// A value that counts how many of it there are.
+/// A value that counts its live instances.
 struct Counted(u64, Arc<AtomicUsize>);
 
 impl Counted {
@@ -421,8 +421,9 @@ impl Drop for Counted {
     }
 }
 
-/// Threads that own some of the keys each: they must find what they wrote last if there is room,
-/// nobody may see a key go back, and nothing may be lost or left behind.
+/// A stress test in which each thread writes only its own keys. A thread must read its last write
+/// if the cache has room, no thread may see a key's version go back, and no value may be lost or
+/// leaked.
 fn crowd(max_entries: usize, keys: u64, steps: u64) {
     const THREADS: u64 = 4;
     let alive = Arc::new(AtomicUsize::new(0));

@@ -35,7 +35,7 @@ enum Difference {
     WriteBeatsCompute,
 }
 
-/// Each difference, with its words in the page.
+/// Each difference, with the phrase that describes it in docs/from-moka.md.
 const DIFFERENCES: [(Difference, &str); 9] = [
     (Difference::TouchIsNotCapped, "`touch` is not capped by `default_ttl`"),
     (Difference::OverwriteRestartsTtl, "An overwrite restarts `expire_after`"),
@@ -51,7 +51,7 @@ const DIFFERENCES: [(Difference, &str); 9] = [
 const ONLY_IN_FUTURE: [Difference; 2] =
     [Difference::WriteBeatsError, Difference::WriteBeatsCompute];
 
-/// The differences that a reader of the page knows: all but this one.
+/// The differences that the comparison allows for: all of the listed ones, apart from `except`.
 #[derive(Clone, Copy)]
 struct Known {
     except: Option<Difference>,

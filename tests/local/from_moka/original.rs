@@ -1,4 +1,4 @@
-//! A program on moka.
+//! Runs a random program on moka.
 
 use std::cell::Cell;
 use std::mem;
@@ -43,7 +43,8 @@ macro_rules! build {
     }};
 }
 
-/// Calls a method that both caches have, and with `await` waits for that of `future::Cache`.
+/// Calls a method that both caches have. With `await`, it blocks on the future that `future::Cache`
+/// returns.
 macro_rules! either {
     ($original:ident, $cache:ident => await $call:expr) => {
         match &$original.cache {
@@ -125,7 +126,7 @@ impl Original {
         log.retain(|removal| removal.1 < value);
     }
 
-    /// Returns the listener's calls since the last time.
+    /// Returns the listener's calls since this method was last called.
     pub(crate) fn take_removals(&self) -> Vec<Removal> {
         mem::take(&mut self.log.lock().unwrap())
     }

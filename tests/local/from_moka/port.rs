@@ -1,4 +1,4 @@
-//! A program on Tidecache, translated as docs/from-moka.md says.
+//! Runs a random program on Tidecache, translated as docs/from-moka.md describes.
 
 use std::cell::Cell;
 use std::mem;
@@ -20,7 +20,7 @@ use crate::{Difference, Known};
 
 #[derive(Clone)]
 pub(crate) struct Port {
-    /// Has the calls that do not wait, also those of `future`.
+    /// The cache for all synchronous calls. With `Flavour::Future`, it is a handle to `future`.
     cache: sync::Cache<Key, Value>,
     future: Option<future::Cache<Key, Value>>,
     settings: Settings,
@@ -93,7 +93,7 @@ impl Port {
         answer
     }
 
-    /// Returns the listener's calls since the last time.
+    /// Returns the listener's calls since this method was last called.
     pub(crate) fn take_removals(&self) -> Vec<Removal> {
         mem::take(&mut self.log.lock().unwrap())
     }
@@ -183,7 +183,7 @@ impl Port {
 
     fn compute(&self, compute: Compute) -> Computed {
         let Compute { method, key, value, meanwhile } = compute;
-        // What the closure has to tell its caller: an error, or that it has used `update`.
+        // The closure's side result: it has failed, or it has written the value with `update`.
         let own_result = Cell::new(None);
         let decide = |old: Option<Value>| {
             if let Some(old) = old {
@@ -219,7 +219,7 @@ impl Port {
     }
 }
 
-/// Returns the value, and for the translation of an entry call whether it is fresh.
+/// Returns the value and, for a translated call of moka's entry API, whether it is fresh.
 fn load_sync(
     cache: &sync::Cache<Key, Value>,
     load: Load,

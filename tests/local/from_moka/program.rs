@@ -12,7 +12,8 @@ use crate::random::Dice;
 
 pub(crate) type Key = u8;
 
-/// Twice the step that wrote it, plus one for a write during a load or compute.
+/// A value is twice the number of the step that wrote it, plus one for a write during a load or
+/// compute.
 pub(crate) type Value = u64;
 
 /// The arguments of a listener call.
@@ -51,11 +52,11 @@ pub(crate) enum Expiry {
     None,
     Create,
     CreateAndUpdate,
-    /// The same, and some lifetimes are zero.
+    /// Like `CreateAndUpdate`, but some lifetimes are zero.
     CreateAndUpdateWithZero,
-    /// Also `expire_after_read`.
+    /// `expire_after_create`, `expire_after_update` and `expire_after_read`.
     All,
-    /// The same, with one lifetime for all values.
+    /// Like `All`, with the same lifetime for all values.
     AllConstant,
 }
 
@@ -178,7 +179,8 @@ impl Settings {
         let all =
             [Expiry::None, Create, CreateAndUpdate, CreateAndUpdateWithZero, All, AllConstant];
         let expiry = pick(dice, &all);
-        // They differ from all lifetimes, since moka ignores one that equals the time left.
+        // These durations differ from all `Expiry` lifetimes, since moka ignores a lifetime that
+        // equals the remaining time.
         let spans = [None, Some(3 * HOUR), Some(4 * HOUR)];
         let (time_to_live, time_to_idle) = (pick(dice, &spans), pick(dice, &spans));
         Self {
@@ -235,7 +237,7 @@ impl Call {
 }
 
 impl Load {
-    /// Returns what a loader that can find nothing returns.
+    /// Returns the result of an optional loader: the value, or `None` if the load fails.
     pub(crate) fn found(self) -> Option<Value> {
         (!self.fails).then_some(self.value)
     }

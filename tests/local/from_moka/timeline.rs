@@ -1,7 +1,8 @@
-//! moka's deadlines, in seconds of the port's clock.
+//! Converts moka's deadlines to seconds of the port's clock.
 //!
-//! moka's clock cannot be set, but its `Expiry` is told the remaining lifetime at each read. That
-//! ends whole hours after a moment in some step, which shows exactly which call has started it.
+//! moka's clock cannot be set, but its `Expiry` receives the remaining lifetime at each read. A
+//! deadline is a whole number of hours after an instant within some step, which identifies exactly
+//! the call that started the lifetime.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -27,7 +28,7 @@ impl Timeline {
         let_clock_advance();
     }
 
-    /// Returns the deadline that the entry of the last read had before it.
+    /// Returns the deadline that the most recently read entry had before that read.
     pub(crate) fn last_deadline(&self) -> Option<u64> {
         let deadline = (*self.deadline.lock().unwrap())?;
         let starts = self.starts.lock().unwrap();
@@ -72,8 +73,8 @@ impl moka::Expiry<Key, Value> for Timeline {
     }
 }
 
-/// Returns when moka can tell the time from that of the call. It rounds deadlines by microseconds,
-/// and invalidates entries by comparing times.
+/// Spins until moka can distinguish the current time from the time of this call. moka rounds
+/// deadlines by microseconds, and invalidates entries by comparing timestamps.
 pub(crate) fn let_clock_advance() {
     let start = Instant::now();
     while start.elapsed() < Duration::from_micros(10) {

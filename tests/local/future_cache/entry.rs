@@ -1,4 +1,4 @@
-//! The entry calls: loads that stay with their callers, and computes.
+//! The entry API of `future::Cache`: loads that are cancelled with their caller, and computes.
 
 use std::cell::RefCell;
 use std::future::pending;
@@ -26,7 +26,7 @@ async fn get(cache: &Cache<u32, u32>, load: impl Future<Output = u32>) -> (u32, 
     (*entry.value(), entry.is_fresh())
 }
 
-/// Adds one to the value of key 1 once `gate` has ended, and returns the sum.
+/// Awaits `gate` inside a compute that increments key 1, and returns the new value.
 async fn count(cache: &Cache<u32, u32>, gate: impl Future<Output = ()>) -> u32 {
     let add = async |old: Option<Entry<u32, u32>>| {
         gate.await;
@@ -240,7 +240,8 @@ fn a_tag_voids_a_compute_only_while_the_entry_has_it() {
 #[test]
 fn an_insert_that_a_compute_has_seen_does_not_void_it() {
     type Action = Box<dyn FnOnce() + Send>;
-    /// Runs a closure when it is read next: a compute reads it just before its entry.
+    /// A clock that runs a closure on its next reading. A compute reads the clock just before it
+    /// reads its entry.
     #[derive(Clone, Default)]
     struct Trap(Arc<std::sync::Mutex<Option<Action>>>);
     impl tidecache::Clock for Trap {

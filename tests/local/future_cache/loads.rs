@@ -1,4 +1,4 @@
-//! Loads with a borrowed key, whose loaders say more than a value: `get_or_load` of all caches.
+//! `get_or_load` and its variants on all caches: borrowed keys, and loaders that set a TTL or tags.
 
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
@@ -16,7 +16,7 @@ use tidecache::sync::{Cache, Loaded};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns a cache whose entries live for a minute.
+/// Returns a cache with a TTL of one minute, and its clock.
 fn timed() -> (Cache<u32, u32>, ManualClock) {
     let clock = ManualClock::new();
     let builder = Cache::builder().default_ttl(60 * SECOND).clock(clock.clone());
@@ -203,7 +203,7 @@ fn the_future_of_get_with_is_less_than_four_times_the_size_of_its_load() {
     assert_eq!(block_on(waiting), 7);
 }
 
-/// Two of these have the same hash if they are of one article.
+/// A key with hash collisions: all translations of one article have the same hash.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Translation {
     article: u32,
@@ -242,7 +242,7 @@ fn infallible_callers_share_one_new_load_after_a_fallible_load_fails() {
             cache.try_get_or_insert_with(1, || {
                 begun.wait();
                 ready.wait();
-                // The others come to wait meanwhile.
+                // Give the other threads time to start waiting for this load.
                 (0..1_000).for_each(|_| thread::yield_now());
                 Err("down")
             })

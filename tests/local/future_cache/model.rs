@@ -48,7 +48,7 @@ struct Load {
     called: u64,
     /// The moment at which it read the source.
     began: u64,
-    /// Ends it, with a value for true and with an error for false.
+    /// Ends the load: `true` makes it return a value, and `false` an error.
     end: Option<oneshot::Sender<bool>>,
     /// The time at which it ended with a value.
     loaded_at: Option<Instant>,
@@ -60,7 +60,7 @@ impl Load {
     }
 }
 
-/// What the cache loads from. A *moment* is a position in the order of all events.
+/// The data source of the cache. A *moment* is a position in the order of all events.
 #[derive(Default)]
 struct Source {
     moments: AtomicU64,
@@ -96,7 +96,7 @@ enum Invalidation {
     Key(usize),
 }
 
-/// A call, or without `call` a future of the spawner.
+/// A task runs either a call or, if `call` is `None`, a background future from the spawner.
 struct Task {
     future: BoxFuture<Option<usize>>,
     is_woken: Arc<Flag>,

@@ -1,4 +1,5 @@
-//! How often a call holds its load. The copies multiply when cached functions call each other.
+//! The size of each call's future: how many copies of its loader it contains. The copies multiply
+//! when cached functions call each other.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -67,7 +68,7 @@ fn three_nested_entry_loads_around_8_kb_fit_the_stack_of_a_thread() {
     assert_eq!(worker.join().unwrap(), 7);
 }
 
-/// Records events, and as a waker that it was woken.
+/// An event log. As a waker, it logs each wake-up.
 #[derive(Default)]
 struct Events(Mutex<Vec<&'static str>>);
 

@@ -10,7 +10,7 @@ use tidecache::future::{Cache, Loaded};
 
 use crate::{pause, poll};
 
-/// A cache of a source that counts its loads. Each load returns its number.
+/// A cache in front of a source that counts its loads. Each load returns its sequence number.
 #[derive(Clone)]
 struct App {
     cache: Cache<u32, u32>,

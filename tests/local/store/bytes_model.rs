@@ -1,4 +1,5 @@
-//! Pairs as bytes against a `HashMap`: the same random operations, everything looked at after each.
+//! Model test of `BytePairs`: it gets the same random operations as a `HashMap`, and the two are
+//! compared after each one.
 
 use std::collections::HashMap;
 
@@ -6,7 +7,7 @@ use tidecache::bytes::{BytePairs, CLASSES, PAGE, PIECE_HEADER, PIECE_MAX};
 
 use crate::search::{amount, longer, seeds};
 
-/// `SplitMix64`.
+/// A `SplitMix64` random number generator.
 struct Random(u64);
 
 impl Random {
@@ -33,7 +34,7 @@ fn put(pairs: &mut BytePairs, slot: u32, key: &[u8], value: &[u8], tag: u8) {
     pairs.write(slot, value);
 }
 
-/// Returns key and value, read part by part as TypeScript does.
+/// Returns the key followed by the value, read in parts as the TypeScript code does.
 fn read(pairs: &BytePairs, slot: u32) -> Vec<u8> {
     let ((key_length, value_length, _), mut bytes) = (pairs.shape(slot), Vec::new());
     while bytes.len() < key_length + value_length {
@@ -42,7 +43,7 @@ fn read(pairs: &BytePairs, slot: u32) -> Vec<u8> {
     bytes
 }
 
-/// The pairs, what they ought to be, and the slots that are free.
+/// The store under test, its reference model, and the free slots.
 struct Twins {
     pairs: BytePairs,
     model: HashMap<Vec<u8>, (u32, Vec<u8>, u8)>,
@@ -98,7 +99,7 @@ impl Twins {
     }
 }
 
-/// Lengths of every kind: none, small ones, around the largest piece, several pieces.
+/// Draws a length: zero, small, close to a multiple of `PIECE_MAX`, or up to several pieces.
 fn draw_length(random: &mut Random) -> usize {
     match random.below(12) {
         0 => 0,
@@ -158,7 +159,7 @@ fn pages_serve_another_size_as_soon_as_they_are_empty() {
         let mut pairs = BytePairs::new([seed, 0]);
         let (mut slots, mut peak) = (Vec::new(), 0);
         for round in 0..amount(2_u64, 30) {
-            // Each round has a size of its own, and replaces nine in ten of what was there.
+            // Each round uses a different value size, and replaces 90 % of the existing pairs.
             let length = [24, 1_000, 90, 3_000, 400, 20_000, 60][round as usize % 7];
             let keep = slots.len() / 10;
             for at in (1..slots.len()).rev() {

@@ -1,4 +1,5 @@
-//! When entries die, when they are freed, and when somebody has to look: virtual time only.
+//! Expiry in virtual time: when entries expire, when they are freed, and when the host has to call
+//! `advance`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +12,7 @@ use tidecache::{Cache, CacheBuilder, Clock, Instant, ManualClock, PolicyKind, Ti
 const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// A cache, the clock it reads, and how many entries its listener has got.
+/// A cache, its manual clock, and the number of entries that its removal listener has received.
 struct Bench {
     cache: Cache<u32, u32, ManualClock>,
     clock: ManualClock,
@@ -71,8 +72,7 @@ fn a_clock_that_steps_back_revives_nothing() {
     assert_eq!(entry.expires(), Some(Instant::ORIGIN + SECOND + SECOND));
 }
 
-/// The clock shows a wrong moment once: what is inserted afterwards lives for its time and no
-/// longer.
+/// After the clock has briefly shown a wrong time, new entries still live for exactly their TTL.
 #[test]
 fn ttls_are_right_after_the_clock_jumps_ahead_and_back() {
     for leap in [DAY, Duration::MAX] {
@@ -90,7 +90,7 @@ fn ttls_are_right_after_the_clock_jumps_ahead_and_back() {
     }
 }
 
-/// Its cheap reading is up to a second behind; counts how often it was read exactly.
+/// A clock whose cheap reading (`recent`) is up to a second behind. It counts its exact readings.
 struct Coarse {
     below: ManualClock,
     exact: Arc<AtomicU64>,
@@ -234,8 +234,8 @@ fn inserts_free_expired_entries_without_a_call_of_advance() {
     }
 }
 
-/// The host does nothing but sleep until the moment it was told: each entry is freed exactly at
-/// its deadline, and no wake is in vain.
+/// The host only sleeps until `next_deadline`. Each entry is freed exactly at its deadline, and
+/// every wake-up frees an entry.
 #[test]
 fn a_cache_driven_only_at_its_next_deadline_frees_everything_in_time() {
     let mut bench = Bench::new(CacheBuilder::new());
@@ -272,7 +272,7 @@ fn one_advance_looks_at_a_bounded_number_of_slots() {
     assert_eq!(bench.cache.next_deadline(), None);
 }
 
-/// A clock that goes on a little with every reading, as a real one does.
+/// A clock that advances a little with every reading, as a real one does.
 struct Running(ManualClock);
 
 impl Clock for Running {
@@ -322,7 +322,7 @@ fn very_many_entries_are_freed_without_being_read_again() {
     }
     let mut wakes = 0;
     while let Some(next) = bench.cache.next_deadline() {
-        // A host that is in no hurry: it wakes six hours late.
+        // Simulate a slow host that wakes up six hours late.
         bench.clock.set(next + DAY / 4);
         while bench.cache.advance() {}
         wakes += 1;
@@ -332,7 +332,7 @@ fn very_many_entries_are_freed_without_being_read_again() {
     assert!(wakes <= 120 && bench.clock.now() <= Instant::ORIGIN + DAY * 31, "{wakes} wakes");
 }
 
-/// Remembers what it was told.
+/// A timer that records every deadline that it is armed with.
 #[derive(Debug, Default)]
 struct Alarm(Vec<Option<Instant>>);
 
@@ -360,8 +360,8 @@ fn the_timer_is_armed_with_exactly_one_deadline() {
     assert_eq!(alarm.0, [None, None, Some(month), Some(second), None]);
 }
 
-/// The entry with the first deadline may leave by another way; the wake it had asked for finds
-/// that out, and is the only one in vain.
+/// If the entry with the earliest deadline is removed early, its wake-up frees nothing. That one
+/// wasted wake-up corrects the next deadline.
 #[test]
 fn an_advance_that_frees_nothing_corrects_the_next_deadline() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new());
@@ -374,12 +374,13 @@ fn an_advance_that_frees_nothing_corrects_the_next_deadline() {
     assert_eq!(cache.next_deadline(), Some(Instant::ORIGIN + DAY));
 }
 
-/// Returns a number that looks random, the same for the same key.
+/// Returns a deterministic pseudo-random number for a key.
 fn scramble(key: u32) -> u64 {
     (u64::from(key) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11
 }
 
-/// The sweep makes a step once a tick: what dies between two of them may be found by the policy.
+/// The sweep runs one step per clock tick, so the eviction policy may choose an entry that has
+/// expired between two steps.
 #[test]
 fn evicting_an_expired_entry_counts_as_an_expiration() {
     for kind in PolicyKind::ALL {

@@ -1,4 +1,4 @@
-//! The cache of one thread, `tidecache::Cache`, and the stores below it.
+//! Tests of the single-threaded `tidecache::Cache`, and of the stores that it is built on.
 #![cfg(not(target_arch = "wasm32"))]
 
 mod bytes_model;

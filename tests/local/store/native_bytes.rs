@@ -1,4 +1,5 @@
-//! What an entry costs beside its key and value: the range in docs/benchmarks-details.md.
+//! Memory overhead per entry, excluding key and value. Checks the range in
+//! docs/benchmarks-details.md.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use tidecache::{Cache, ManualClock, PolicyKind};
 
 use crate::search::amount;
 
-/// Returns the bytes beside key and value of each entry of a full cache that has evicted.
+/// Returns the bytes per entry, excluding key and value, of a full cache that has evicted entries.
 fn beside(kind: PolicyKind, entries: usize) -> f64 {
     let builder = Cache::<u64, u64>::builder().policy(kind).max_entries(entries);
     let builder = builder.default_ttl(Duration::from_secs(60));
@@ -19,7 +20,7 @@ fn beside(kind: PolicyKind, entries: usize) -> f64 {
     (cache.bytes() - entries * size_of::<(u64, u64)>()) as f64 / entries as f64
 }
 
-/// Fewer and more than a power of two, and some between.
+/// Cache sizes just below and just above a power of two, and some in between.
 fn sizes() -> impl Iterator<Item = usize> {
     [1_000, 28_673, 100_000, 131_073, 1_000_000].into_iter().take(amount(2, usize::MAX))
 }

@@ -1,5 +1,5 @@
-//! The native cache as a Rust program uses it: what it returns, who gets what leaves, what is
-//! refused, what counts as a use.
+//! The public API of `tidecache::Cache`: return values, the removal listener, rejected entries, and
+//! which calls count as a use.
 
 use std::collections::hash_map::RandomState;
 use std::error::Error;
@@ -14,7 +14,7 @@ use RemovalReason::{Cleared, Deleted, Evicted, Expired, Refused, Replaced};
 
 type Left = Arc<Mutex<Vec<(String, u64, RemovalReason)>>>;
 
-/// Returns a cache whose values are their weights, the clock it reads, and what its listener got.
+/// Returns a cache in which each value is its own weight, its clock, and the log of its listener.
 fn cache(
     builder: CacheBuilder<String, u64>,
 ) -> (Cache<String, u64, ManualClock>, ManualClock, Left) {
@@ -26,7 +26,7 @@ fn cache(
     (builder.build_with_clock(clock.clone()).unwrap(), clock, left)
 }
 
-/// Returns what the listener got since the last call.
+/// Returns the logged listener calls, and empties the log.
 fn told(left: &Left) -> Vec<(String, u64, RemovalReason)> {
     std::mem::take(&mut left.lock().unwrap())
 }
@@ -271,7 +271,7 @@ fn a_cache_with_a_capacity_takes_its_memory_at_once() {
     assert!(Cache::<u32, u32>::with_capacity(0).insert(1, 1), "there is room for one");
 }
 
-/// Without the clock that the cache reads.
+/// The caller needs no access to the cache's clock.
 #[test]
 fn the_time_to_the_next_deadline_is_known_without_a_clock() {
     let (mut cache, clock, _) = cache(CacheBuilder::new());

@@ -1,4 +1,4 @@
-//! User code that panics in the middle of an operation: the cache is whole afterwards.
+//! Panic safety: the cache stays consistent if user code panics in the middle of an operation.
 
 use std::cell::Cell;
 use std::hash::{Hash, Hasher};
@@ -9,7 +9,8 @@ use crate::search::amount;
 use tidecache::{CacheBuilder, ManualClock, PolicyKind};
 
 thread_local! {
-    /// So many more hashes and drops, and the next one panics; 0: none does.
+    /// A countdown of hashes and drops: the one that takes it from 1 to 0 panics. At 0, none
+    /// panics.
     static FUSE: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -38,7 +39,7 @@ impl Drop for Value {
     }
 }
 
-/// Does `act`, in which the hash or drop of number `fuse` panics; returns whether it came to that.
+/// Runs `act`, and makes its `fuse`-th hash or drop panic. Returns whether `act` panicked.
 fn panics(fuse: u32, act: impl FnOnce()) -> bool {
     FUSE.set(fuse);
     let did = catch_unwind(AssertUnwindSafe(act)).is_err();
@@ -46,7 +47,8 @@ fn panics(fuse: u32, act: impl FnOnce()) -> bool {
     did
 }
 
-/// Whatever panics wherever, what the cache says it holds is found, and it goes on.
+/// Wherever the panic occurs, every entry that the cache lists can be found, and the cache keeps
+/// working.
 #[test]
 fn a_cache_is_whole_after_a_hash_or_a_drop_that_panicked() {
     for kind in PolicyKind::ALL {
@@ -78,7 +80,8 @@ fn a_cache_is_whole_after_a_hash_or_a_drop_that_panicked() {
     }
 }
 
-/// The key's own dead entry leaves first, then the slot of another dead one is taken over.
+/// The insert first removes its own key's expired entry, and then reuses the slot of another
+/// expired entry.
 #[test]
 fn the_cache_stays_valid_after_a_panic_while_it_frees_expired_entries() {
     for fuse in 1..6 {

@@ -1,7 +1,8 @@
-//! The cache against a naive twin: two million random operations, every answer, victim, reason and
-//! counter compared, every invariant checked after each step, in virtual time.
+//! Model test of `tidecache::Cache`: two million random operations in virtual time. Every result,
+//! victim, removal reason and counter is compared with a reference model, and all invariants are
+//! checked after each step.
 //!
-//! A failure prints its seed; `SEED=7 cargo test --test store store_model` runs that one alone.
+//! A failure prints its seed. `SEED=7 cargo test --test store store_model` runs only that seed.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
@@ -14,12 +15,12 @@ use tidecache::PolicyKind;
 use crate::model::{INSERT, Limits, Op, Pair, Rng, Setup};
 use crate::search::{amount, chosen_seed, longer, seeds};
 
-/// Returns how many scripts a policy runs, and how many steps each has.
+/// Returns the number of scripts per policy, and the number of steps per script.
 fn scripts() -> (u64, u32) {
     amount((2, 1_000), (longer(8, 32), 10_000))
 }
 
-/// Returns how many entries must leave in those scripts.
+/// Returns the minimum number of evictions or expirations that the scripts must cause.
 fn least_losses() -> u64 {
     let (count, steps) = scripts();
     count * u64::from(steps) / 100
@@ -58,7 +59,7 @@ fn a_cache_without_limits_matches_the_model() {
     }
 }
 
-/// One step of the sweep does not see all of it.
+/// This cache has more slots than one step of the sweep visits.
 #[test]
 fn a_cache_larger_than_one_step_of_the_sweep_matches_the_model() {
     for kind in PolicyKind::ALL.into_iter().take(amount(1, usize::MAX)) {
@@ -71,7 +72,7 @@ fn a_cache_larger_than_one_step_of_the_sweep_matches_the_model() {
     }
 }
 
-/// Which calls read the clock shows only when it steps back, which few random scripts hit.
+/// Only a clock that steps back reveals which calls read it, and few random scripts hit that case.
 #[test]
 fn calls_on_an_entry_without_a_ttl_match_the_model_when_the_clock_steps_back() {
     let (key, span, ttl) = (0, Duration::from_millis(2), Duration::MAX);
@@ -97,7 +98,7 @@ proptest! {
         ..Default::default()
     })]
 
-    /// The same on short scripts, which shrink to the shortest that fails.
+    /// A model test with short scripts, which proptest shrinks to a minimal failing one.
     #[test]
     fn short_sequences_of_calls_match_the_model(
         seed in any::<u64>(),
@@ -115,8 +116,8 @@ proptest! {
     }
 }
 
-/// Runs a script of `steps` random operations for each seed, says which seed fails, and returns how
-/// many entries were evicted and have expired.
+/// Runs a script of `steps` random operations for each seed, and prints the seed on a failure.
+/// Returns the total numbers of evictions and expirations.
 fn run_seeds(
     kind: PolicyKind,
     (count, steps): (u64, u32),
@@ -146,7 +147,8 @@ fn run_seeds(
     losses
 }
 
-/// A script in which nothing leaves proves nothing; a single seed that is run again may be short.
+/// Asserts that the scripts have removed enough entries to be meaningful. A single seed that is
+/// replayed is exempt.
 fn saw_enough(losses: u64, least: u64) {
     assert!(losses > least || chosen_seed().is_some(), "only {losses} entries left");
 }

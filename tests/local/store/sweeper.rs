@@ -1,4 +1,5 @@
-//! The task that frees the dead of a shared cache, polled by hand in virtual time.
+//! Tests of `sweep`, the task that frees a shared cache's expired entries. It is polled by hand, in
+//! virtual time.
 
 use std::cell::RefCell;
 use std::pin::Pin;
@@ -25,7 +26,7 @@ impl Wake for Wakes {
     }
 }
 
-/// A runtime of one task.
+/// A minimal executor for one task.
 struct Runtime {
     task: Pin<Box<dyn Future<Output = ()>>>,
     wakes: Arc<Wakes>,
@@ -41,7 +42,7 @@ impl Runtime {
         Self { task, wakes, clock: clock.clone(), polls: 0 }
     }
 
-    /// Polls the task as long as it is woken; returns whether it has ended.
+    /// Polls the task until it is no longer woken. Returns whether it has finished.
     fn run(&mut self) -> bool {
         let waker = Waker::from(self.wakes.clone());
         while self.wakes.0.swap(0, Ordering::Relaxed) > 0 {
@@ -53,7 +54,7 @@ impl Runtime {
         false
     }
 
-    /// Lets time pass in steps of a millisecond, as far as the task can tell.
+    /// Advances the clock by `span` in steps of a millisecond, and runs the task after each step.
     fn pass(&mut self, span: Duration) {
         for _ in 0..span.as_millis() {
             self.clock.advance(Duration::from_millis(1));
@@ -95,7 +96,7 @@ fn the_task_wakes_a_few_times_a_second_at_most() {
         cache.lock().unwrap().insert_with_ttl(key, key, SECOND + Duration::from_micros(500) * key);
     }
     let mut runtime = Runtime::new(Arc::downgrade(&cache), &clock);
-    // The clock wakes whoever waits for it at each of its steps: this one moves seldom.
+    // The manual clock wakes its waiters every time it advances, so advance it only rarely.
     for _ in 0..40 {
         runtime.run();
         clock.advance(Duration::from_millis(250));

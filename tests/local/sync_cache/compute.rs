@@ -1,4 +1,4 @@
-//! `compute`, and the loads in flight that it shares its mechanism with.
+//! Tests of `compute`, and of in-flight loads, which use the same mechanism.
 
 use std::hash::{Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -6,7 +6,7 @@ use std::thread;
 
 use tidecache::sync::{Cache, Op};
 
-/// Runs `call` to its end in another thread.
+/// Runs `call` on another thread, and waits for its result.
 fn elsewhere<T: Send>(call: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| scope.spawn(call).join().unwrap())
 }

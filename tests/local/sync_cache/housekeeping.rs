@@ -20,7 +20,8 @@ fn weighed(max_weight: u64) -> CacheBuilder<u64, u64> {
 
 #[test]
 fn of_entries_that_are_used_equally_often_the_heavy_ones_are_evicted() {
-    // The 1,800 light entries fit twice; each of the 200 heavy ones weighs as much as 100 of them.
+    // The limit is twice the weight of the 1,800 light entries. Each of the 200 heavy entries
+    // weighs as much as 100 light ones.
     let (cache, mut seed) = (weighed(3_600).build().unwrap(), 1);
     for round in 0..40_000 {
         if round == 20_000 {

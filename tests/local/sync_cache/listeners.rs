@@ -1,4 +1,4 @@
-//! Listeners that use their cache, or another one.
+//! Removal listeners that call their own cache, or another one.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};

@@ -1,4 +1,4 @@
-//! What an application needs around a cache: its limits, the names of its types, large values.
+//! Smaller parts of the API: getters for the limits, exported type names, and large values.
 
 use std::sync::{Mutex, mpsc};
 use std::thread;

@@ -9,8 +9,8 @@ use tidecache::sync::{Cache, Loaded, Op};
 
 const CROWD: u64 = 4;
 
-/// Waits for this many misses, and panics after two minutes. A call joins a load under the lock
-/// under which it counts its miss.
+/// Waits until the cache has counted `misses` misses, and panics after two minutes. A call counts
+/// its miss and joins a load under the same lock.
 fn await_misses(cache: &Cache<u64, u64>, misses: u64) {
     let end = Instant::now() + Duration::from_secs(120);
     while cache.stats().misses < misses {
@@ -19,8 +19,9 @@ fn await_misses(cache: &Cache<u64, u64>, misses: u64) {
     }
 }
 
-/// Loads key 1 with the value 0 and the tag "rows". That load invalidates `tag`, and then lasts
-/// until a crowd of threads has run `call` up to this many misses. Returns the crowd's results.
+/// Loads key 1 with the value 0 and the tag "rows". The loader invalidates `tag`, starts `CROWD`
+/// threads that run `call`, and waits until they have caused `misses` misses. Returns their
+/// results.
 fn join_after(
     cache: &Cache<u64, u64>,
     tag: &str,

@@ -1,5 +1,5 @@
-//! Tasks that share a `future::Cache`, each on a thread. One that is never woken is a deadlock,
-//! which shuttle reports.
+//! Tasks that share a `future::Cache`, each on its own thread. If a task is never woken, shuttle
+//! reports a deadlock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -10,7 +10,7 @@ use shuttle::rand::{Rng, thread_rng};
 use shuttle::thread;
 use tidecache::future::{Cache, Entry, Op};
 
-/// Starts a task that waits for `call`, or with `gives_up` drops it after one poll.
+/// Spawns a thread that awaits `call`. If `gives_up` is set, it drops the call after one poll.
 fn start<T: Send + 'static>(
     gives_up: bool,
     call: impl Future<Output = T> + Send + 'static,
@@ -18,7 +18,7 @@ fn start<T: Send + 'static>(
     thread::spawn(move || if gives_up { call.now_or_never() } else { Some(block_on(call)) })
 }
 
-/// Loads key 7 by either kind of call.
+/// Loads key 7 with either `get_with` or the entry API, at random.
 async fn get(cache: Cache<u32, u32>, load: impl Future<Output = u32> + Send + 'static) -> u32 {
     if thread_rng().r#gen() {
         return cache.get_with(7, load).await;

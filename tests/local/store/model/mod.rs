@@ -1,8 +1,8 @@
-//! A cache and its naive twin, kept in step.
+//! Runs a cache and its reference model in lockstep.
 //!
-//! [`Pair::apply`] makes one operation on the real cache and lets the [`Twin`] judge it: the value
-//! returned, every pair the listener got (which, why, in which order), the statistics and all that
-//! can be asked. `validate` runs after each step.
+//! [`Pair::apply`] performs one operation on the real cache, and checks it against the model,
+//! [`Twin`]: the return value, every call of the removal listener (entry, reason and order), the
+//! statistics and all other observable state. `validate` runs after each step.
 
 mod script;
 mod twin;
@@ -18,24 +18,24 @@ use tidecache::{
 pub(crate) use script::{INSERT, Limits, Op, Rng, Setup};
 use twin::Twin;
 
-/// What the listener gets: the key, the value, and why.
+/// The arguments of the removal listener: key, value and reason.
 pub(crate) type Removed = (u16, Value, RemovalReason);
 
-/// A value tells itself from every other, and says what it weighs.
+/// A value with a unique serial number and a weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Value {
     pub(crate) serial: u64,
     pub(crate) weight: u64,
 }
 
-/// The real cache and the twin that judges it.
+/// The real cache and its reference model.
 pub(crate) struct Pair {
     cache: Cache<u16, Value, ManualClock>,
     clock: ManualClock,
     removed: Arc<Mutex<Vec<Removed>>>,
     twin: Twin,
     serial: u64,
-    /// What the counters had counted when they were reset.
+    /// The evictions and expirations that were counted before the statistics were last reset.
     evictions: u64,
     expirations: u64,
 }
@@ -71,10 +71,10 @@ impl Pair {
         }
     }
 
-    /// Makes one operation on both and compares.
+    /// Applies one operation to the cache and the model, and compares them.
     pub(crate) fn apply(&mut self, op: Op) {
         self.serial += 1;
-        // Like the cache, the twin learns the time only from operations that read the clock.
+        // Like the cache, the model updates its time only in operations that read the clock.
         let reads = match op {
             Op::Wait { .. } | Op::StepBack { .. } | Op::Clear | Op::ResetStats => false,
             Op::Get { key } | Op::Change { key } | Op::Take { key } => {
@@ -96,7 +96,7 @@ impl Pair {
         self.cache.validate();
     }
 
-    /// Returns how many entries were evicted and have expired in all, whatever was reset.
+    /// Returns the total numbers of evictions and expirations, across resets of the statistics.
     pub(crate) fn losses(&self) -> [u64; 2] {
         let stats = self.cache.stats();
         [self.evictions + stats.evictions, self.expirations + stats.expirations]
@@ -168,7 +168,8 @@ impl Pair {
         }
     }
 
-    /// Whether the cache holds the pair now; what is given back must be the pair itself.
+    /// Returns whether the cache has stored the entry. Checks that a failed `try_insert` returns
+    /// the same key and value.
     fn insert(&mut self, key: u16, value: Value, ttl: Option<Duration>, give_back: bool) -> bool {
         let result = match (ttl, give_back) {
             (None, false) => return self.cache.insert(key, value),
@@ -205,15 +206,15 @@ impl Pair {
         assert_eq!(self.cache.is_empty(), living.is_empty());
     }
 
-    /// The next deadline is never later than the first that is held. `Cache::next_deadline`: "the
-    /// earliest deadline, or earlier if that entry was removed".
+    /// Checks that `next_deadline` is not later than the earliest deadline of any entry.
+    /// `Cache::next_deadline`: "the earliest deadline, or earlier if that entry was removed".
     fn check_deadline(&self) {
         if let Some(first) = self.twin.first_deadline() {
             assert!(self.cache.next_deadline().is_some_and(|next| next <= first));
         }
     }
 
-    /// Hands what the listener got to the twin.
+    /// Passes the listener's recorded calls to the model.
     fn hear(&mut self) {
         let mut removed = self.removed.lock().expect("no listener panics");
         self.twin.events.extend(removed.drain(..));

@@ -1,4 +1,4 @@
-//! What is done to a cache and its twin: operations, setups, and where the chance comes from.
+//! Random scripts for the cache and its model: operations, configurations and the random generator.
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ pub(crate) enum Op {
     StepBack { span: Duration },
 }
 
-/// The word that decodes to an insert with a time to live of its own.
+/// The `kind` that [`Op::decode`] turns into an insert with an explicit TTL.
 pub(crate) const INSERT: u16 = 20;
 
 impl Op {
-    /// Returns the operation that three random words stand for; small words are plain operations,
-    /// so that a failing script shrinks to plain ones.
+    /// Decodes three random numbers to an operation. Small numbers give simple operations, so that
+    /// a failing script shrinks to simple ones.
     pub(crate) fn decode([kind, key, detail]: [u16; 3], setup: &Setup) -> Self {
         let key = key % setup.keys;
         let weight = u64::from(detail) % setup.weights;
@@ -59,14 +59,14 @@ impl Op {
     }
 }
 
-/// How much a cache may hold.
+/// The capacity limits of a cache.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) entries: Option<usize>,
     pub(crate) weight: Option<u64>,
 }
 
-/// How a cache is built and how many keys and weights its script knows.
+/// The configuration of a cache, and how many distinct keys and weights its script uses.
 #[derive(Debug, Clone)]
 pub(crate) struct Setup {
     pub(crate) limits: Limits,
@@ -79,18 +79,19 @@ pub(crate) struct Setup {
     pub(crate) filled: u32,
 }
 
-/// The stamps end at 2³⁰: a script that starts shortly before sees them renumbered.
+/// Stamps end at 2³⁰, so a script that starts just below this triggers their renumbering.
 const LAST_STAMPS: u32 = 1 << 30;
 
 impl Setup {
-    /// Returns a setup for `limits`, drawn from `rng`.
+    /// Draws a random setup with these limits.
     pub(crate) fn draw(limits: Limits, rng: &mut Rng) -> Self {
         let room = limits.entries.unwrap_or(48) as u16;
         let max_weight = limits.weight.unwrap_or(20);
         Self {
             limits,
             keys: room / 2 + rng.below(u32::from(room) * 2) as u16 + 2,
-            // Some are heavier than the cache may be, some weigh nothing; or all of them do.
+            // Either all weights are zero, or they range from zero to a bound that may exceed the
+            // cache's weight limit.
             weights: [1, max_weight / [1, 8, 32][rng.below(3) as usize] + 2]
                 [rng.below(3).min(1) as usize],
             sliding: rng.below(4) == 0,
@@ -101,7 +102,7 @@ impl Setup {
     }
 }
 
-/// `SplitMix64`: small, seeded, and good enough to choose operations.
+/// `SplitMix64`, a small seeded random number generator. It is good enough to choose operations.
 #[derive(Debug, Clone)]
 pub(crate) struct Rng(pub u64);
 

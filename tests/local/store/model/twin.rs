@@ -1,10 +1,14 @@
-//! The naive twin: a list of entries, searched from end to end.
+//! A naive reference model of the cache: a list of entries with linear search.
 //!
-//! It holds what the cache should hold, dead entries that were not freed yet included, and judges
-//! the removals: a swept entry must be dead, a victim must be the policy's choice among all held
-//! (for the newer policies, whose choice `tests/policy/twins.rs` judges, it must be held at all),
-//! room must have been needed, and in a small cache no dead entry may be left when a living one
-//! goes. In which order one step of the sweep reports the dead is the cache's own affair.
+//! It has the entries that the cache should have, including expired ones that are not freed yet,
+//! and checks each removal:
+//! - A swept entry must have expired.
+//! - A victim must be the policy's choice among all entries. For the policies that
+//!   `tests/policy/twins.rs` checks, it only has to be an existing entry.
+//! - An eviction must have been necessary.
+//! - A small cache must not evict a live entry while an expired one is left.
+//!
+//! One step of the sweep may report expired entries in any order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,7 +17,7 @@ use tidecache::{Instant, PolicyKind, RemovalReason, Stats};
 
 use super::{Removed, Setup, Value};
 
-/// One entry, with all that any policy could ask.
+/// An entry, with all the data that any policy needs.
 #[derive(Debug, Clone)]
 pub(crate) struct Held {
     pub(crate) key: u16,
@@ -22,21 +26,21 @@ pub(crate) struct Held {
     pub(crate) created: Instant,
     pub(crate) deadline: Instant,
     ttl: Duration,
-    /// How often it was used, its insert included.
+    /// The number of uses, including the insert.
     uses: u64,
-    /// The step of its last use; a new value is one.
+    /// The step of its last use. Replacing the value counts as a use.
     used: u64,
-    /// The step of its last use that LFU counts; a new value is none.
+    /// The step of its last use for LFU. Replacing the value does not count.
     counted: u64,
     /// The step of its first insert.
     arrived: u64,
 }
 
-/// The cache as the documents describe it.
+/// The reference model, which behaves as the documentation describes.
 pub(crate) struct Twin {
     pub(crate) now: Instant,
     pub(crate) stats: Stats,
-    /// What the listener got and was not judged yet.
+    /// The listener calls that have not been checked yet.
     pub(crate) events: VecDeque<Removed>,
     /// Whether one step of the sweep sees every slot. A larger cache may keep dead entries, because
     /// `Cache::advance` frees only "the expired entries among the next `SWEEP_SLOTS` slots".
@@ -45,7 +49,7 @@ pub(crate) struct Twin {
     setup: Setup,
     held: Vec<Held>,
     step: u64,
-    /// When the pass of the sweep began that is not over.
+    /// The start time of the sweep's current pass, if one is in progress.
     pass: Option<Instant>,
 }
 
@@ -163,7 +167,7 @@ impl Twin {
         assert!(cleared.eq(events), "everything was cleared");
     }
 
-    /// Whether there is an entry of `key`, dead or not.
+    /// Whether `key` has an entry, even an expired one.
     pub(crate) fn holds(&self, key: u16) -> bool {
         self.held.iter().any(|held| held.key == key)
     }
@@ -213,7 +217,8 @@ impl Twin {
         }
     }
 
-    /// Returns where the living entry of `key` is; a dead one must have been reported.
+    /// Returns the index of the live entry for `key`. An expired entry must have been reported to
+    /// the listener.
     fn living_at(&mut self, key: u16) -> Option<usize> {
         let at = self.held.iter().position(|held| held.key == key)?;
         if self.held[at].deadline > self.now {
@@ -224,8 +229,8 @@ impl Twin {
         None
     }
 
-    /// Accepts what a step of the sweep has freed: anything, if it is dead. `Cache` promises no
-    /// time for that: an entry is a miss "even if its memory has not been freed".
+    /// Accepts the removals of a sweep step, which may free any expired entries. `Cache` does not
+    /// promise when: an entry is a miss "even if its memory has not been freed".
     fn accept_swept(&mut self) {
         while let Some(&(key, _, RemovalReason::Expired)) = self.events.front() {
             let dead = |held: &Held| held.key == key && held.deadline <= self.now;
@@ -249,8 +254,8 @@ impl Twin {
         }
     }
 
-    /// Whether the policy, as the cache says, has not let in what is heavy and seldom asked for.
-    /// `PolicyKind`: "May reject entries heavier than an eighth of the weight limit."
+    /// Whether the cache reports that its admission policy has rejected a heavy, rarely requested
+    /// entry. `PolicyKind`: "May reject entries heavier than an eighth of the weight limit."
     fn is_turned_away(&mut self, key: u16, value: Value, given_back: bool) -> bool {
         let refused = (key, value, RemovalReason::Refused);
         if !given_back && self.events.front() != Some(&refused) {
@@ -264,7 +269,7 @@ impl Twin {
         true
     }
 
-    /// Returns who goes next.
+    /// Returns the index of the next entry to evict.
     fn victim(&self) -> usize {
         if matches!(self.kind, PolicyKind::Lru | PolicyKind::Lfu | PolicyKind::Fifo) {
             let ranked = (0..self.held.len()).min_by_key(|&at| self.rank(at));
@@ -275,7 +280,7 @@ impl Twin {
         at.expect("somebody leaves who was held")
     }
 
-    /// Whoever has the least rank goes first.
+    /// Returns an entry's eviction rank. The entry with the lowest rank is evicted first.
     fn rank(&self, at: usize) -> (u64, u64) {
         let held = &self.held[at];
         match self.kind {
@@ -290,7 +295,7 @@ impl Twin {
         self.setup.limits.weight.unwrap_or(u64::MAX)
     }
 
-    /// Drops an entry, and expects that this is what the listener got next.
+    /// Removes an entry, and asserts that the next listener call reported it with `reason`.
     fn leave(&mut self, at: usize, reason: RemovalReason) {
         let held = self.held.swap_remove(at);
         self.expect((held.key, held.value, reason));
@@ -301,7 +306,7 @@ impl Twin {
     }
 }
 
-/// `None` for a deadline that never comes.
+/// Converts `Instant::NEVER` to `None`.
 pub(crate) fn finite(deadline: Instant) -> Option<Instant> {
     (deadline != Instant::NEVER).then_some(deadline)
 }
