@@ -1,6 +1,6 @@
-//! Who goes next, for each policy, as transcripts short enough to check by hand.
+//! The eviction order of each policy, in scripts that are short enough to check by hand.
 //!
-//! In a script `+a` inserts a and `a` reads it; the answer is who was evicted, in order.
+//! In a script, `+a` inserts the key a, and `a` reads it. The result is the evicted keys, in order.
 #![cfg(not(target_arch = "wasm32"))]
 
 use std::collections::HashMap;
@@ -79,40 +79,40 @@ fn sieve_counts_a_replacement_as_a_use_without_reordering() {
     assert_eq!(victims(Sieve, 3, "+a +b +c +a +d +e +f"), "b c d");
 }
 
-/// Ten entries: one of them in the small queue, and the first ten fill the main one.
+/// Of the first ten entries, one is in the small queue and the others fill the main queue.
 #[test]
 fn s3_fifo_evicts_keys_used_once_and_keeps_keys_that_return() {
     let ten = "+a +b +c +d +e +f +g +h +i +j";
-    // a is small, and used no more than once.
+    // `a` is in the small queue and is used only once, so it is evicted first.
     assert_eq!(victims(S3Fifo, 10, &format!("{ten} a +k +l +m")), "a k l");
-    // a was used twice and goes on to the main queue, which is over its share then: b.
+    // `a` is used twice and moves to the main queue, which then exceeds its share and evicts `b`.
     assert_eq!(victims(S3Fifo, 10, &format!("{ten} a a +k +l +m")), "b k l");
-    // k is a ghost when it comes back, and then no longer small: so is b, and so on.
+    // `k` is a ghost when it returns, so it enters the main queue, which then has to evict `b`.
     assert_eq!(victims(S3Fifo, 10, &format!("{ten} +k +l +k +m +n +k")), "a k l b m");
 }
 
 #[test]
 fn s3_fifo_reinserts_used_entries_of_the_main_queue() {
-    // b and c have credit and go round: d is the first of the main queue to go.
+    // `b` and `c` have been used and are reinserted, so `d` is the main queue's first victim.
     let ten = "+a +b +c +d +e +f +g +h +i +j";
     let script = format!("{ten} b b c +k +a +l +k +m +l +n +m");
     assert_eq!(victims(S3Fifo, 10, &script), "a k d l e m f n");
 }
 
-/// Three entries: one in the window, two in the main region.
+/// With three entries, one is in the window and two are in the main region.
 #[test]
 fn w_tinylfu_admits_a_key_that_is_more_frequent_than_the_victim() {
-    // Each was asked for once: who is there stays.
+    // Each key is requested once, and on a tie the entries in the main region stay.
     assert_eq!(victims(WTinyLfu, 3, "+a +b +c +d +e +f"), "c d e");
-    // c was asked for twice, a once; then d once, b once.
+    // `c` (two requests) displaces `a` (one). Then `d` ties with `b` (one each), and is evicted.
     assert_eq!(victims(WTinyLfu, 3, "+a +b +c c +d +e"), "a d");
-    // A key is remembered when its entry is not: at its third coming d is ahead of b.
+    // A key's frequency outlives its entry: after its third insert, `d` displaces `b`.
     assert_eq!(victims(WTinyLfu, 3, "+a +b a b +c +d +e +d +e +d +f"), "c d e d e b");
 }
 
 #[test]
 fn w_tinylfu_protects_what_is_used_on_probation() {
-    // b goes first though a came before it: a is protected.
+    // `b` is evicted first although `a` is older, because `a` is protected.
     assert_eq!(victims(WTinyLfu, 4, "+a +b +c +d a d d +e"), "b");
 }
 
@@ -125,29 +125,31 @@ fn w_tinylfu_tests_heavy_newcomers_before_they_enter() {
     let refused = cache.try_insert("heavy".to_owned(), 11).expect_err("80 were asked for once");
     assert_eq!((refused.key.as_str(), refused.value, refused.weight), ("heavy", 11, 11));
     assert_eq!((cache.len(), evicted.lock().unwrap().len()), (80, 0));
-    // Ten are not yet too heavy to wait in the window, at the cost of who is there.
+    // A weight of 10 is still light enough to enter the window untested, displacing other entries.
     assert!(cache.insert("lighter".to_owned(), 10));
     assert!(cache.contains("lighter"));
-    // Asked for more often than eleven others together, it is worth their room.
+    // The heavy key is admitted once it is more frequent than the eleven entries that it displaces
+    // taken together.
     let admitted = (0..20).position(|_| cache.insert("heavy".to_owned(), 11));
     assert_eq!(admitted.map(|times| (5..15).contains(&times)), Some(true), "{admitted:?}");
     cache.validate();
 }
 
-/// Three entries, as it begins: the last one is the newcomer, a and b are residents.
+/// The policy before it has learned anything. Of three entries, the last is the newcomer, and `a`
+/// and `b` are residents.
 #[test]
 fn adaptive_initially_prefers_keys_that_are_used_again() {
-    // Each was asked for once: who is there stays.
+    // Each key is requested once, so the residents stay.
     assert_eq!(victims(Adaptive, 3, "+a +b +c +d +e"), "c d");
-    // c was used again and takes the place of a resident; d was not.
+    // `c` is reused, so it replaces a resident. `d` is not reused, and is evicted.
     assert_eq!(victims(Adaptive, 3, "+a +b +c c c +d +e"), "a d");
-    // a was used again too: b goes.
+    // `a` is reused too, so `b` is evicted instead.
     assert_eq!(victims(Adaptive, 3, "+a +b +c a c c +d +e"), "b d");
-    // c is remembered when its entry is not, and stays when it has come back.
+    // `c` is remembered after its eviction, and stays once it has returned.
     assert_eq!(victims(Adaptive, 3, "+a +b +c +d +c c +e"), "c d a");
 }
 
-/// Whoever goes: what is found is what was put last, and no more is held than may be.
+/// Whichever entries are evicted, a hit returns the last value written, and the limits hold.
 #[test]
 fn every_policy_returns_the_stored_values_and_keeps_the_limits() {
     for kind in [Lru, Lfu, Fifo, Sieve, S3Fifo, WTinyLfu, Adaptive] {
@@ -193,7 +195,8 @@ fn room_for_a_heavier_value_is_never_made_by_evicting_its_own_entry() {
         for key in ["a", "b", "c"] {
             cache.insert(key.to_owned(), 3);
         }
-        // In every policy but LRU a is next to go, and its own weight must not count twice.
+        // In every policy but LRU, `a` is the next victim. Its own weight must not be counted
+        // twice.
         assert!(cache.insert("a".to_owned(), 8), "{kind:?}");
         assert_eq!(*evicted.lock().unwrap(), ["b", "c"], "{kind:?}");
         assert_eq!((cache.peek("a"), cache.weight()), (Some(&8), 8), "{kind:?}");
@@ -212,7 +215,7 @@ fn one_heavy_entry_may_cost_many_light_ones() {
     assert_eq!(cache.weight(), 9);
 }
 
-/// Runs a script on a cache of `entries` and returns who was evicted.
+/// Runs a script on a cache with a capacity of `entries`, and returns the evicted keys.
 fn victims(kind: PolicyKind, entries: usize, script: &str) -> String {
     let (mut cache, evicted) = cache(CacheBuilder::new().policy(kind).max_entries(entries));
     for step in script.split(' ') {
@@ -226,7 +229,8 @@ fn victims(kind: PolicyKind, entries: usize, script: &str) -> String {
     evicted.join(" ")
 }
 
-/// Loads each page on a miss into three frames; returns how often, and who was evicted.
+/// Replays page requests on a cache of three frames. Returns the page faults (misses) and the
+/// evicted pages.
 fn faults(kind: PolicyKind, pages: impl IntoIterator<Item = u32>) -> (u64, String) {
     let (mut cache, evicted) = cache(CacheBuilder::new().policy(kind).max_entries(3));
     for page in pages {
@@ -239,10 +243,10 @@ fn faults(kind: PolicyKind, pages: impl IntoIterator<Item = u32>) -> (u64, Strin
     (cache.stats().misses, evicted.join(" "))
 }
 
-/// Who was evicted, in order.
+/// The evicted keys, in order.
 type Evicted = Arc<Mutex<Vec<String>>>;
 
-/// Returns a cache whose values are their weights, and the list of the evicted.
+/// Returns a cache in which each value is its own weight, and the log of its evicted keys.
 fn cache(builder: CacheBuilder<String, u64>) -> (Cache<String, u64, ManualClock>, Evicted) {
     let evicted = Evicted::default();
     let sink = evicted.clone();

@@ -1,7 +1,8 @@
-//! SIEVE, S3-FIFO, W-TinyLFU and `adaptive` against naive twins that follow the papers: random
-//! operations on the slots, every victim compared, every invariant checked after each step.
+//! Compares SIEVE, S3-FIFO, W-TinyLFU and `adaptive` with naive reference implementations that
+//! follow the published algorithms. The operations on the slots are random. Every victim is
+//! compared, and all invariants are checked after each step.
 //!
-//! A failure prints its seed; `SEED=7 cargo test --test policies_twins` runs that one alone.
+//! A failure prints its seed. `SEED=7 cargo test --test policies_twins` runs only that seed.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "twins/adaptive/mod.rs"]
@@ -49,8 +50,9 @@ fn adaptive_matches_its_reference_model() {
     run(PolicyKind::Adaptive, |capacity| Box::new(AdaptiveTwin::new(capacity)));
 }
 
-/// Long enough for ghosts to outlive their ticks and for steps to become rare, and large enough for
-/// several newcomers. Where entries become heavier, most slots are free.
+/// The run is long enough for the ghosts' ticks to wrap around and for learning steps to become
+/// rare, and the cache is large enough for several newcomers. In the phases with heavier entries,
+/// most slots are free.
 #[test]
 fn adaptive_matches_its_reference_model_while_the_workload_changes() {
     for seed in seeds(0..amount(1, longer(3, 8))) {
@@ -79,7 +81,7 @@ fn adaptive_matches_its_reference_model_while_the_workload_changes() {
     }
 }
 
-/// A limit of weight and entries that weigh one each are a limit of entries.
+/// If each entry weighs 1, a weight limit must act exactly like an entry limit.
 #[test]
 fn a_weight_limit_with_weights_of_one_acts_like_an_entry_limit() {
     for kind in [PolicyKind::Sieve, PolicyKind::S3Fifo, PolicyKind::WTinyLfu, PolicyKind::Adaptive]
@@ -99,7 +101,7 @@ fn a_weight_limit_with_weights_of_one_acts_like_an_entry_limit() {
     }
 }
 
-/// What the documentation of the policies says of their memory.
+/// Checks the memory per entry that the documentation of the policies states.
 #[test]
 fn no_policy_takes_more_than_sixteen_bytes_an_entry_over_lru() {
     const SIZE: u32 = 1 << 16;
@@ -133,7 +135,8 @@ fn adaptive_takes_at_most_sixteen_bytes_an_entry_over_lru_from_a_thousand_entrie
     }
 }
 
-/// Whoever tells uses in batches, as JavaScript does, gets what whoever tells each at once gets.
+/// Reporting hits in batches, as the JavaScript code does, must give the same results as reporting
+/// each hit immediately.
 #[test]
 fn recording_hits_in_batches_changes_no_eviction() {
     for kind in [PolicyKind::Lfu, PolicyKind::WTinyLfu, PolicyKind::Adaptive] {
@@ -148,7 +151,7 @@ fn recording_hits_in_batches_changes_no_eviction() {
     }
 }
 
-/// Returns a cache of `size` entries that has been given four times as many.
+/// Returns a cache with a capacity of `size`, after inserting four times that many keys.
 fn after_a_scan(kind: PolicyKind, size: u32) -> Slots<Instant> {
     let mut slots = Slots::new(kind, Capacity { entries: size, weight: u64::MAX });
     for stamp in 0..size * 4 {
@@ -159,7 +162,7 @@ fn after_a_scan(kind: PolicyKind, size: u32) -> Slots<Instant> {
     slots
 }
 
-/// Runs scripts of random operations on caches of random limits.
+/// Compares a policy with its reference implementation, using random operations and random limits.
 fn run(kind: PolicyKind, twin: impl Fn(Capacity) -> Box<dyn Twin>) {
     let mut evicted = 0;
     for seed in seeds(0..amount(3, 96)) {
@@ -170,7 +173,7 @@ fn run(kind: PolicyKind, twin: impl Fn(Capacity) -> Box<dyn Twin>) {
             1 => Capacity { weight: u64::from(entries) * 7, ..Capacity::UNLIMITED },
             _ => Capacity { entries, weight: u64::from(entries) * 7 },
         };
-        // From all alike to a few that may be heavier than the whole cache.
+        // The weights range from all equal to a few that may exceed the whole cache's limit.
         let weights = [1, 14, entries * 4][dice.below(3) as usize];
         let keys = entries + dice.below(entries * 4) + 2;
         let mut pair = Pair::new(kind, capacity, Some(twin(capacity)));

@@ -1,4 +1,4 @@
-//! Uses of a cache that request traces do not show, because there each miss is followed by an
+//! Usage patterns that request traces do not cover, because in a trace each miss is followed by an
 //! insert and nothing else is written. `cargo xtask hit-ratio --uses` prints their hit ratios.
 
 use std::collections::VecDeque;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tidecache::{CacheBuilder, ManualClock, PolicyKind, store, sync};
 
-/// The name of a use, and its calls on a cache of so many entries.
+/// The name of a usage pattern, and a function that runs it on a cache of the given capacity.
 pub(crate) type Use = (&'static str, fn(&mut Program, u64));
 
 pub(crate) const USES: [Use; 19] = [
@@ -35,7 +35,7 @@ pub(crate) const USES: [Use; 19] = [
 /// Keys of different kinds are this far apart.
 const KIND: u64 = 1 << 32;
 
-/// For each new session, `reads` of the `active` latest ones are read, and so many `pages`.
+/// For each new session, reads `reads` of the `active` newest sessions, and loads `pages` pages.
 fn sessions(program: &mut Program, active: u64, reads: u32, pages: u32) {
     for newest in active..program.size * 40 {
         program.set(newest);
@@ -92,7 +92,7 @@ fn codes(program: &mut Program, size: u64) {
     }
 }
 
-/// A result is asked for once too early, and once when it is there.
+/// Each job's result is polled once too early, and once after it has been stored.
 fn jobs(program: &mut Program, size: u64) {
     for newest in size..60 * size {
         program.get(newest + size / 10 + 1);
@@ -160,7 +160,7 @@ fn deletes(program: &mut Program, size: u64) {
     }
 }
 
-/// A request takes a millisecond. Even and odd keys have a TTL each.
+/// Each request takes a millisecond. `ttls_ms` has one TTL for even keys and one for odd keys.
 fn expiring(program: &mut Program, ttls_ms: [u64; 2]) {
     for _ in 0..150 * program.size {
         program.clock.advance(Duration::from_millis(1));
@@ -170,7 +170,8 @@ fn expiring(program: &mut Program, ttls_ms: [u64; 2]) {
     }
 }
 
-/// Returns the hits of a use in per cent, under `policy` or else in a [`sync::Cache`].
+/// Returns the hit ratio of a usage pattern in percent, with `policy`, or in a [`sync::Cache`] if
+/// that is `None`.
 pub(crate) fn hit_ratio((_, run): Use, policy: Option<PolicyKind>, size: u64, seed: u64) -> f64 {
     let (clock, entries) = (ManualClock::new(), size as usize);
     let cache = if let Some(policy) = policy {

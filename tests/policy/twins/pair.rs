@@ -1,4 +1,4 @@
-//! The slots and a naive twin of their policy, kept in step.
+//! Runs the real `Slots` and a reference implementation of their eviction policy in lockstep.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -6,25 +6,25 @@ use std::time::Duration;
 use tidecache::store::{Capacity, RemovalReason, Slots};
 use tidecache::{Instant, PolicyKind};
 
-/// What a policy decides, decided naively. Dead entries are removed before anybody is chosen.
+/// A naive reference implementation of an eviction policy. Expired entries are removed before it
+/// chooses a victim.
 pub(crate) trait Twin {
-    /// Returns who goes for a new entry, in order; `None` if it is refused.
+    /// Returns the keys that are evicted for a new entry, in order, or `None` if it is not
+    /// admitted.
     fn insert(&mut self, key: u16, weight: u64, counts: &Counts<'_>) -> Option<Vec<u16>>;
 
-    /// Returns who goes for a new value, in order.
+    /// Returns the keys that are evicted when the value of `key` is replaced, in order.
     fn replace(&mut self, key: u16, weight: u64, counts: &Counts<'_>) -> Vec<u16>;
 
-    /// Notes a use.
+    /// Records a use of `key`.
     fn hit(&mut self, key: u16);
 
-    /// Forgets an entry.
     fn remove(&mut self, key: u16);
 
-    /// Forgets everything.
     fn clear(&mut self);
 }
 
-/// How often the real policy has counted a key; what it counts is tested elsewhere.
+/// Provides the real policy's frequency estimate for a key. Other tests check those estimates.
 pub(crate) struct Counts<'a>(&'a Slots<Instant>);
 
 impl Counts<'_> {
@@ -33,7 +33,7 @@ impl Counts<'_> {
     }
 }
 
-/// What a twin holds, whatever its policy: weights, and whether they are too much.
+/// The policy-independent state of a reference implementation: the entries' weights and the limits.
 pub(crate) struct Held {
     pub(crate) capacity: Capacity,
     weights: HashMap<u16, u64>,
@@ -81,12 +81,12 @@ impl Held {
     }
 }
 
-/// Returns `weight` as a limit; the greatest one is none.
+/// Converts `weight` to an optional limit. `u64::MAX` means no limit.
 pub(crate) fn limit(weight: u64) -> Option<u64> {
     (weight != u64::MAX).then_some(weight)
 }
 
-/// The real slots and the twin that judges them.
+/// The real slots and the reference implementation that checks them.
 pub(crate) struct Pair {
     slots: Slots<Instant>,
     capacity: Capacity,
@@ -96,7 +96,7 @@ pub(crate) struct Pair {
     now: Instant,
     stamp: u32,
     evicted: u64,
-    /// Slots that were hit and not yet told, with the stamps of the hits.
+    /// The hits that have not been reported yet, as slots and stamps.
     logged: Vec<(u32, u32)>,
 }
 
@@ -120,9 +120,9 @@ impl Pair {
         self.evicted
     }
 
-    /// Makes one random operation.
+    /// Performs one random operation.
     pub(crate) fn step(&mut self, dice: &mut Dice, keys: u32, weights: u32) {
-        // Some keys are asked for more often than others.
+        // Lower keys are requested more often than higher ones.
         let key = (dice.below(keys) * (dice.below(100) + 1) / 100) as u16;
         let weight = u64::from(dice.below(weights)) + 1;
         match dice.below(200) {
@@ -143,7 +143,7 @@ impl Pair {
         assert!(self.slots.ghosts() <= keys);
     }
 
-    /// Asks for `key` and inserts it on a miss; returns whether it was a hit.
+    /// Looks up `key`, and inserts it on a miss. Returns whether it was a hit.
     pub(crate) fn ask(&mut self, key: u16, weight: u64) -> bool {
         let Some(slot) = self.living(key) else {
             self.insert(key, weight, Duration::MAX);
@@ -157,7 +157,7 @@ impl Pair {
         true
     }
 
-    /// As [`Pair::ask`], but tells hits when there are `batch` of them, or before an insert.
+    /// Like [`Pair::ask`], but reports hits only in batches of `batch`, or before an insert.
     pub(crate) fn log(&mut self, key: u16, batch: usize) -> bool {
         let slot = self.living(key);
         if let Some(slot) = slot {
@@ -187,7 +187,8 @@ impl Pair {
         };
         let evicted = self.collect();
         if held.is_some() && slot.is_none() {
-            // Heavier than the whole cache: it has gone, and nobody for it.
+            // The new value is heavier than the whole cache, so its entry is removed and nothing
+            // else is evicted.
             self.forget(key);
         } else if let Some(slot) = slot {
             self.of_key.insert(key, slot);
@@ -231,7 +232,7 @@ impl Pair {
         }
     }
 
-    /// Returns the slot of `key` if its entry lives; a dead one goes.
+    /// Returns the slot of `key` if its entry is live. An expired entry is removed.
     fn living(&mut self, key: u16) -> Option<u32> {
         let slot = *self.of_key.get(&key)?;
         if self.slots.deadline(slot) > self.now {
@@ -245,7 +246,7 @@ impl Pair {
         None
     }
 
-    /// Takes note of what the slots gave up and returns who was evicted; the dead were first.
+    /// Processes the slots' removals, and returns the evicted keys. Expirations must come first.
     fn collect(&mut self) -> Vec<u16> {
         let mut evicted = Vec::new();
         for removal in self.slots.removals().to_vec() {
@@ -271,7 +272,7 @@ impl Pair {
     }
 }
 
-/// `SplitMix64`.
+/// A `SplitMix64` random number generator.
 pub(crate) struct Dice(pub u64);
 
 impl Dice {

@@ -1,6 +1,6 @@
-//! S3-FIFO after Algorithm 1 of the paper, on lists that are searched from end to end. It differs
-//! from it where the policy says so: while the cache fills up for the first time, and in that one
-//! call evicts one entry.
+//! A reference implementation of S3-FIFO, following Algorithm 1 of its paper, with linear search.
+//! Like the real policy, it deviates in two ways: while the cache fills for the first time, and in
+//! that one call evicts only one entry.
 
 use std::collections::HashMap;
 
@@ -8,7 +8,7 @@ use tidecache::store::Capacity;
 
 use crate::pair::{Counts, Held, Twin, limit};
 
-/// Three queues, the tail of each first.
+/// The small, main and ghost queues, each with its oldest key first.
 pub(crate) struct S3FifoTwin {
     held: Held,
     small: Vec<u16>,

@@ -1,14 +1,14 @@
-//! SIEVE as Algorithm 1 of the paper has it, on a list that is searched from end to end.
+//! A reference implementation of SIEVE, following Algorithm 1 of its paper, with linear search.
 
 use tidecache::store::Capacity;
 
 use crate::pair::{Counts, Held, Twin};
 
-/// The queue, its tail first, and who is looked at next.
+/// The queue, with its tail (the oldest key) first, and the hand.
 pub(crate) struct SieveTwin {
     held: Held,
     queue: Vec<(u16, bool)>,
-    /// `None`: the tail.
+    /// The key that is examined next. `None` means the tail.
     hand: Option<u16>,
 }
 
@@ -21,7 +21,7 @@ impl SieveTwin {
         self.queue.iter().position(|&(held, _)| held == key).expect("it is queued")
     }
 
-    /// Returns who comes after `at` towards the head.
+    /// Returns the next key after index `at`, toward the head.
     fn next(&self, at: usize) -> Option<u16> {
         self.queue.get(at + 1).map(|&(key, _)| key)
     }

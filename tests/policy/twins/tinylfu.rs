@@ -1,17 +1,17 @@
-//! W-TinyLFU after the papers, on lists that are searched from end to end. How often a key was
-//! asked for is what the real policy says.
+//! A reference implementation of W-TinyLFU, following its papers, with linear search. It takes the
+//! keys' frequencies from the real policy.
 
 use tidecache::store::Capacity;
 
 use crate::pair::{Counts, Held, Twin, limit};
 
-/// Three regions in the order of use, the one used longest ago first.
+/// The three regions, each in LRU order with the least recently used key first.
 pub(crate) struct WTinyLfuTwin {
     held: Held,
     window: Vec<u16>,
     probation: Vec<u16>,
     protected: Vec<u16>,
-    /// What will enter the window once there is room.
+    /// The weight of the entry that will enter the window once there is room.
     coming: Option<u64>,
 }
 
@@ -36,7 +36,7 @@ impl WTinyLfuTwin {
         [(window.0 as usize, window.1), protected]
     }
 
-    /// Returns who would go from the main region, in order.
+    /// Returns the keys of the main region, in eviction order.
     fn main(&self, except: Option<u16>) -> Vec<u16> {
         let main = self.probation.iter().chain(&self.protected).copied();
         main.filter(|&key| Some(key) != except).collect()

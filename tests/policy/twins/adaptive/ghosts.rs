@@ -1,8 +1,9 @@
-//! What `adaptive` remembers of keys that left: sets of four, searched from end to end.
+//! A reference implementation of `adaptive`'s ghost table, which remembers evicted keys in sets of
+//! four with linear search.
 
 use super::worth::Uses;
 
-/// The ticks after which the age of a ghost starts again.
+/// The number of ticks after which a ghost's age wraps around.
 const AGES: u64 = 4_096;
 
 #[derive(Clone, Copy)]
@@ -17,14 +18,14 @@ pub(super) struct Ghosts {
 }
 
 impl Ghosts {
-    /// Remembers a key that leaves a cache of `entries`.
+    /// Remembers a key that is evicted from a cache with `entries` entries.
     pub(super) fn put(&mut self, hash: u32, uses: Uses, now: u64, entries: usize) {
         let wanted = entries - entries / if entries < 1_400 { 4 } else { 8 };
         if self.sets.len() * 3 / 2 < wanted || self.sets.len() / 4 > wanted {
             self.sets = vec![[None; 4]; wanted];
         }
         let (fingerprint, Some(set)) = self.set_of(hash) else { return };
-        // A key counts as 256 ticks younger for each use. Of equals the last is replaced.
+        // Each use makes a ghost count as 256 ticks younger. On a tie, the last one is replaced.
         let age = |ghost: &Option<Ghost>| match ghost {
             Some(Ghost { uses, .. }) => (now - uses.last + 256 * (8 - uses.count as u64)) % AGES,
             None => u64::MAX,
@@ -40,7 +41,7 @@ impl Ghosts {
         set?.iter_mut().find_map(|place| place.take_if(is_it)).map(|ghost| ghost.uses_at(now))
     }
 
-    /// Returns what each place holds.
+    /// Returns the contents of every position in the table.
     pub(super) fn places(&self, now: u64) -> impl Iterator<Item = Option<Uses>> {
         self.sets.iter().flatten().map(move |place| place.map(|ghost| ghost.uses_at(now)))
     }

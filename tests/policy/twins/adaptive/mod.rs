@@ -1,5 +1,6 @@
-//! `adaptive` as its head comment has it, without packed bits. Its hand and its samples go by slot,
-//! so the twin has slots too: the one that was freed last is taken first.
+//! A reference implementation of `adaptive`, as `src/policy/adaptive/mod.rs` describes it, without
+//! bit packing. The clock hand and the sampling depend on slot numbers, so this model has slots
+//! too. The most recently freed slot is reused first.
 
 mod ghosts;
 mod worth;
@@ -13,7 +14,7 @@ use crate::pair::{Counts, Held, Twin, hash, limit};
 use ghosts::Ghosts;
 use worth::{CLASSES, Uses, Worth, logarithm};
 
-/// The slots that the hand passes in a search.
+/// The number of slots that the clock hand visits in one search.
 const SEARCH: usize = 16;
 
 #[derive(Clone, Copy)]
@@ -25,20 +26,21 @@ struct Entry {
 #[derive(Default)]
 struct Clock {
     tick: u64,
-    /// The requests that pass before the one with the next tick, and with the next step.
+    /// The number of requests before the one that triggers the next tick, and the next learning
+    /// step.
     before_tick: usize,
     before_step: usize,
     steps: u32,
-    /// The requests between the last step and the next.
+    /// The number of requests between the last learning step and the next.
     interval: usize,
     requests: f32,
 }
 
 #[derive(Default)]
 struct Hand {
-    /// The slots that are left of this round.
+    /// The slots that the hand has yet to visit in this round.
     round: VecDeque<usize>,
-    /// The slots of each round, if few are in use.
+    /// If only few slots are in use, the list of those slots, which each round then visits.
     in_use: Vec<usize>,
     passed: usize,
 }
@@ -48,16 +50,16 @@ pub(crate) struct AdaptiveTwin {
     slots: Vec<Option<Entry>>,
     slot_of: HashMap<u16, usize>,
     free: Vec<usize>,
-    /// The oldest first; `None` where one has left.
+    /// The slots of the newcomers, oldest first. `None` marks one that has left.
     newcomers: VecDeque<Option<usize>>,
     hand: Hand,
     clock: Clock,
     ghosts: Ghosts,
     worth: Worth,
     margin: i32,
-    /// The entries at the last eviction.
+    /// The number of entries at the last eviction.
     len_when_full: Option<usize>,
-    /// The entries of the full cache.
+    /// The number of entries that the cache has when it is full.
     entries: usize,
     is_weighed: bool,
     candidate: Option<usize>,
@@ -65,7 +67,7 @@ pub(crate) struct AdaptiveTwin {
     least: i32,
     floor: i32,
     evictions: u64,
-    /// The entries and the requests per tick at the last step.
+    /// The number of entries, and of requests per tick, at the last learning step.
     scale: (f32, f32),
     is_ranking: bool,
 }
@@ -120,7 +122,7 @@ impl AdaptiveTwin {
         self.clock.before_step -= 1;
     }
 
-    /// Returns how many entries like those that are held would fit; `None` if any number would.
+    /// Estimates how many entries of the current average weight would fit. `None` means no limit.
     fn estimate_entries(&self) -> Option<usize> {
         let (Capacity { entries, weight }, len) = (self.held.capacity, self.slot_of.len());
         let fitting = match self.held.total() {
@@ -130,7 +132,7 @@ impl AdaptiveTwin {
         Some(fitting.min(entries as usize)).filter(|&fitting| fitting < 1 << 29)
     }
 
-    /// Ranks begin when the cache is half full, or when it first needs them.
+    /// Ranking starts when the cache is half full, or when it first needs ranks.
     fn start_ranking(&mut self) {
         if !self.is_ranking {
             self.is_ranking = true;
@@ -196,7 +198,8 @@ impl AdaptiveTwin {
         hand.round.pop_front().expect("there are slots")
     }
 
-    /// Makes the lowest resident among the candidate and the next `count` slots the candidate.
+    /// Advances the hand by `count` slots. The lowest-ranked resident among those and the current
+    /// candidate becomes the candidate.
     fn search(&mut self, except: Option<usize>, count: usize) {
         let mut seen = Vec::from_iter(self.candidate);
         seen.extend((0..count).map(|_| self.move_hand()));
@@ -225,7 +228,8 @@ impl AdaptiveTwin {
         key
     }
 
-    /// Returns the resident that loses to a newcomer of this rank; `i32::MAX` if there is none.
+    /// Returns the resident that loses to a newcomer of this `rank`, if any. A `rank` of `i32::MAX`
+    /// means that there is no newcomer.
     fn contest(&mut self, except: Option<usize>, rank: i32) -> Option<usize> {
         if rank < self.least {
             self.floor += 1;

@@ -1,22 +1,24 @@
-//! What `adaptive` counts of each class and age, and the ranks that follow from it.
+//! A reference implementation of `adaptive`'s statistics for each class and age, and of the ranks
+//! derived from them.
 //!
-//! Sums and products are in the order of the policy's, since another order rounds otherwise.
+//! The floating-point operations are in the same order as in the policy, since another order would
+//! round differently.
 
 pub(super) const CLASSES: usize = 32;
 const BINS: usize = 24;
 
-/// The first age of each bin, in ticks, and the end of the last.
+/// The age in ticks at which each bin starts, followed by the end of the last bin.
 const BIN_STARTS: [u16; BINS + 1] = [
     0, 2, 3, 4, 7, 9, 12, 17, 22, 28, 37, 47, 60, 77, 98, 124, 158, 200, 252, 319, 403, 508, 642,
     809, 1_020,
 ];
 
-/// What is known of a key.
+/// The usage history of a key.
 #[derive(Clone, Copy)]
 pub(super) struct Uses {
-    /// How often it was used again, up to 7.
+    /// The number of reuses, up to 7.
     pub(super) count: usize,
-    /// How long it was unused before the last use, from 0 to 3.
+    /// How long the key was unused before its last use, on a scale from 0 to 3.
     pub(super) gap: usize,
     /// The tick of the last use.
     pub(super) last: u64,
@@ -46,7 +48,7 @@ impl Worth {
         self.cells[4 * uses.count + uses.gap][uses.bin(now)].rank
     }
 
-    /// Counts a reuse, and returns what is known of the key then.
+    /// Counts a reuse, and returns the key's updated history.
     pub(super) fn reuse(&mut self, uses: Uses, now: u64) -> Uses {
         self.cell(uses, now).reuses += 1.0;
         let age = now - uses.last;
@@ -62,7 +64,7 @@ impl Worth {
     /// Ranks the cells of a class, for a cache of `entries` and ticks of `span` requests.
     pub(super) fn learn(&mut self, class: usize, (entries, span): (f32, f32)) {
         let (cells, count) = (&mut self.cells[class], class / 4);
-        // Of a key that enters a bin: the chance that it leaves it unused, and how long it stays.
+        // For each bin: the probability that a key passes through it unused, and its expected stay.
         let mut passages = Vec::new();
         for (bin, cell) in cells.iter().enumerate() {
             let [start, end] = [bin, bin + 1].map(|bin| f32::from(BIN_STARTS[bin]) * span);
@@ -92,7 +94,7 @@ impl Worth {
     }
 }
 
-/// Returns the hits of a key by the time that it is kept, if it is kept as long as is best.
+/// Returns a key's expected hits per request of cache time, if it is kept for the optimal time.
 fn hits_a_request(passages: &[(f32, f32)]) -> f32 {
     let (mut still_unused, mut time, mut best) = (1.0, 0.0, 0.0);
     for &(unused, stay) in passages {
@@ -103,7 +105,7 @@ fn hits_a_request(passages: &[(f32, f32)]) -> f32 {
     best
 }
 
-/// Returns 16 for each doubling from 1, and sixteen even steps between two doublings.
+/// Approximates 16 × log₂(`number`), with sixteen linear steps between two powers of two.
 pub(super) fn logarithm(number: f32) -> i32 {
     if number < f32::MIN_POSITIVE {
         return -127 * 16;
