@@ -1,7 +1,9 @@
-//! The rules of `src/http` against the crate `http-cache-semantics`, with headers at random.
+//! Differential test of `src/http` against the crate `http-cache-semantics` (the oracle), with
+//! random headers.
 //!
-//! Every disagreement must have a name here: what the crate does, what ours does, and the section
-//! that decides. An exception that explains no case by itself fails too: it would be a hole.
+//! Every disagreement must be a named exception that states what the oracle does, what Tidecache
+//! does, and which RFC section decides. An exception that is never the sole explanation of a case
+//! fails the test too, since it could hide bugs.
 //!
 //! `SEED=…` repeats a run.
 #![cfg(not(target_arch = "wasm32"))]
@@ -47,16 +49,16 @@ fn every_disagreement_with_the_oracle_is_decided_by_an_rfc() {
         );
     }
     println!("{cases} cases, {disagreements} disagreements; explained by one name: {explained:#?}");
-    // The generator must not miss what it is for.
+    // The generator must produce enough storable and fresh cases.
     assert!(storable > cases / 10 && fresh > cases / 50, "{storable} storable, {fresh} fresh");
     assert!(disagreements < cases * 3 / 4, "{disagreements}: the exceptions swallow the test");
-    // Some are rare.
+    // Some exceptions are rare, so only a long run checks that each one is needed.
     for exception in EXCEPTIONS.iter().take(amount(0, usize::MAX)) {
         assert!(explained.contains_key(exception.name), "{} explains nothing", exception.name);
     }
 }
 
-/// Without what the exceptions are about, both say the same: nothing is explained away.
+/// In the cases to which no exception applies, both implementations must agree.
 #[test]
 fn plain_headers_leave_no_room_for_disagreement() {
     let mut dice = Dice::new(5861);

@@ -1,4 +1,4 @@
-//! The rules of `src/http` against the text of the RFCs, section by section.
+//! Tests the HTTP caching rules in `src/http` against the RFCs, section by section.
 #![cfg(not(target_arch = "wasm32"))]
 
 mod http_rfc9111 {

@@ -1,6 +1,6 @@
-//! A stored exchange and a later request, at random.
+//! Generates random test cases: a stored request and response, and a later request.
 
-/// A small generator of its own, so that a seed gives the same cases everywhere.
+/// A small hand-written random generator, so that a seed gives the same cases on every platform.
 #[derive(Debug)]
 pub(crate) struct Dice(u64);
 
@@ -78,10 +78,10 @@ const REQUEST_DIRECTIVES: [&str; 11] = [
 const STATUSES: [u16; 16] =
     [200, 200, 200, 200, 200, 200, 203, 206, 301, 302, 304, 404, 410, 500, 503, 599];
 
-/// Lines of one message.
+/// The header lines of one message, as names and values.
 pub(crate) type Lines = Vec<(&'static str, String)>;
 
-/// A stored exchange, a later request, and how many seconds later.
+/// A stored request and response, a later request, and the seconds between them (`after`).
 #[derive(Debug, Clone)]
 pub(crate) struct Case {
     pub(crate) is_shared: bool,
@@ -130,12 +130,12 @@ impl Case {
         lines.iter().find(|line| line.0 == name).map(|line| &*line.1)
     }
 
-    /// Whether a line of Cache-Control of the response holds `text`.
+    /// Whether a `Cache-Control` line of the response contains `text`.
     pub(crate) fn says(&self, text: &str) -> bool {
         holds(&self.response, text)
     }
 
-    /// Whether a line of Cache-Control of the later request holds `text`.
+    /// Whether a `Cache-Control` line of the later request contains `text`.
     pub(crate) fn asks(&self, text: &str) -> bool {
         holds(&self.later, text)
     }
@@ -145,7 +145,7 @@ fn holds(lines: &Lines, text: &str) -> bool {
     lines.iter().any(|line| line.0 == "cache-control" && line.1.contains(text))
 }
 
-/// Adds a line of Cache-Control, in one of so many messages.
+/// Adds a `Cache-Control` line with one to three directives, with a probability of 1 / `one_in`.
 fn directives(dice: &mut Dice, lines: &mut Lines, from: &[&str], one_in: usize) {
     if dice.one_in(one_in) {
         let count = dice.below(3) + 1;

@@ -1,4 +1,4 @@
-//! What the two sides say of a case.
+//! Evaluates a case with Tidecache (`ours`) and with the oracle (`theirs`).
 
 use std::time::{Duration, SystemTime};
 
@@ -15,13 +15,13 @@ fn block(lines: &Lines) -> String {
     lines.iter().flat_map(|(name, value)| [name, ":", value, "\n"]).collect()
 }
 
-/// What is compared. The rest is asked only of what may be stored.
+/// The results that are compared. The other fields are evaluated only if `storable` is true.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) storable: bool,
-    /// Whether it is served without asking the origin.
+    /// Whether the response is served without contacting the origin.
     pub(crate) is_served: bool,
-    /// The seconds it stays fresh.
+    /// The remaining freshness lifetime, in seconds.
     pub(crate) fresh_for: u64,
 }
 
@@ -43,7 +43,8 @@ pub(crate) fn ours(case: &Case) -> Answer {
     let plan =
         ParsedResponse::new(stored, &options).plan((case.later_method, &later), &options, now_ms);
     let storable = reason == Reason::Storable;
-    // A lifetime that must not be used is none, whatever the later request is.
+    // If the response itself forbids reuse (no-cache), its lifetime counts as 0, whatever the later
+    // request is.
     let accept: Lines = case.request.iter().filter(|line| line.0 == "accept").cloned().collect();
     let of_itself =
         ParsedResponse::new(stored, &options).plan(("HEAD", &block(&accept)), &options, now_ms);

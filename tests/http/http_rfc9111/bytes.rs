@@ -1,4 +1,4 @@
-//! The index by bytes.
+//! Tests of `ByteIndex`, which evicts stored responses to stay within a byte limit.
 
 use tidecache::Instant;
 use tidecache::PolicyKind;
@@ -16,7 +16,7 @@ fn index(kind: PolicyKind, bytes: u64) -> ByteIndex<Instant> {
 fn the_index_stays_within_its_byte_limit_and_reports_evictions() {
     for kind in PolicyKind::ALL {
         let mut index = index(kind, 10_000);
-        // What the owner knows: the weight of each slot that is taken.
+        // The test's own record of the weight of each occupied slot.
         let mut held = std::collections::HashMap::<u32, u64>::new();
         let (mut state, mut evictions) = (1_u64, 0);
         let mut draw = |below: u64| {

@@ -1,4 +1,5 @@
-//! The edges of the parsers and of the rules: each limit is met, and then exceeded.
+//! Edge cases of the HTTP parsers and caching rules: each limit is first reached, and then
+//! exceeded.
 
 use std::ops::Range as Span;
 

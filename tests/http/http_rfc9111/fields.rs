@@ -1,4 +1,4 @@
-//! RFC 9110: conditions and ranges.
+//! RFC 9110: conditional requests and range requests.
 
 use tidecache::http::range::{Range, range};
 use tidecache::http::validation::validates;

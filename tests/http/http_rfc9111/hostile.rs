@@ -1,4 +1,4 @@
-//! Whatever a stranger sends is read or ignored.
+//! Untrusted input: malformed or oversized headers are either parsed or ignored, and never panic.
 
 use tidecache::http::fields::{Fields, HEAD_BYTES_MAX, HEAD_LINES_MAX};
 use tidecache::http::storable::storable;

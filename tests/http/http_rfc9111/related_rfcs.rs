@@ -1,4 +1,4 @@
-//! RFC 9211 and RFC 9213.
+//! `Cache-Status` (RFC 9211), and targeted fields such as `CDN-Cache-Control` (RFC 9213).
 
 use tidecache::http::status::{Forward, Handling, cache_status};
 use tidecache::http::{Options, Reason, Verdict};
@@ -32,7 +32,7 @@ fn cache_status_says_what_was_done() {
         ),
         (Handling { cache: "my cache", is_hit: true, ..base }, "\"my cache\";hit"),
         (Handling { key: Some("\u{e4}"), is_hit: true, ..base }, "tidecache;hit"),
-        // A hit was not forwarded.
+        // A hit was not forwarded, so the parameters about forwarding are omitted.
         (
             Handling { is_hit: true, forward: Some(Forward::Miss), is_stored: true, ..base },
             "tidecache;hit",
@@ -48,7 +48,7 @@ fn targeted_fields_take_precedence_over_cache_control() {
         targets: vec!["tidecache-cache-control".into(), "cdn-cache-control".into()],
         ..Options::default()
     };
-    // Response, lifetime in seconds.
+    // Each row has the response headers and the expected lifetime in seconds.
     for (response, seconds) in [
         ("cdn-cache-control: max-age=600|cache-control: max-age=1", 600),
         ("cdn-cache-control: max-age=600|expires: 0", 600),

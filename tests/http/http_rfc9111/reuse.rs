@@ -1,4 +1,4 @@
-//! RFC 9111, 4 and 5: reusing what is stored.
+//! RFC 9111, sections 4 and 5: reusing stored responses.
 
 use tidecache::http::freshness::age_ms;
 use tidecache::http::vary::variant_key;
@@ -11,7 +11,7 @@ fn the_freshness_lifetime_follows_the_response_headers() {
     let expires = "date: Sun, 06 Nov 1994 08:49:37 GMT|expires: Sun, 06 Nov 1994 09:49:37 GMT";
     let modified =
         "date: Sun, 06 Nov 1994 08:49:37 GMT|last-modified: Sat, 05 Nov 1994 22:49:37 GMT";
-    // Section, response, lifetime in a shared and in a private cache.
+    // RFC section, response headers, and the lifetime in a shared and in a private cache.
     let rows: &[(&str, &str, i64, i64)] = &[
         ("4.2.1", "cache-control: max-age=3600", HOUR, HOUR),
         ("5.2", "cache-control: MaX-aGe=\"3600\"", HOUR, HOUR),
@@ -99,7 +99,8 @@ fn dates_match_in_any_case() {
     assert_eq!(planned("", "date: sun, 06 nov 1994 07:49:37 gmt", &shared(), 0).age_ms, HOUR);
 }
 
-/// Section, request, response, seconds since, verdict, reason.
+/// RFC section, `Cache-Control` of the request and of the response, seconds since the response was
+/// stored, and the expected verdict and reason.
 type Row = (&'static str, &'static str, &'static str, i64, Verdict, Reason);
 
 const ROWS: &[Row] = &[

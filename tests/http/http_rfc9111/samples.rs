@@ -1,4 +1,4 @@
-//! Messages that the tables are written with.
+//! Helpers that build HTTP messages for the table-driven tests.
 
 use tidecache::http::{Options, ParsedResponse, Plan, Reason, StoredResponse, Times, storable};
 
@@ -7,7 +7,7 @@ pub(crate) const NOW: i64 = 784_111_777_000;
 pub(crate) const DATE: &str = "date:Sun, 06 Nov 1994 08:49:37 GMT\n";
 pub(crate) const HOUR: i64 = 3_600_000;
 
-/// A shared cache that stores all that the standard allows.
+/// Returns the options of a shared cache that stores everything that the standard allows.
 pub(crate) fn shared() -> Options {
     Options { is_permissive: true, ..Options::default() }
 }
@@ -16,13 +16,13 @@ pub(crate) fn private() -> Options {
     Options { is_shared: false, ..Options::default() }
 }
 
-/// Returns lines from `name: value` joined by `|`.
+/// Converts `name: value` pairs that are separated by `|` to header lines.
 pub(crate) fn lines(text: &str) -> String {
     let given = text.split('|').filter(|line| !line.is_empty());
     given.flat_map(|line| [line, "\n"]).collect()
 }
 
-/// Returns why a 200 to a GET may (not) be stored.
+/// Returns whether a 200 response to a GET is storable, as a `Reason`.
 pub(crate) fn stored(request: &str, response: &str, options: &Options) -> Reason {
     stored_as("GET", request, 200, response, options)
 }
@@ -38,12 +38,12 @@ pub(crate) fn stored_as(
     storable::storable(request, (status, &lines(response)), options, NOW)
 }
 
-/// Returns what is to be done with a 200 stored `after_ms` ago.
+/// Returns the plan for a GET request, given a 200 response that was stored `after_ms` ago.
 pub(crate) fn planned(request: &str, response: &str, options: &Options, after_ms: i64) -> Plan {
     planned_as(("GET", request), (200, "", response), options, after_ms)
 }
 
-/// As [`planned`], with methods, status and the stored request's lines.
+/// Like [`planned`], but also takes the method, the status and the stored request's headers.
 pub(crate) fn planned_as(
     (method, request): (&str, &str),
     (status, stored_request, response): (u16, &str, &str),

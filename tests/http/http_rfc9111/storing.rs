@@ -1,4 +1,4 @@
-//! RFC 9111, 3: storing, updating, invalidating.
+//! RFC 9111, section 3: storing, updating and invalidating responses.
 
 use tidecache::http::fields::{HEAD_BYTES_MAX, HEAD_LINES_MAX};
 use tidecache::http::invalidation::invalidates;
@@ -10,7 +10,8 @@ use tidecache::http::{Options, Reason};
 
 use super::samples::{lines, private, shared, stored, stored_as};
 
-/// Section, request, response, and why a shared and a private cache may (not) store it.
+/// RFC section, request headers, response headers, and the expected `Reason` in a shared and in a
+/// private cache.
 type Row = (&'static str, &'static str, &'static str, Reason, Reason);
 
 #[test]
@@ -78,12 +79,12 @@ fn a_shared_cache_keeps_one_users_cookies_and_pages_from_the_others() {
     assert_eq!(freshen(page, &format!("etag:\"a\"\n{cookie}"), &careful), page);
     let public = format!("cache-control:public\n{cookie}");
     assert_eq!(headers_to_store(&public, &careful), public);
-    // The cookie of a 304 is for who has asked, whatever it says.
+    // A 304's Set-Cookie is meant only for the client that made the request, even with `public`.
     assert_eq!(freshen(page, &public, &careful), format!("{page}cache-control:public\n"));
     assert_eq!(freshen(&format!("{page}{cookie}"), "cache-control:public\n", &careful), {
         format!("{page}cache-control:public\n")
     });
-    // Only the field that counts may say public.
+    // If a targeted field applies, `public` in the ordinary Cache-Control is ignored.
     let targeted = Options { targets: vec!["cdn-cache-control".into()], ..Options::default() };
     let response = "cache-control: public|cdn-cache-control: max-age=9|set-cookie: a";
     assert_eq!(stored("", response, &targeted), SetCookie);
@@ -95,7 +96,7 @@ fn method_and_status_decide_whether_a_response_is_storable() {
     assert_eq!(as_method("HEAD", ""), Reason::Storable);
     assert_eq!(as_method("PUT", "cache-control: max-age=9"), Reason::Method);
     assert_eq!(as_method("get", "cache-control: max-age=9"), Reason::Method);
-    // RFC 9110, 9.3.3: a lifetime, and the target itself as Content-Location.
+    // RFC 9110, 9.3.3: a POST response needs a lifetime, and its own URL as Content-Location.
     let own = "cache-control: max-age=9|content-location: ";
     assert_eq!(as_method("POST", "cache-control: max-age=9"), Reason::PostWithoutFreshness);
     for (location, reason) in [
