@@ -1,4 +1,5 @@
-//! The default clock with the real `performance.now()`. Sleep moves `Date.now()` alone.
+//! Tests of the default clock with the real `performance.now()`. A device's sleep is simulated by
+//! advancing only `Date.now()`.
 
 use std::time::Duration;
 

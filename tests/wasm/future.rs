@@ -1,4 +1,4 @@
-//! The cache for async code in Node, pages and workers, whose futures are not `Send`.
+//! Tests of `future::Cache` in Node, pages and workers, where futures are not `Send`.
 
 use std::cell::Cell;
 use std::future::pending;

@@ -17,21 +17,22 @@ pub(crate) const FIFO: u32 = 2;
 pub(crate) const SIEVE: u32 = 3;
 pub(crate) const NO_SLOT: u32 = u32::MAX;
 pub(crate) const UNLIMITED: u32 = u32::MAX;
-/// No deadline, or no limit.
+/// Means no deadline, or no weight limit.
 pub(crate) const NEVER: f64 = f64::INFINITY;
-/// The reasons on the board.
+/// The removal reasons on the board, the memory that `LocalCore` shares with JavaScript.
 pub(crate) const EVICTED: u32 = 0;
 pub(crate) const EXPIRED: u32 = 1;
 
-/// Stamps stay below this, and a full log is drained, as in `src/ts/local/slots/slot-table.ts`.
+/// Stamps stay below `STAMP_LIMIT`, and the hit log is drained at `HIT_LOG` entries, as in
+/// `src/ts/local/slots/slot-table.ts`.
 const STAMP_LIMIT: u32 = 1 << 30;
 pub(crate) const HIT_LOG: u32 = 64;
 const RECORD_BYTES: u32 = 16;
 
-/// The slots of one cache, used as the engine uses them.
+/// Wraps the `LocalCore` of one cache, and uses it as the TypeScript code does.
 pub(crate) struct Door {
     pub(crate) core: LocalCore,
-    /// The number of the next use or write.
+    /// The sequence number of the next use or write.
     pub(crate) stamp: u32,
     policy: u32,
 }
@@ -51,7 +52,7 @@ impl Door {
         self.core.replace(slot, stamp, now, deadline, weight)
     }
 
-    /// Notes a hit without a call, as the policy wants it.
+    /// Records a hit by writing directly to memory, in the form that the policy expects.
     pub(crate) fn hit(&mut self, slot: u32) {
         match self.policy {
             LRU | SIEVE => {
@@ -71,7 +72,8 @@ impl Door {
         }
     }
 
-    /// Gives the slot of the next victim to a new entry without a call, if that can be: SIEVE.
+    /// For SIEVE: reuses the next victim's slot for a new entry without calling an export, if
+    /// possible.
     pub(crate) fn take_over(&mut self) -> Option<u32> {
         let [named, left] = [20, 24].map(|word| read_word(self.core.board() + word));
         for left in (0..left).rev() {
@@ -87,12 +89,12 @@ impl Door {
         None
     }
 
-    /// Frees the slot at its owner's wish.
+    /// Frees a slot for an explicit removal.
     pub(crate) fn remove(&mut self, slot: u32) {
         self.core.act(0, slot, 0.0);
     }
 
-    /// Frees the slot, whose entry was found dead.
+    /// Frees a slot whose entry has expired.
     pub(crate) fn expire(&mut self, slot: u32) {
         self.core.act(1, slot, 0.0);
     }
@@ -101,7 +103,7 @@ impl Door {
         self.core.act(2, slot, deadline);
     }
 
-    /// Makes one step of the sweep; whether there may be more to free.
+    /// Runs one step of the sweep. Returns whether there may be more to free.
     pub(crate) fn sweep(&mut self, now: f64) -> bool {
         self.core.act(3, 0, now) != 0.0
     }
@@ -127,7 +129,7 @@ impl Door {
         self.core.act(8, 0, 0.0) as u32
     }
 
-    /// Gives up the next victim, which is alive.
+    /// Evicts the next victim, which has not expired.
     pub(crate) fn give_up(&mut self) {
         self.core.act(9, self.stamp, 0.0);
     }
@@ -160,10 +162,10 @@ impl Door {
         read_word(self.record(slot) + 8)
     }
 
-    /// Returns what the last call gave up: slots and reasons.
+    /// Returns the slots that the last call freed, each with its reason.
     pub(crate) fn removals(&self) -> Vec<(u32, u32)> {
         let [at, removed] = [4, 8].map(|word| read_word(self.core.board() + word));
-        // The third word is the hash of the key.
+        // Each record has three words: the slot, the reason and the key's hash.
         let records = (0..removed).map(|n| at + 12 * n);
         records.map(|record| (read_word(record), read_word(record + 4))).collect()
     }

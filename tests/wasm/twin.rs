@@ -1,24 +1,24 @@
-//! A naive twin of the slots: a list, searched from end to end, in virtual milliseconds.
+//! A naive reference model of `LocalCore`: a list with linear search, in virtual milliseconds.
 
 use std::cmp::Ordering;
 
 use super::{Door, EVICTED, EXPIRED, FIFO, LFU, LRU, NO_SLOT};
 
-/// One entry, with all that any policy could ask.
+/// An entry, with all the data that any policy needs.
 #[derive(Debug, Clone, Copy)]
 struct Held {
     slot: u32,
     weight: f64,
     deadline: f64,
     uses: u32,
-    /// The step of its last use; a new value is one.
+    /// The step of its last use. Replacing the value counts as a use.
     used: u32,
-    /// The step of its last use that LFU counts; a new value is none.
+    /// The step of its last use for LFU. Replacing the value does not count.
     counted: u32,
     arrived: u32,
 }
 
-/// Slots and their twin, which must agree after every step.
+/// The real slots and their reference model, which must agree after every step.
 pub(crate) struct Twin {
     door: Door,
     held: Vec<Held>,
@@ -48,12 +48,12 @@ impl Twin {
         }
     }
 
-    /// Whether entries left in both ways, so that the run has shown something.
+    /// Whether the run had enough evictions and expirations to be meaningful.
     pub(crate) fn saw_enough(&self) -> bool {
         self.evictions.min(self.expirations) >= 20
     }
 
-    /// Makes one random step and compares everything; `context` goes into every complaint.
+    /// Performs one random step, and compares all state. `context` is added to failure messages.
     pub(crate) fn step(&mut self, context: &str) {
         self.steps += 1;
         match self.below(20) {
@@ -137,7 +137,7 @@ impl Twin {
         }
     }
 
-    /// Judges what a write gave up to make room for `weight`, in the slot `replaced` or a new one.
+    /// Checks the removals that made room for `weight`, in the slot `replaced` or in a new slot.
     fn accept_losses(&mut self, replaced: Option<u32>, weight: f64, context: &str) {
         for (slot, reason) in self.door.removals() {
             let at = self.held.iter().position(|held| held.slot == slot);
@@ -176,7 +176,7 @@ impl Twin {
         count < self.max_entries && sum <= self.max_weight
     }
 
-    /// Whoever has the least rank goes first.
+    /// Returns an entry's eviction rank. The entry with the lowest rank is evicted first.
     fn rank(&self, held: &Held) -> (u32, u32) {
         match self.policy {
             LRU => (0, held.used),
@@ -200,7 +200,8 @@ impl Twin {
         }
     }
 
-    /// Returns a deadline that is not over and a weight, in halves, that is sometimes too much.
+    /// Draws a future deadline, and a weight that is a multiple of 0.5 and sometimes exceeds the
+    /// limit.
     fn draw(&mut self) -> (f64, f64) {
         let span = self.below(80);
         let deadline = if span == 0 { super::NEVER } else { self.now + f64::from(span) };
@@ -219,8 +220,8 @@ impl Twin {
     }
 }
 
-/// Panics unless the two are the same number: moments cross the door untouched, and sums of halves
-/// are exact.
+/// Asserts that two floats are exactly equal. Timestamps pass through the exports unchanged, and
+/// sums of multiples of 0.5 are exact.
 fn same(answer: f64, wanted: f64, context: &str) {
     assert!(
         answer.partial_cmp(&wanted).is_some_and(Ordering::is_eq),

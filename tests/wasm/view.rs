@@ -1,5 +1,5 @@
-//! Memory as JavaScript sees it: through typed arrays, made anew each time because they are lost
-//! when memory grows. No pointer is followed here.
+//! Accesses WebAssembly memory as JavaScript does, through a `DataView` instead of pointers. Each
+//! access creates a new view, because views are detached when the memory grows.
 
 use wasm_bindgen::prelude::wasm_bindgen;
 use wasm_bindgen::{JsCast, JsValue};
@@ -38,7 +38,7 @@ pub(crate) fn read_double(address: u32) -> f64 {
     view().get_float64(address, true)
 }
 
-/// Returns how large memory is.
+/// Returns the size of the WebAssembly memory in bytes.
 pub(crate) fn memory_bytes() -> f64 {
     memory().byte_length()
 }

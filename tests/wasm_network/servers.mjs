@@ -1,6 +1,6 @@
 /**
- * Runs a command, and meanwhile serves tests/wasm_network.rs: it starts and kills nodes when asked,
- * and plays servers that are no nodes.
+ * Runs a command, and meanwhile a control server for tests/wasm_network.rs. The server starts and
+ * kills nodes on request, and imitates faulty servers that are not nodes.
  *
  *     node tests/wasm_network/servers.mjs cargo test ... --test wasm_network
  */
@@ -19,7 +19,7 @@ import { Native, root } from '../lib/servers/native.mjs';
 const tokens = path.join(root, 'target/wasm-network-tokens.txt');
 await writeFile(tokens, 'a-token-of-the-tests');
 
-// The browsers of the tests accept a certificate that nobody has signed: see webdriver.json.
+// The test browsers accept self-signed certificates: see webdriver.json.
 const [cert, key] = ['pem', 'key'].map((end) => path.join(root, `target/wasm-network.${end}`));
 const SELF_SIGNED =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=node ' +
@@ -37,7 +37,7 @@ function count(name, open) {
   open.on('close', () => counts[name]--);
 }
 
-/** What is answered, by the first part of the path. */
+/** The request handlers, by the first segment of the path. */
 const ROUTES = {
   async start(response, { host, origin, tls }) {
     const web = host ?? `127.0.0.1:${await reservePorts(1)}`;
@@ -51,7 +51,7 @@ const ROUTES = {
     response.end();
   },
   count: (response, { of }) => response.end(String(counts[of])),
-  // The test runner does not serve modules with a type that workers accept.
+  // Serves the package, since the test runner's MIME type for modules is one that workers reject.
   async pkg(response, { pathname }) {
     const text = await readFile(path.join(root, pathname));
     response.writeHead(200, { 'content-type': 'text/javascript' }).end(text);

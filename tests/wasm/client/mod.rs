@@ -1,6 +1,7 @@
-//! `cluster::Client` over `MessagePort`s, to nodes in the same module. In Node, pages and workers.
+//! Tests of `cluster::Client` over `MessagePort`s, with nodes in the same WebAssembly module. They
+//! run in Node, pages and workers.
 //!
-//! `tests/wasm_network.rs` has the transports that need servers.
+//! `tests/wasm_network.rs` tests the transports that need servers.
 
 mod nodes;
 mod values;
@@ -44,7 +45,7 @@ async fn two_clients_load_a_key_once_with_loaders_that_are_not_send() {
     let (one, other) = (nodes.client(), nodes.client());
     let load = || async {
         loads.set(loads.get() + 1);
-        // The other client asks meanwhile; if it comes later, it finds the value.
+        // The other client requests the key during this wait. If it is later, it finds the value.
         TimeoutFuture::new(20).await;
         7_u32
     };
@@ -90,7 +91,7 @@ async fn a_call_to_silent_nodes_ends_by_its_timeout() {
     assert!(matches!(hasty.get::<u8>("k").await, Err(ClientError::Quorum(_))));
 }
 
-/// The client notices sleep by the difference between its two clocks.
+/// The client detects that the device has slept from the difference between its two clocks.
 #[wasm_bindgen_test]
 async fn the_monotonic_clock_of_a_client_does_not_follow_the_wall_clock() {
     let (nodes, wall) = (Nodes::new(), WallClock::new());
@@ -140,7 +141,7 @@ async fn a_client_that_is_closed_or_dropped_tells_its_nodes_and_stops_listening(
     closed.close().await;
     drop(dropped);
     until(|| nodes.connections() == 0).await;
-    // A listener that was left would call a freed closure, which throws and ends Node.
+    // A leftover listener would call a freed closure, which throws and terminates Node.
     nodes.post(&"late".into());
     nodes.client().connect().await.expect("later messages arrive");
 }

@@ -1,4 +1,4 @@
-//! Three nodes in this module, behind ports as `CacheNode.attach` serves them.
+//! Three nodes inside this WebAssembly module, served over `MessagePort`s as by `CacheNode.attach`.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -14,7 +14,7 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 const IDS: [&str; 3] = ["a", "b", "c"];
 
-/// The timeout of calls that have to be answered, and the longest that these nodes allow.
+/// The timeout for calls that must succeed. It is also the longest that these nodes allow.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Three nodes. They serve until this is dropped.
@@ -50,7 +50,7 @@ impl Nodes {
         IDS.into_iter().zip(&self.0).map(address).collect()
     }
 
-    /// Has all nodes ignore what they are sent.
+    /// Makes all nodes ignore incoming messages.
     pub(crate) fn silence(&self) {
         self.0.iter().for_each(|node| node.is_silent.set(true));
     }
@@ -83,7 +83,7 @@ impl Node {
             id.as_bytes()[0]
         );
         let settings = JSON::parse(&settings).expect("it is JSON");
-        // It has run for a minute, so it takes part in every call.
+        // Backdate the node's start by a minute, so that it accepts every call immediately.
         let Ok(core) = NodeCore::new(settings.unchecked_ref(), Date::now() - 60_000.0) else {
             panic!("the settings are valid")
         };

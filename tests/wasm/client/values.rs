@@ -1,4 +1,5 @@
-//! Values of JavaScript through nodes, and what pages do differently with those of Rust.
+//! Round trips of JavaScript values through nodes, and the cases in which a page handles Rust
+//! values differently from a native client.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -9,7 +10,8 @@ use wasm_bindgen_test::wasm_bindgen_test;
 
 use super::nodes::{Nodes, TIMEOUT};
 
-/// Describes a value with its classes, holes and shared references.
+/// JavaScript code that describes a value as text, including classes, array holes and shared
+/// references.
 const DESCRIBE: &str = "
     const seen = new Map();
     const describe = (value) => {

@@ -1,4 +1,4 @@
-//! A client's module and three nodes' modules, and what carries bytes between them.
+//! A test harness that passes bytes between the WebAssembly exports of a client and of three nodes.
 
 use std::collections::HashMap;
 
@@ -6,11 +6,11 @@ use js_sys::{Array, Object, Reflect};
 use tidecache::wasm::{ClientCore, NodeCore};
 use wasm_bindgen::{JsCast, JsValue};
 
-/// How long operations may take.
+/// The timeout of each operation, in milliseconds.
 pub(crate) const TIMEOUT: f64 = 400.0;
 const TTL: f64 = 60_000.0;
 const NODES: u32 = 3;
-/// The test's time begins here.
+/// The Unix time in milliseconds at which the test's clock starts.
 const WALL: f64 = 1.8e12;
 
 /// The kinds of requests.
@@ -20,7 +20,7 @@ pub(crate) const DELETE: u32 = 4;
 pub(crate) const LOAD: u32 = 7;
 const FILL: u32 = 8;
 
-/// What a client tells.
+/// The tags of the outcomes that the client reports.
 pub(crate) const MISS: u8 = 2;
 pub(crate) const FALSE: u8 = 3;
 pub(crate) const HIT: u8 = 5;
@@ -29,20 +29,20 @@ pub(crate) const STORED: u8 = 7;
 pub(crate) const QUORUM: u8 = 8;
 const END: u8 = 0;
 
-/// What became of a request.
+/// The outcome of a request.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) tag: u8,
-    /// What was told beside the tag and the number.
+    /// The outcome's payload, which follows its tag and the request id.
     pub(crate) bytes: Vec<u8>,
 }
 
-/// Three nodes and a client of them.
+/// Three nodes and one client.
 pub(crate) struct Cluster {
     client: ClientCore,
     nodes: Vec<(NodeCore, f64)>,
     pub(crate) silent: [bool; NODES as usize],
-    /// How many the client has sent.
+    /// The number of frames that the client has sent.
     pub(crate) frames: u32,
     pub(crate) now_ms: f64,
     wake_ms: f64,
@@ -51,10 +51,10 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Returns a cluster that has been there for a while, all links up.
+    /// Returns a cluster whose nodes have been running for a while, with all links up.
     pub(crate) fn new() -> Self {
         let words = [1.0, 2.0, 3.0, 4.0];
-        // Epoch, N, R, W, repairs, no hedging, no near copies, the two spans.
+        // Epoch, N, R, W, read repair, no hedging, no near cache, the timeout and the maximum TTL.
         let numbers = [1.0, 3.0, 2.0, 2.0, 0.0, 0.0, 0.0, TIMEOUT, 86_400_000.0];
         let nodes = [1.0, 1.0, 0.0].repeat(NODES as usize);
         let plan = [&words[..], &numbers, &nodes].concat();
@@ -74,7 +74,7 @@ impl Cluster {
         cluster
     }
 
-    /// Says that a new link to `node` is up.
+    /// Opens a new connection to `node`, and reports it to the client.
     pub(crate) fn connect(&mut self, node: u32) {
         let wall = self.wall();
         let (core, connection) = &mut self.nodes[node as usize];
@@ -83,8 +83,8 @@ impl Cluster {
         self.take(&told);
     }
 
-    /// Hands over what is said to come from a node; whether the link is to be given up, which it
-    /// then is.
+    /// Passes `bytes` to the client as if `node` had sent them. If the client wants the link
+    /// closed, closes it and returns true.
     pub(crate) fn receive(&mut self, node: u32, bytes: &[u8]) -> bool {
         let told = self.client.tell(self.now_ms, self.wall(), 5, node, 0, 0, bytes);
         let is_over = self.take(&told);
@@ -95,31 +95,31 @@ impl Cluster {
         is_over
     }
 
-    /// Begins a request and returns its number.
+    /// Starts a request and returns its id.
     pub(crate) fn begin(&mut self, kind: u32, key: &str, value: &str) -> f64 {
         self.request(kind, key.as_bytes(), value.as_bytes())
     }
 
-    /// Does a request.
+    /// Makes a request, and waits for its outcome.
     pub(crate) fn ask(&mut self, kind: u32, key: &str, value: &str) -> Outcome {
         let id = self.begin(kind, key, value);
         self.finish(id)
     }
 
-    /// Fills what was leased.
+    /// Stores a loaded value under `lease`.
     pub(crate) fn fill(&mut self, lease: &Outcome, value: &str) -> Outcome {
-        // The version, the length of the key, the key.
+        // A lease has the version, the key's length and the key. The ticket omits the length.
         let ticket = [&lease.bytes[..16], &lease.bytes[20..]].concat();
         let id = self.request(FILL, &ticket, value.as_bytes());
         self.finish(id)
     }
 
-    /// Takes out what became of a request, if it is known.
+    /// Removes and returns the outcome of a request, if it has ended.
     pub(crate) fn outcome(&mut self, id: f64) -> Option<Outcome> {
         self.outcomes.remove(&(id as u64))
     }
 
-    /// Carries frames until there are none.
+    /// Delivers frames in both directions until none are left.
     pub(crate) fn exchange(&mut self) {
         let mut has_moved = true;
         while std::mem::take(&mut has_moved) {
@@ -149,7 +149,7 @@ impl Cluster {
         id
     }
 
-    /// Lets time pass, as far as it has to, until a request has its outcome.
+    /// Advances the time as far as needed for a request to end, and returns its outcome.
     fn finish(&mut self, id: f64) -> Outcome {
         for _ in 0..1_000 {
             self.exchange();
@@ -167,7 +167,7 @@ impl Cluster {
         WALL + self.now_ms
     }
 
-    /// Takes what a turn has told; whether the link is to be given up.
+    /// Parses the output of one call into the client. Returns whether the link has to be closed.
     fn take(&mut self, told: &[u8]) -> bool {
         let mut rest = told;
         loop {
@@ -192,7 +192,7 @@ impl Cluster {
     }
 }
 
-/// Takes the next bytes.
+/// Removes the first `len` bytes from `rest`, and returns them.
 fn cut<'a>(rest: &mut &'a [u8], len: usize) -> &'a [u8] {
     let (taken, left) = rest.split_at(len);
     *rest = left;
@@ -203,7 +203,7 @@ fn number(bytes: &[u8]) -> f64 {
     f64::from_le_bytes(bytes.try_into().expect("eight bytes"))
 }
 
-/// Returns the length of what ends with a length at `at` and so many bytes.
+/// Returns the total length of a payload that ends with a length-prefixed field at offset `at`.
 fn with_bytes(rest: &[u8], at: usize) -> usize {
     let len: [u8; 4] = rest[at..at + 4].try_into().expect("four bytes");
     at + 4 + u32::from_le_bytes(len) as usize

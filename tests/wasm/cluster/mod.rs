@@ -1,7 +1,7 @@
-//! The two doors of the cluster, joined inside WebAssembly: what a client's module wants sent goes
-//! to three nodes' modules and back, in the test's own time. In Node, pages and workers.
+//! Tests of the cluster's WebAssembly exports, `ClientCore` and `NodeCore`. The client's frames go
+//! directly to three nodes and back, in virtual time. These tests run in Node, pages and workers.
 //!
-//! The driver around the client's door is TypeScript, and tested with real channels, sockets and
+//! The driver around `ClientCore` is TypeScript. It is tested with real channels, sockets and
 //! servers in tests/js/cluster/quorum/driver.test.mjs and tests/js/cluster/quorum/links.test.mjs.
 
 mod exports;
