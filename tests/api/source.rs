@@ -1,14 +1,14 @@
-//! The public items of one file, as rustfmt leaves it: what begins a line, and how far it is
-//! indented, say what it is.
+//! Parses the public items of one Rust file. It relies on rustfmt's layout: the first word and the
+//! indentation of a line identify the item.
 
-/// What a file says of the interface.
+/// The part of the public API that one file declares.
 #[derive(Debug, Default)]
 pub(crate) struct File {
     /// Its public items, and the members of public types.
     pub(crate) items: Vec<Item>,
-    /// What it takes from elsewhere and shows: the name, and its path as written.
+    /// Its re-exports (`pub use`): each name, and its path as written.
     pub(crate) uses: Vec<(String, String)>,
-    /// What it takes from elsewhere for itself.
+    /// Its private imports (`use`), in the same form.
     pub(crate) imports: Vec<(String, String)>,
     /// Its public modules.
     pub(crate) modules: Vec<String>,
@@ -17,16 +17,16 @@ pub(crate) struct File {
 /// A public item, or a member of a type.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Item {
-    /// The type that it belongs to, or its own name.
+    /// For a member, the name of its type. For any other item, its own name.
     pub(crate) owner: String,
-    /// Whether `owner` is its own name.
+    /// Whether this is a top-level item, so that `owner` is its own name.
     pub(crate) is_whole: bool,
-    /// Its head, without the names of parameters: nobody outside writes them.
+    /// Its signature, without parameter names, which callers do not depend on.
     pub(crate) text: String,
 }
 
 impl File {
-    /// Reads a file.
+    /// Parses the source text of a file.
     pub(crate) fn new(text: &str) -> Self {
         let mut file = Self::default();
         let lines: Vec<&str> = text.lines().collect();
@@ -35,7 +35,8 @@ impl File {
             let code = line.trim();
             let indent = line.len() - line.trim_start().len();
             at += 1;
-            // With bounds in lines of their own the head of an `impl` ends at the margin.
+            // In an `impl` with a multi-line `where` clause, `where` and `{` are unindented, but do
+            // not start a new item.
             if code.is_empty() || code.starts_with("//") || ["where", "{"].contains(line) {
                 continue;
             }
@@ -56,7 +57,7 @@ impl File {
         file
     }
 
-    /// Notes what begins at the margin, and returns whose members follow.
+    /// Records a top-level item, and returns the owner of the members that follow.
     fn outer(&mut self, code: &str, lines: &[&str]) -> Owner {
         if code.starts_with("impl") {
             return implemented(&head(lines, &['{'])).map_or(Owner::None, Owner::Impl);
@@ -85,7 +86,7 @@ impl File {
         }
     }
 
-    /// Notes a member, if it is public.
+    /// Records a member, if it is public.
     fn member(&mut self, owner: &Owner, code: &str, lines: &[&str]) {
         let is_public = code.starts_with("pub ");
         let (owner, ends) = match owner {
@@ -104,17 +105,17 @@ impl File {
     }
 }
 
-/// Whose members the indented lines are.
+/// The item to which the following indented lines belong.
 enum Owner {
     None,
-    /// Of a struct, or implemented for a type: what is `pub`.
+    /// A struct or an inherent `impl`, of which only the `pub` members count.
     Impl(String),
     Trait(String),
     Enum(String),
 }
 
-/// What stands before an item that no program outside can count on. What is only hidden from the
-/// documentation is listed: programs that use it have to keep compiling.
+/// Attributes of items that other crates cannot rely on. Items with `#[doc(hidden)]` are still
+/// listed, because programs that use them have to keep compiling.
 const HIDDEN: [&str; 3] = [
     "#[cfg(test)]",
     "#[cfg(any(test, debug_assertions))]",
@@ -138,7 +139,7 @@ pub(crate) fn name_of(text: &str) -> &str {
 const WORDS: [&str; 9] =
     ["pub", "struct", "enum", "trait", "type", "const", "fn", "async", "unsafe"];
 
-/// Returns code from the first of `lines` up to one of `ends` outside all brackets, as one line.
+/// Joins `lines` into one line, up to the first of `ends` that is outside all brackets.
 fn head(lines: &[&str], ends: &[char]) -> String {
     let code = lines.iter().map(|line| line.trim());
     let code = code.filter(|line| !line.starts_with("//") && !line.starts_with("#["));
@@ -159,8 +160,8 @@ fn head(lines: &[&str], ends: &[char]) -> String {
     text.trim().trim_end_matches(',').replace(", }", " }")
 }
 
-/// Returns a head without what may change and break nobody: the names of a function's parameters,
-/// and the closed fields of a tuple.
+/// Removes the parts of a signature that can change without breaking callers: the names of a
+/// function's parameters, and the private fields of a tuple struct.
 fn plain(text: &str) -> String {
     let is_function = text.contains("fn ");
     let is_tuple = text.starts_with("pub struct ") && text.ends_with(')');
@@ -178,7 +179,7 @@ fn plain(text: &str) -> String {
     format!("{start}{}{}", parts.collect::<Vec<_>>().join(", "), &rest[close..])
 }
 
-/// Returns where `wanted` stands outside all brackets; an arrow and a double colon are neither.
+/// Returns the first position of `wanted` outside all brackets. Ignores `->` and `::`.
 fn outside(text: &str, wanted: char) -> Option<usize> {
     let (mut depth, mut last) = (0, ' ');
     for (at, letter) in text.char_indices() {
@@ -198,7 +199,7 @@ fn outside(text: &str, wanted: char) -> Option<usize> {
     None
 }
 
-/// Returns the parts between commas outside all brackets.
+/// Splits `text` at the commas outside all brackets.
 fn split(mut text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     while let Some(at) = outside(text, ',') {
@@ -210,7 +211,7 @@ fn split(mut text: &str) -> Vec<&str> {
     parts
 }
 
-/// Returns the type of an `impl` without a trait.
+/// Returns the type of an inherent `impl`, or `None` for a trait implementation.
 fn implemented(head: &str) -> Option<String> {
     let rest = head.strip_prefix("impl")?;
     let rest = match rest.strip_prefix('<') {
@@ -222,7 +223,7 @@ fn implemented(head: &str) -> Option<String> {
     (!rest.contains(" for ")).then(|| name.into())
 }
 
-/// Returns the names that a `use` brings, and what they stand for.
+/// Returns the names that a `use` imports, each with its full path.
 fn used(head: &str) -> Vec<(String, String)> {
     let path = head.trim_start_matches("pub ").trim_start_matches("use ");
     let (start, names) = match path.split_once('{') {

@@ -1,4 +1,4 @@
-//! What a program outside can reach of the crate, by the paths that it writes.
+//! Computes the crate's public API: all items that another crate can reach, with their paths.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
@@ -6,25 +6,25 @@ use std::path::Path;
 
 use super::source::{File, Item};
 
-/// The exports to JavaScript, the engines and the server are no interface.
+/// The exports to JavaScript, the engines and the server are not part of the Rust API.
 const OTHERS: [&str; 5] = ["src/wasm", "src/cluster/engine", "src/node", "src/bin", "src/ts"];
 
-/// An item by the module that has it and its name.
+/// The location of an item: the module that defines it, and its name.
 type Place = (String, String);
 
-/// The files of a crate by their modules; the root's is empty.
+/// The parsed files of a crate, by module path. The root module's path is empty.
 #[derive(Debug, Default)]
 pub(crate) struct Surface(BTreeMap<String, File>);
 
 impl Surface {
-    /// Reads the library.
+    /// Parses the library's sources in `src/`.
     pub(crate) fn read() -> Self {
         let mut texts = Vec::new();
         collect(Path::new("src"), &mut texts);
         Self::new(texts.iter().map(|(name, text)| (name.as_str(), text.as_str())))
     }
 
-    /// Reads files by their names below `src/`.
+    /// Parses pairs of a file name, relative to `src/`, and its text.
     pub(crate) fn new<'a>(texts: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let module = |name: &str| {
             let path = name.trim_end_matches(".rs").replace('/', "::");
@@ -33,7 +33,7 @@ impl Surface {
         Self(texts.into_iter().map(|(name, text)| (module(name), File::new(text))).collect())
     }
 
-    /// Returns a line for each item that can be reached: its shortest path, and what it is.
+    /// Returns a line for each reachable item, with its shortest path and its signature.
     pub(crate) fn lines(&self) -> BTreeSet<String> {
         let mut paths: BTreeMap<Place, Vec<String>> = BTreeMap::new();
         let mut modules = VecDeque::from([(String::new(), "tidecache".to_string())]);
@@ -64,7 +64,7 @@ impl Surface {
         lines
     }
 
-    /// Notes the items of a module that programs reach by `path`. Returns the modules that it
+    /// Records the items of a module that programs reach by `path`. Returns the modules that it
     /// declares or re-exports, with their paths.
     fn visit(
         &self,
@@ -84,7 +84,7 @@ impl Surface {
         all.map(|(name, source)| (join(module, source), join(path, name))).collect()
     }
 
-    /// Returns what a name stands for in a module; several things if features choose one.
+    /// Resolves a name in a module. There are several results if it depends on Cargo features.
     fn places(&self, module: &str, name: &str) -> Vec<Place> {
         let Some(file) = self.0.get(module) else { return Vec::new() };
         let is_own = file.items.iter().any(|item| item.is_whole && item.owner == name);
@@ -93,7 +93,7 @@ impl Surface {
         own.into_iter().chain(uses.flat_map(|(_, path)| self.follow(module, path))).collect()
     }
 
-    /// Returns what the path of a `use` in a module stands for.
+    /// Resolves the path of a `use` in a module.
     fn follow(&self, module: &str, path: &str) -> Vec<Place> {
         let (start, name) = path.rsplit_once("::").unwrap_or(("", path));
         match start.strip_prefix("crate") {
@@ -102,8 +102,8 @@ impl Surface {
         }
     }
 
-    /// Returns where the type of a member is: what the member's file has taken from another room,
-    /// or as near to the member as there is one of that name.
+    /// Finds the type that a member belongs to: the type that the member's file imports under that
+    /// name, or else the one of that name in the nearest module.
     fn place_of(&self, module: &str, item: &Item) -> Option<Place> {
         let imports = self.0.get(module).into_iter().flat_map(|file| &file.imports);
         let mut types = imports.filter(|(name, _)| *name == item.owner);
@@ -129,7 +129,7 @@ fn join(module: &str, name: &str) -> String {
     format!("{module}::{name}")
 }
 
-/// Puts the Rust sources of the library below `folder` into `texts`, named from `src/` on.
+/// Adds the library's Rust sources below `folder` to `texts`, with names relative to `src/`.
 fn collect(folder: &Path, texts: &mut Vec<(String, String)>) {
     for entry in fs::read_dir(folder).expect("a folder can be read") {
         let path = entry.expect("so can its entries").path();

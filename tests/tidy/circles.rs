@@ -1,6 +1,6 @@
-//! Circles between the files of a Rust module: files that import one another around cannot be read
-//! one after the other, nor moved or tested alone. A module may know the modules in it, and they
-//! it.
+//! Finds import cycles between the files of a Rust module. Files in a cycle cannot be read in
+//! order, or moved or tested separately. Imports between a module and its own submodules are
+//! allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,8 @@ use super::imports;
 use super::layers::layer;
 use super::source::{Language, Source};
 
-/// Returns the files that are in a circle, each with the files of its circles that it imports.
+/// Returns a complaint for each file in an import cycle, naming the files in cycles that it
+/// imports.
 pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     imports::CRATES.into_iter().flat_map(|folder| circles_in(folder, sources)).collect()
 }
@@ -32,7 +33,8 @@ fn circles_in(folder: &str, sources: &[Source]) -> Vec<String> {
         });
         imports.insert(module, of_file.collect());
     }
-    // Who imports nothing of the rest, or is not imported by it, is in no circle.
+    // Repeatedly remove the modules that import none of the rest, or that none of the rest imports.
+    // They cannot be in a cycle.
     loop {
         let used: BTreeSet<&str> = imports.values().flatten().copied().collect();
         let free = |module: &&str| imports[module].is_empty() || !used.contains(module);
@@ -54,17 +56,17 @@ fn circles_in(folder: &str, sources: &[Source]) -> Vec<String> {
     imports.into_iter().map(complaint).collect()
 }
 
-/// Whether a module is `outer` or one of the modules in it.
+/// Whether `module` is `outer` or one of its submodules.
 fn is_within(module: &str, outer: &str) -> bool {
     module.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
-/// Returns the entry of the table of layers that a module belongs to.
+/// Returns the entry of the layer table that a module belongs to.
 fn layer_of(module: &str) -> Option<(&'static str, u32)> {
     layer(&module.replace("::", "/"))
 }
 
-/// Returns the longest beginning of `path` that is a module.
+/// Returns the longest prefix of `path` that is a module.
 fn enclosing(mut path: &str, is_module: impl Fn(&str) -> bool) -> Option<&str> {
     while !is_module(path) {
         path = path.rsplit_once("::")?.0;

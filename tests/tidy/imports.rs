@@ -1,11 +1,11 @@
-//! Which Rust file imports which, read from the paths that it names.
+//! Finds the imports of a Rust file from the paths in its source.
 
 use super::source::{Language, Source};
 
 /// A path from the crate's root, such as `["node", "net", "tcp"]`.
 type Path = Vec<String>;
 
-/// The folders of the crates whose imports are checked. The replay is a program of its own.
+/// The folders of the crates whose imports are checked. `hit_ratio` is a separate program.
 pub(crate) const CRATES: [&str; 3] = ["src/", "xtask/src/", "xtask/src/hit_ratio/"];
 
 /// Returns the folder of the crate that a file belongs to. A `mod.rs` is no crate's root, so it
@@ -15,7 +15,7 @@ pub(crate) fn crate_of(file: &str) -> Option<&'static str> {
     CRATES.into_iter().rfind(is_in)
 }
 
-/// Returns the paths that a file names outside its tests, each with its line.
+/// Returns the paths that a file uses outside its unit tests, each with its line number.
 pub(crate) fn named(source: &Source) -> Vec<(usize, Path)> {
     if source.language != Language::Rust {
         return Vec::new();
@@ -39,8 +39,8 @@ pub(crate) fn named(source: &Source) -> Vec<(usize, Path)> {
     all
 }
 
-/// Adds the paths of a tree such as `a::{b, c::d}` that begins in the module `base`; returns what
-/// follows the tree.
+/// Expands a use tree such as `a::{b, c::d}`, relative to the module `base`, and adds its paths to
+/// `paths`. Returns the text after the tree.
 fn leaves<'a>(text: &'a str, base: &[String], paths: &mut Vec<Path>) -> &'a str {
     let text = text.trim_start();
     if let Some(mut rest) = text.strip_prefix('{') {
@@ -73,7 +73,7 @@ fn is_word(char: char) -> bool {
     char.is_alphanumeric() || char == '_'
 }
 
-/// Returns the path of the module that a file is.
+/// Returns the module path of a file.
 pub(crate) fn module(file: &str) -> Path {
     let file = file[crate_of(file).map_or(0, str::len)..].trim_end_matches(".rs");
     let names = file.split('/').filter(|name| !matches!(*name, "mod" | "lib"));

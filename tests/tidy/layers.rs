@@ -3,8 +3,8 @@
 use super::source::{Language, Source};
 use super::{imports, typescript};
 
-/// The modules below `src/` and their layers. Of the paths that a file begins with, the last
-/// counts.
+/// The modules below `src/` and their layers. If several entries match a file, the last one
+/// applies.
 const LAYERS: &[(&str, u32)] = &[
     ("index", 0),
     ("time", 1),
@@ -15,7 +15,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("local/sync", 9),
     ("local/future", 10),
     ("http", 4),
-    // What `cluster` exports: the calls of the coordinator and of a replica.
+    // The exports of `cluster` itself: the APIs of the coordinator and of a replica.
     ("cluster", 7),
     ("cluster/wire", 3),
     ("cluster/near", 3),
@@ -67,7 +67,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("ts/entry", 10),
 ];
 
-/// The lowest layer of Rust that may ask the platform for time and random numbers.
+/// The lowest Rust layer that may get the time and random numbers from the platform.
 pub(crate) const PLATFORM: u32 = 8;
 
 /// Returns the module and the layer of a path below `src/`.
@@ -79,7 +79,7 @@ pub(crate) fn layer(path: &str) -> Option<(&'static str, u32)> {
     LAYERS.iter().rfind(|(module, _)| is_in(module)).copied()
 }
 
-/// Complains of each import from a module that is not below the file's own.
+/// Reports each import from another module that is not in a lower layer.
 pub(crate) fn imports_go_down(source: &Source) -> Vec<String> {
     let Some(path) = source.path.strip_prefix("src/") else { return Vec::new() };
     let Some((own, level)) = layer(path) else { return vec!["1: its module has no layer".into()] };
@@ -95,7 +95,7 @@ pub(crate) fn imports_go_down(source: &Source) -> Vec<String> {
     imported.into_iter().filter_map(complaint).collect()
 }
 
-/// Returns the paths that a Rust file names, but for what the front of a module re-exports.
+/// Returns the paths that a Rust file uses, except the re-exports of a `mod.rs` or `lib.rs`.
 fn rust_imports(source: &Source) -> Vec<(usize, String)> {
     let is_front = source.path.ends_with("/mod.rs") || source.path == "src/lib.rs";
     let is_reexport = |number: usize| is_front && source.code[number - 1].starts_with("pub use ");

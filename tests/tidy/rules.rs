@@ -1,4 +1,4 @@
-//! The rules, each with a sample that breaks it.
+//! The style rules for single files. Each has a test with a sample that violates it.
 
 use super::layers::{PLATFORM, layer};
 use super::source::{Language, Source};
@@ -24,7 +24,7 @@ pub(crate) fn purity(source: &Source) -> Vec<String> {
     forbid(source, &banned)
 }
 
-/// A file is one thought. Doc comments do not count, so that none is cut to meet the limit.
+/// Limits the length of a file. Doc comments do not count, so that none is cut to meet the limit.
 pub(crate) fn file_length(source: &Source) -> Vec<String> {
     let lines = source.lines.len() - source.doc_comment_lines();
     if lines <= FILE_LINES_MAX {
@@ -33,7 +33,7 @@ pub(crate) fn file_length(source: &Source) -> Vec<String> {
     vec![format!("{lines}: more than {FILE_LINES_MAX} lines without doc comments")]
 }
 
-/// A function fits on a screen. Found by its indentation, which rustfmt keeps honest.
+/// Limits the length of a Rust function. Its end is found by indentation, which rustfmt enforces.
 pub(crate) fn function_length(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
     let mut open: Option<(usize, &str)> = None;
@@ -58,7 +58,7 @@ pub(crate) fn function_length(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// Two files fit side by side.
+/// Limits the length of a line, so that two files fit side by side.
 pub(crate) fn line_length(source: &Source) -> Vec<String> {
     let lines = (1..).zip(&source.lines).filter(|_| source.language != Language::JavaScript);
     lines
@@ -67,7 +67,7 @@ pub(crate) fn line_length(source: &Source) -> Vec<String> {
         .collect()
 }
 
-/// What is not done is not merged, and a test that is skipped is a rule that is not kept.
+/// Forbids unfinished code, debugging leftovers and skipped tests.
 pub(crate) fn leftovers(source: &Source) -> Vec<String> {
     match source.language {
         Language::Rust => forbid(source, &["#[ignore", "todo!", "unimplemented!", "dbg!"]),
@@ -75,7 +75,7 @@ pub(crate) fn leftovers(source: &Source) -> Vec<String> {
     }
 }
 
-/// The library never gives up without a reason: `expect` says why it cannot happen.
+/// Forbids `unwrap` in the library, which uses `expect` to say why a failure cannot happen.
 pub(crate) fn unwraps(source: &Source) -> Vec<String> {
     if source.language != Language::Rust || !source.path.starts_with("src/") {
         return Vec::new();
@@ -89,7 +89,7 @@ pub(crate) fn unwraps(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// Complains of every line of code that holds one of `words`.
+/// Reports every line of code that contains one of `words`.
 fn forbid(source: &Source, words: &[&str]) -> Vec<String> {
     let mut complaints = Vec::new();
     for (number, line) in source.numbered() {
@@ -104,7 +104,7 @@ fn forbid(source: &Source, words: &[&str]) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// Returns how often `rule` complains of `text`.
+    /// Returns the number of complaints that `rule` has about `text`.
     fn complaints(rule: fn(&Source) -> Vec<String>, path: &str, text: &str) -> usize {
         rule(&Source::new(path, text).expect("a known language")).len()
     }

@@ -1,4 +1,4 @@
-//! One source file as the rules see it.
+//! A source file, preprocessed for the rules.
 
 /// The languages that have rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -8,19 +8,19 @@ pub(crate) enum Language {
     JavaScript,
 }
 
-/// A file, its lines, and its lines without what is not code.
+/// A file with its lines, both complete and reduced to code.
 pub(crate) struct Source {
     pub(crate) path: String,
     pub(crate) language: Language,
     pub(crate) lines: Vec<String>,
-    /// The same lines without comments and without what stands in quotes.
+    /// The lines without comments, string literals and character literals.
     pub(crate) code: Vec<String>,
-    /// From this line on a Rust file is its own unit tests.
+    /// The index of the line at which a Rust file's unit tests begin.
     pub(crate) tests_from: usize,
 }
 
 impl Source {
-    /// Returns the source, or `None` if no rule knows its language.
+    /// Returns `None` if the file's language has no rules.
     pub(crate) fn new(path: &str, text: &str) -> Option<Self> {
         let language = match path.rsplit('.').next() {
             Some("rs") => Language::Rust,
@@ -36,7 +36,7 @@ impl Source {
         Some(Self { path: path.replace('\\', "/"), language, lines, code, tests_from })
     }
 
-    /// Returns the numbered lines of code, the first being 1.
+    /// Returns the lines of code with their line numbers, starting at 1.
     pub(crate) fn numbered(&self) -> impl Iterator<Item = (usize, &str)> {
         (1..).zip(self.code.iter().map(String::as_str))
     }
@@ -61,10 +61,10 @@ impl Source {
     }
 }
 
-/// Blanks comments and the insides of quotes, keeping every line break.
+/// Removes comments and quoted literals, but keeps every line break.
 ///
-/// A lifetime is told from a character by what follows; a regular expression in JavaScript that
-/// holds a quote would mislead it, and can be written with `\x22`.
+/// A lifetime is distinguished from a character literal by the characters that follow. A quote in a
+/// JavaScript regular expression would confuse this function, so write it as `\x22`.
 fn strip(text: &str, is_rust: bool) -> String {
     let mut code = String::with_capacity(text.len());
     let mut rest = text;
@@ -91,7 +91,7 @@ fn strip(text: &str, is_rust: bool) -> String {
     code
 }
 
-/// Returns the length of what stands in quotes, both included.
+/// Returns the length of the quoted literal at the start of `text`, including both quotes.
 fn quoted(text: &str, quote: char) -> usize {
     let mut is_escaped = false;
     for (at, char) in text.char_indices().skip(1) {
@@ -105,7 +105,7 @@ fn quoted(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// Returns the length of a character literal, 0 if it is a lifetime.
+/// Returns the length of the character literal at the start of `text`, or 0 for a lifetime.
 fn character(text: &str) -> usize {
     let mut chars = text.char_indices().skip(1);
     match (chars.next(), chars.next()) {

@@ -1,10 +1,10 @@
-//! Where tests and benchmarks get their helpers: what two folders share is in `tests/lib`.
+//! The import rule for tests and benchmarks: helpers that two folders share belong in `tests/lib`.
 
 use super::source::{Language, Source};
 
 const SHARED: &str = "tests/lib";
 
-/// What stands before the path of a script that is imported, or started as a program.
+/// The code that precedes the path of a script that is imported, or started as a program.
 const IMPORTS: [&str; 5] = ["from", "import", "import(", "require(", "new URL("];
 
 /// A script imports nothing from a folder of `tests` but its own and `tests/lib`, and a test
@@ -59,7 +59,7 @@ fn scripts_named(source: &Source) -> Vec<(usize, String)> {
     all
 }
 
-/// Returns the path from the project's root of what `file` names by `specifier`.
+/// Resolves the import `specifier` in `file` to a path from the project's root.
 fn resolve(file: &str, specifier: &str) -> String {
     let mut names: Vec<&str> = file.split('/').collect();
     names.pop();

@@ -1,4 +1,4 @@
-//! The imports of `src/ts`: no files import one another in a circle. Imports of types count too.
+//! Checks that `src/ts` has no import cycles. Type-only imports count too.
 
 use std::collections::{HashMap, HashSet};
 
@@ -19,7 +19,7 @@ pub(crate) fn imports(source: &Source) -> Vec<(usize, String)> {
     found
 }
 
-/// Returns the path below `src/` of what `folder` calls `name`; `None` if it lies outside.
+/// Resolves the import `name` in `folder` to a path below `src/`, or `None` if it is outside.
 fn resolve(folder: &str, name: &str) -> Option<String> {
     let mut parts: Vec<&str> = folder.split('/').filter(|part| !part.is_empty()).collect();
     for part in name.split('/') {
@@ -32,7 +32,7 @@ fn resolve(folder: &str, name: &str) -> Option<String> {
     Some(parts.join("/").replace(".js", ".ts"))
 }
 
-/// Returns each circle of files that import one another, once.
+/// Returns each import cycle once.
 pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     let files: HashMap<&str, Vec<String>> = sources
         .iter()
@@ -49,7 +49,7 @@ pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     found
 }
 
-/// Follows the imports of `file`, which `way` has led to.
+/// Searches depth first from `file`. `way` is the chain of imports that led to it.
 fn follow<'a>(
     files: &'a HashMap<&str, Vec<String>>,
     file: &'a str,
@@ -68,7 +68,7 @@ fn follow<'a>(
     }
 }
 
-/// A comment that sends its reader to a file names one that is there.
+/// Checks that every project path that a comment names in backticks exists.
 pub(crate) fn named_files(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
     for (number, line) in (1..).zip(&source.lines).take(source.tests_from) {
@@ -81,7 +81,7 @@ pub(crate) fn named_files(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// Whether a text in backticks is the path of a file of the project, without placeholders.
+/// Whether a text in backticks is a path in the project, without placeholders.
 fn names_a_file(name: &str) -> bool {
     let is_plain = |char: char| char.is_alphanumeric() || "/._-".contains(char);
     let is_placeholder = |part: &str| part.len() > 1 && part.chars().all(char::is_uppercase);
