@@ -1,13 +1,12 @@
-//! What Rust programs can reach of the library, line by line: nobody takes any of it away, or adds
-//! to it, without seeing it in the diff.
+//! Snapshot tests of the crate's public API, so that every removal or addition shows in a diff.
 //!
-//! - `tests/released/VERSION/crate-api.txt` is what a release promises (docs/rust.md): since 0.2.0,
-//!   every public item. All of it stays, and nothing writes these lists anew.
-//! - `tests/golden/api.txt` is all of today's, internals included. `BLESS=1 cargo test --test api`
-//!   adds what is new; a line is only ever taken out by hand.
+//! - `tests/released/VERSION/crate-api.txt` is the API that a release promises (docs/rust.md):
+//!   since 0.2.0, every public item. All of it has to stay, and these lists are never regenerated.
+//! - `tests/golden/api.txt` is the whole current API, including internals.
+//!   `BLESS=1 cargo test --test api` adds new items. Lines are only ever removed by hand.
 //!
-//! The lists are read from the sources, since rustdoc tells them to machines only on nightly. What
-//! is implemented for a type is not in them: `tests/released.rs` uses it.
+//! The lists are parsed from the sources, since rustdoc's JSON output needs nightly. They do not
+//! include trait implementations, which `tests/released.rs` checks by using them.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "api/source.rs"]
@@ -137,7 +136,7 @@ pub struct Unreachable;
     assert_eq!(lines.iter().map(String::as_str).collect::<Vec<_>>(), expected);
 }
 
-/// A file that adds to a type of another.
+/// A sample private module that adds a method to a type from another file.
 const CLOSED: &str = "
 use crate::room::Thing;
 impl<T> Thing
@@ -164,14 +163,15 @@ fn without_last_default(line: &str) -> Option<String> {
     start.contains(": pub struct ").then(|| format!("{start}>"))
 }
 
-/// Returns the lines of a list that hold no more, each with what has its name now.
+/// Returns the lines of `list` that are no longer in the API, each with the item that now has its
+/// name, if any.
 fn gone(list: &str, today: &BTreeSet<String>) -> Vec<String> {
     let key = |line: &str| {
         let (path, item) = line.split_once(": ").unwrap_or((line, ""));
         (path.to_string(), name_of(item).to_string())
     };
-    // A function that may now be called in a constant may still be called elsewhere.
-    // A type parameter that now has a default may still be given.
+    // Two changes are compatible: a function may become `const`, and a type parameter may gain a
+    // default.
     let holds = |line: &str| {
         today.contains(line)
             || today.iter().any(|now| without_last_default(now).is_some_and(|it| it == line))

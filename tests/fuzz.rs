@@ -49,7 +49,7 @@ macro_rules! fuzz_target {
 }
 use fuzz_target;
 
-/// The targets are checked here with `std`, which their own package has to ask for.
+/// The targets are checked here with the `std` feature, so their own package has to enable it too.
 #[test]
 fn the_fuzz_package_enables_the_std_feature() {
     let mut lines = include_str!("../fuzz/Cargo.toml").lines();

@@ -1,13 +1,15 @@
-//! The oldest compiler that the manifest promises is not run here. For the standard library
-//! clippy's lint stands for it: this shows that the lint is on with our settings, and that it can
-//! fail. The lint does not know the language: newer syntax is searched for.
+//! Checks the minimum supported Rust version (MSRV) without running that compiler.
+//!
+//! Clippy's `incompatible_msrv` lint covers the standard library, so one test shows that the lint
+//! is enabled with our settings and can fail. The lint does not cover the language, so another test
+//! searches the sources for newer syntax.
 #![cfg(not(target_arch = "wasm32"))]
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-/// `Duration::from_mins` has been stable since 1.91.
+/// A crate that calls `Duration::from_mins`, which has been stable only since Rust 1.91.
 const NEWER: &str = "//! A crate.
 
 /// Returns a span.
@@ -16,7 +18,8 @@ pub fn span() -> std::time::Duration {
 }
 ";
 
-/// Returns whether clippy takes a crate of our lints that promises `rust`, and what it says.
+/// Runs clippy with our lints on [`NEWER`], with `rust` as its `rust-version`. Returns whether it
+/// passes, and its output.
 fn clippy(name: &str, rust: &str) -> (bool, String) {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(folder.join("src")).expect("a folder");
@@ -54,7 +57,7 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     entries.flat_map(files).filter(|path| path.extension().is_some_and(|end| end == "rs")).collect()
 }
 
-/// Returns what stands between `if let` and `=>` in each arm of a match with such a guard.
+/// Returns the condition of each `if let` guard of a match arm.
 fn guards(text: &str) -> Vec<&str> {
     let conditions = text.split("if let ").skip(1).filter_map(|rest| rest.split(['{', ';']).next());
     conditions.filter_map(|condition| condition.split_once("=>")).map(|(guard, _)| guard).collect()
@@ -62,7 +65,7 @@ fn guards(text: &str) -> Vec<&str> {
 
 #[test]
 fn no_match_has_a_guard_that_the_promised_compiler_refuses() {
-    // Stable since 1.95.
+    // `if let` guards have been stable only since Rust 1.95.
     assert_eq!(guards("match a { b if let Some(c) = b => c, _ => { if let d = e { } } }").len(), 1);
     for path in sources(Path::new("src")) {
         let text = fs::read_to_string(&path).expect("a text");

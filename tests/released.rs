@@ -1,7 +1,8 @@
-//! Programs written against released versions of the crate compile, and do what they did.
+//! Backward compatibility: programs written for released versions of the crate still compile and
+//! behave the same.
 //!
-//! `released/0.1.0/program.rs` brings its own clock and is run here with the feature `std`, and in
-//! `tests/wasm.rs` without; what only `std` has is here.
+//! `released/0.1.0/program.rs` has its own clock. It runs here with the `std` feature, and in
+//! `tests/wasm.rs` without it. This file also tests the APIs that need `std`.
 #![cfg(all(feature = "std", not(target_arch = "wasm32")))]
 
 #[path = "released/0.1.0/program.rs"]
@@ -93,7 +94,7 @@ fn a_manifest_of_0_1_0_finds_its_features_and_its_compiler() {
     let manifest = fs::read_to_string("Cargo.toml").expect("the manifest is there");
     let (_, features) = manifest.split_once("[features]").expect("there are features");
     let features = features.split("\n[").next().unwrap_or_default();
-    // The first three are of 0.1.0, the others of 0.1.1.
+    // The first three features exist since 0.1.0, and the others since 0.1.1.
     for name in ["default", "std", "node", "web", "tokio", "client", "redis", "nats"] {
         assert!(
             features.lines().any(|line| line.starts_with(&format!("{name} = "))),

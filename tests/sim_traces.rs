@@ -1,5 +1,5 @@
-//! The tests of the simulator's traces in WebAssembly, in Node; natively `tests/cluster/sim.rs` has
-//! them.
+//! Runs the simulator's trace tests in WebAssembly, in Node. `tests/cluster/sim.rs` runs them
+//! natively.
 #![cfg(target_arch = "wasm32")]
 
 #[path = "lib/search.rs"]

@@ -1,8 +1,7 @@
-//! The rules of the project that a program checks: what a reviewer would otherwise have to
-//! remember.
+//! Lints for the project's own rules, which a reviewer would otherwise have to remember.
 //!
-//! Each rule is a function from one file to its complaints, so that its own test can show it a
-//! sample that breaks it: a check that cannot fail checks nothing.
+//! Each rule is a function from one file to a list of complaints, so that a unit test can show that
+//! the rule fails on a sample that violates it.
 #![cfg(not(target_arch = "wasm32"))]
 
 #[path = "tidy/circles.rs"]
@@ -26,10 +25,10 @@ use std::sync::LazyLock;
 
 use source::Source;
 
-/// A rule: what is wrong with this file, `line: what`.
+/// A rule returns its complaints about a file, each in the form `line: message`.
 type Rule = fn(&Source) -> Vec<String>;
 
-/// Where the project's own code is.
+/// The folders with the project's own code.
 const ROOTS: [&str; 6] = ["src", "tests", "examples", "benches", "xtask", "www"];
 
 #[test]
@@ -76,7 +75,7 @@ fn nothing_is_left_undone_skipped_or_unwrapped() {
     enforce(&[rules::leftovers, rules::unwraps]);
 }
 
-/// rustdoc cannot run this example of the manual, so the page's tests do.
+/// rustdoc cannot run this example from the manual, so the tests of `examples/page` do.
 #[test]
 fn manual_prints_the_test_that_runs_in_a_page() {
     let read = |path| fs::read_to_string(path).expect("the file is there");
@@ -85,7 +84,7 @@ fn manual_prints_the_test_that_runs_in_a_page() {
     assert!(read("docs/rust.md").contains(&format!("```rs\n{test}```")));
 }
 
-/// It lacks axum for this one.
+/// rustdoc cannot compile this example from the manual, because the crate does not depend on axum.
 #[test]
 fn manual_prints_the_smallest_service() {
     let read = |path| fs::read_to_string(path).expect("the file is there");
@@ -95,7 +94,7 @@ fn manual_prints_the_smallest_service() {
     assert!(read("docs/rust.md").contains(&format!("```rs\n{service}```")));
 }
 
-/// Nor can it compile this one, whose size is measured.
+/// rustdoc cannot compile this example either. `xtask/client-size` builds it to measure its size.
 #[test]
 fn manual_prints_the_smallest_page_with_a_client() {
     let read = |path| fs::read_to_string(path).expect("the file is there");
@@ -104,7 +103,8 @@ fn manual_prints_the_smallest_page_with_a_client() {
     assert!(read("docs/rust-cluster.md").contains(&format!("```rs\n{page}```")));
 }
 
-/// The crate is in no registry, and rustdoc knows no relative links, so the page names paths.
+/// The crate is not in a registry, and rustdoc does not support relative links, so its front page
+/// names files by their paths.
 #[test]
 fn front_page_of_the_crate_names_files_that_the_crate_includes() {
     let read = |path| fs::read_to_string(path).expect("the file is there");
@@ -119,7 +119,7 @@ fn front_page_of_the_crate_names_files_that_the_crate_includes() {
     }
 }
 
-/// Runs `rules` over every file of the project and lists all that they complain of.
+/// Runs `rules` on every source file of the project, and fails with a list of all complaints.
 fn enforce(rules: &[Rule]) {
     static SOURCES: LazyLock<Vec<Source>> =
         LazyLock::new(|| ROOTS.iter().flat_map(|root| read(Path::new(root))).collect());
@@ -132,7 +132,7 @@ fn enforce(rules: &[Rule]) {
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
-/// Returns the sources under `path`; what tools have made or fetched is not ours to judge.
+/// Returns the sources under `path`, except generated and downloaded files.
 fn read(path: &Path) -> Vec<Source> {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if matches!(name, "node_modules" | "target" | "pkg" | "dist") || name.starts_with('.') {

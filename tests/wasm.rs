@@ -1,12 +1,11 @@
-//! The door of the local caches, called from inside WebAssembly as
-//! `src/ts/local/slots/slot-table.ts` calls it from outside: by its methods and by views of memory.
+//! Tests of `LocalCore`, the WebAssembly exports of the local caches. They are used from inside
+//! WebAssembly as `src/ts/local/slots/slot-table.ts` uses them: through methods and memory views.
 //!
-//! Its modules test the other doors, the client, the clock and the cache for async code.
+//! The submodules test the cluster's exports, the client, the clock and `future::Cache`.
 //!
 //! There is no `wasm_bindgen_test_configure!`, so this runs in Node, or in the kind of worker that
-//! a variable such as `WASM_BINDGEN_USE_SERVICE_WORKER` names; `tests/wasm_page.rs` runs it in a
-//! page. A failed random run names its seed; `SEED=7` in the environment of the build runs that one
-//! alone.
+//! a variable such as `WASM_BINDGEN_USE_SERVICE_WORKER` selects. `tests/wasm_page.rs` runs it in a
+//! page. A failed random test prints its seed. Set `SEED=7` at build time to run only that seed.
 #![cfg(target_arch = "wasm32")]
 
 #[path = "wasm/client/mod.rs"]
@@ -71,7 +70,7 @@ fn a_mark_written_through_the_view_is_a_use() {
     door.hit(slots[1]);
     door.insert(0.0, 9.0, 1.0);
     assert_eq!(door.removals(), [(slots[2], EVICTED)]);
-    // The queue of victims is there now, and a use must take its slot out of it.
+    // The eviction has built the queue of victims. A hit must now remove its slot from that queue.
     door.hit(slots[0]);
     door.insert(0.0, 9.0, 1.0);
     assert_eq!(door.removals(), [(slots[1], EVICTED)]);
@@ -86,7 +85,7 @@ fn hits_in_the_log_count_before_the_next_victim_is_chosen() {
     door.insert(0.0, 9.0, 1.0);
     assert_eq!(door.removals(), [(second, EVICTED)]);
     assert_eq!(door.logged(), 0);
-    // A full log is drained by itself, and the hits of both its halves count.
+    // A full log is drained automatically, and all of its hits count.
     let third = second;
     for _ in 0..HIT_LOG {
         door.hit(third);
@@ -96,7 +95,8 @@ fn hits_in_the_log_count_before_the_next_victim_is_chosen() {
     assert_eq!(door.removals(), [(first, EVICTED)]);
 }
 
-/// Whoever takes over the slots that SIEVE names evicts those that calls would evict.
+/// Reusing the slots that SIEVE announces in advance must evict the same entries as calling
+/// `insert`.
 #[wasm_bindgen_test]
 fn victims_that_are_announced_in_advance_match_those_that_inserts_evict() {
     let mut doors = [Door::new(SIEVE, 100, NEVER), Door::new(SIEVE, 100, NEVER)];
@@ -110,7 +110,8 @@ fn victims_that_are_announced_in_advance_match_those_that_inserts_evict() {
                 door.hit(slot);
             }
         } else if (random >> 16).is_multiple_of(64) && is_held && doors[0].held() == 100 {
-            // The next insert takes its slot, so that the slots in use are those below `held`.
+            // The insert reuses the freed slot, so the slots in use stay exactly those below
+            // `held`.
             for door in &mut doors {
                 door.remove(slot);
                 door.insert(0.0, NEVER, 0.0);

@@ -1,7 +1,8 @@
-//! `cluster::Client` in a browser: by WebSocket and fetch to processes of `tidecache-node`, and by
-//! ports to workers with the nodes of the npm package.
+//! Tests of `cluster::Client` in a browser: over WebSocket and fetch to `tidecache-node` processes,
+//! and over message ports to workers that run the npm package's nodes.
 //!
-//! `tests/wasm_network/servers.mjs` runs this, and starts and kills the servers that it asks for.
+//! `tests/wasm_network/servers.mjs` runs these tests, and starts and kills servers on their
+//! request.
 #![cfg(target_arch = "wasm32")]
 
 use std::time::Duration;
@@ -20,7 +21,7 @@ use web_sys::{MessageChannel, Response};
 const TOKEN: &str = "a-token-of-the-tests";
 const SCHEMES: [&str; 2] = ["ws", "http"];
 
-/// The timeout of calls that have to be answered, and the longest that the nodes allow.
+/// The timeout for calls that must succeed. It is also the longest that the nodes allow.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[wasm_bindgen]
@@ -175,7 +176,7 @@ async fn requests_and_sockets_end_with_their_client() {
     }
 }
 
-/// A service worker cannot start workers, so its command leaves this one out.
+/// A service worker cannot start workers, so the test command for service workers skips this test.
 #[wasm_bindgen_test]
 async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
     let script = format!(
@@ -191,7 +192,8 @@ async fn nodes_in_workers_serve_a_client_while_one_is_terminated() {
     for id in ["a", "b", "c"] {
         let options = JSON::parse(&format!(r#"{{"type":"module","name":"{id}"}}"#)).expect("JSON");
         let worker = Worker::new(&url, &options);
-        // One node is behind a channel; the others are reached by their workers.
+        // Node `b` is reached through a `MessageChannel`, and the others directly through their
+        // workers.
         nodes.push(if id == "b" {
             let channel = MessageChannel::new().expect("browsers have channels");
             worker.post("attach", &Array::of1(&channel.port1()));
@@ -216,7 +218,7 @@ fn client(scheme: &str, hosts: &[String], token: &str) -> Client {
     client.expect("the options are valid")
 }
 
-/// Reads, which must fail, until the error says `reason`.
+/// Repeats a read, which must fail, until its error contains `reason`.
 async fn failure(client: &Client, reason: &str) -> ClientError {
     let hasty = client.with_timeout(Duration::from_millis(100));
     let mut seen = String::new();
@@ -231,7 +233,7 @@ async fn failure(client: &Client, reason: &str) -> ClientError {
     panic!("no error says `{reason}`: {seen}")
 }
 
-/// Writes, which must succeed, until `count` nodes are up.
+/// Repeats a write, which must succeed, until exactly `count` nodes are up.
 async fn until_up(client: &Client, count: usize) {
     loop {
         client.set("k", &count).await.expect("two nodes answer");
@@ -242,19 +244,19 @@ async fn until_up(client: &Client, count: usize) {
     }
 }
 
-/// Waits until the faulty server has this many open requests or sockets of a kind.
+/// Waits until servers.mjs has `count` open requests or sockets of the kind `of`.
 async fn until_count(of: &str, count: &str) {
     while ask(&format!("count?of={of}")).await != count {
         TimeoutFuture::new(10).await;
     }
 }
 
-/// Returns the hosts and ports of three new nodes.
+/// Starts three nodes, and returns the `HOST:PORT` of each.
 async fn start_nodes(query: &str) -> Vec<String> {
     join_all([(); 3].map(|()| async { ask(&format!("start?{query}")).await })).await
 }
 
-/// Returns the answer of servers.mjs.
+/// Sends a request to servers.mjs, and returns the response body.
 async fn ask(path: &str) -> String {
     text_at(&format!("http://{}/{path}", control().await)).await
 }

@@ -1,6 +1,8 @@
-//! The tests of `tests/wasm.rs` in a page, for `wasm-pack test --headless --chrome` or `--firefox`.
+//! Runs the tests of `tests/wasm.rs` in a page, for `wasm-pack test --headless --chrome` or
+//! `--firefox`.
 //!
-//! wasm-pack runs a program either in Node or in browsers, as the program says; so there are two.
+//! A test program declares whether wasm-pack runs it in Node or in a browser, so each needs its
+//! own.
 #![cfg(target_arch = "wasm32")]
 
 #[path = "wasm.rs"]
