@@ -69,7 +69,7 @@ fn the_public_api_matches_the_golden_list() {
 }
 
 #[test]
-fn the_list_has_what_a_program_can_reach_by_its_shortest_path() {
+fn the_api_list_has_each_reachable_item_under_its_shortest_path() {
     let lib = "
 pub mod room;
 mod closed;

@@ -64,7 +64,7 @@ fn guards(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn no_match_has_a_guard_that_the_promised_compiler_refuses() {
+fn no_match_uses_an_if_let_guard_which_the_msrv_lacks() {
     // `if let` guards have been stable only since Rust 1.95.
     assert_eq!(guards("match a { b if let Some(c) = b => c, _ => { if let d = e { } } }").len(), 1);
     for path in sources(Path::new("src")) {

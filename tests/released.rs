@@ -39,14 +39,14 @@ fn a_program_of_0_1_0_stores_reads_and_removes() {
 }
 
 #[test]
-fn a_program_of_0_1_0_gets_what_it_asks_a_builder_for() {
+fn the_builder_options_errors_and_policy_names_of_0_1_0_still_work() {
     program::a_builder_does_what_it_is_told();
     program::a_wrong_wish_has_an_error_of_its_own();
     program::policies_have_their_names();
 }
 
 #[test]
-fn a_program_of_0_1_0_brings_its_own_clock_and_timer() {
+fn a_program_of_0_1_0_can_use_a_custom_clock_and_timer() {
     program::clocks_and_timers_are_what_a_program_brings();
     program::types_can_be_copied_compared_and_printed();
 }
@@ -90,7 +90,7 @@ fn a_program_of_0_1_1_shares_caches_between_threads_and_tasks() {
 }
 
 #[test]
-fn a_manifest_of_0_1_0_finds_its_features_and_its_compiler() {
+fn the_features_and_the_msrv_of_0_1_0_are_still_supported() {
     let manifest = fs::read_to_string("Cargo.toml").expect("the manifest is there");
     let (_, features) = manifest.split_once("[features]").expect("there are features");
     let features = features.split("\n[").next().unwrap_or_default();

@@ -37,7 +37,7 @@ fn modules_import_only_modules_of_lower_layers() {
 }
 
 #[test]
-fn no_files_import_one_another_in_a_circle() {
+fn typescript_files_have_no_import_cycles() {
     let complaints = typescript::circles(&read(Path::new("src/ts")));
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
@@ -53,7 +53,7 @@ fn comments_name_files_that_are_there() {
 }
 
 #[test]
-fn files_of_a_rust_module_do_not_import_one_another_in_a_circle() {
+fn files_of_a_rust_module_have_no_import_cycles() {
     let mut sources = read(Path::new("src"));
     sources.extend(read(Path::new("xtask/src")));
     let complaints = circles::circles(&sources);

@@ -63,7 +63,7 @@ fn a_new_entry_takes_the_slot_of_the_one_that_was_evicted() {
 }
 
 #[wasm_bindgen_test]
-fn a_mark_written_through_the_view_is_a_use() {
+fn a_stamp_written_directly_to_memory_counts_as_a_use() {
     let mut door = Door::new(LRU, 3, NEVER);
     let slots = [(); 3].map(|()| door.insert(0.0, 9.0, 1.0));
     door.hit(slots[0]);
@@ -198,7 +198,7 @@ fn renumbering_keeps_the_order_of_uses() {
 }
 
 #[wasm_bindgen_test]
-fn weights_are_kept_exactly_and_what_is_too_heavy_changes_nothing() {
+fn weights_are_exact_and_an_entry_that_is_too_heavy_evicts_nothing() {
     let mut door = Door::new(LRU, UNLIMITED, 1.0);
     let slots: Vec<u32> = (0..10).map(|_| door.insert(0.0, 9.0, 0.1)).collect();
     assert_eq!(door.held(), 10, "ten tenths are not more than one");

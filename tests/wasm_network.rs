@@ -150,7 +150,7 @@ async fn a_wrong_token_is_the_cause_and_is_not_quoted() {
 }
 
 #[wasm_bindgen_test]
-async fn a_server_that_is_no_node_fails_the_call_with_a_reason() {
+async fn a_server_that_is_not_a_node_fails_the_call_with_a_reason() {
     for (scheme, fault, reason) in [
         ("ws", "text", "not a frame"),
         ("http", "missing", "status 404"),

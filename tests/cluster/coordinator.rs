@@ -279,7 +279,7 @@ fn a_write_that_needs_every_replica_waits_for_every_floor() {
 }
 
 #[test]
-fn a_record_dies_at_its_deadline() {
+fn a_record_expires_at_its_deadline() {
     let mut world = three();
     assert!(is_stored(&put(&mut world, 0)));
     world.run_for(28_000);
@@ -342,7 +342,7 @@ fn a_released_lease_is_available_to_another_client_immediately() {
 }
 
 #[test]
-fn a_slow_node_is_hedged_within_a_twentieth_of_the_reads() {
+fn reads_of_a_slow_node_are_hedged_within_a_budget_of_five_percent() {
     let mut world = three();
     assert!(is_stored(&put(&mut world, 0)));
     for _ in 0..20 {

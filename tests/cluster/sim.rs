@@ -145,7 +145,7 @@ fn the_scenario_for_each_rule_passes_with_all_rules_enabled() {
 }
 
 #[test]
-fn replacements_undo_no_later_write_whatever_goes_wrong() {
+fn replacements_undo_no_later_write_under_random_faults() {
     for seed in seeds(1..=amount(2, longer(50, 2_000))) {
         let violations = run(Plan::of_replacements(seed, Dating::Right)).violations;
         assert_eq!(violations, [""; 0], "SEED={seed}");
@@ -191,7 +191,7 @@ fn markers_stay_invalidated_however_late_the_invalidation_arrives() {
 }
 
 #[test]
-fn markers_stay_invalidated_whatever_goes_wrong() {
+fn markers_stay_invalidated_under_random_faults() {
     let mut renewed = 0;
     for seed in seeds(1..=amount(4, longer(20, 2_000))) {
         let (violations, count) = markers_under_faults(seed);
@@ -204,7 +204,7 @@ fn markers_stay_invalidated_whatever_goes_wrong() {
 
 /// Measures the default policy of the nodes on five workloads, and LRU on one.
 #[test]
-fn the_memory_of_forgotten_keys_costs_little() {
+fn version_floors_for_evicted_keys_cost_few_hits_and_extra_messages() {
     let policy = ReplicaConfig::default().policy;
     let zipf = [0.7, 0.9, 1.1].map(|exponent| (policy, Load::Zipf(exponent)));
     let others = [(policy, Load::Drift), (policy, Load::Scan), (PolicyKind::Lru, Load::Zipf(0.9))];
@@ -230,7 +230,7 @@ fn the_memory_of_forgotten_keys_costs_little() {
 
 /// The reason for the default policy. A long search prints a table of docs/benchmarks-details.md.
 #[test]
-fn no_policy_for_popular_keys_keeps_replicas_closer_than_the_default() {
+fn no_policy_for_popular_keys_causes_fewer_replica_disagreements_than_the_default() {
     use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};
     let reads = longer(12_000, 60_000);
     let disagreements = |policy| {

@@ -60,7 +60,7 @@ fn every_disagreement_with_the_oracle_is_decided_by_an_rfc() {
 
 /// In the cases to which no exception applies, both implementations must agree.
 #[test]
-fn plain_headers_leave_no_room_for_disagreement() {
+fn cases_without_a_known_exception_agree_with_the_oracle() {
     let mut dice = Dice::new(5861);
     let mut compared = 0;
     while compared < amount(500, 20_000) {

@@ -261,7 +261,7 @@ fn a_load_for_which_nobody_waits_is_dropped() {
 }
 
 #[test]
-fn all_who_wait_get_the_same_error() {
+fn all_waiters_of_a_failed_load_get_the_same_error() {
     let cache = Cache::<u32, u32>::new(10);
     let fail = |error| {
         cache.try_get_with(1, async move {
@@ -312,7 +312,7 @@ fn a_load_may_insert_its_value_with_a_lifetime_of_its_own() {
 }
 
 #[test]
-fn a_panic_frees_the_key() {
+fn a_waiter_loads_the_key_after_the_loader_has_panicked() {
     let cache = Cache::new(10);
     let mut leader = Box::pin(cache.get_with(1, async {
         pause().await;
@@ -388,7 +388,7 @@ fn a_stale_value_is_served_if_its_load_takes_long() {
 }
 
 #[test]
-fn an_entry_in_use_is_loaded_ahead_of_its_end() {
+fn refresh_ahead_reloads_an_entry_in_use_before_it_expires() {
     let (cache, clock, background) = timed(|builder| builder.refresh_ahead(0.5));
     let get = |value| block_on(cache.get_with(1, async move { value }));
     assert_eq!(get(1), 1);
@@ -462,7 +462,7 @@ fn a_hung_load_that_the_background_inherits_blocks_its_key_for_a_minute() {
 }
 
 #[test]
-fn of_a_slow_refresh_and_its_successor_the_first_to_end_is_stored() {
+fn the_first_of_two_overlapping_refreshes_to_finish_is_stored() {
     for order in [[0, 1], [1, 0]] {
         let (cache, clock, background) =
             timed(|builder| builder.stale_while_revalidate(10 * MINUTE));

@@ -90,7 +90,7 @@ fn a_cache_without_limits_grows_and_keeps_all() {
 }
 
 #[test]
-fn memory_for_many_entries_changes_no_limit() {
+fn with_capacity_does_not_raise_max_entries() {
     let cache = Cache::builder().max_entries(100).with_capacity(1_000).build().unwrap();
     for key in 0..1_000 {
         cache.insert(key, key);
@@ -114,7 +114,7 @@ fn popular_keys_survive_a_stream_of_new_keys() {
 }
 
 #[test]
-fn an_entry_is_dead_from_its_deadline_on() {
+fn an_entry_is_expired_from_its_deadline_on() {
     let (cache, clock) = timed(100);
     cache.insert(1, 1);
     cache.insert_with_ttl(2, 2, SECOND);
@@ -159,7 +159,7 @@ fn reset_stats_sets_each_counter_to_zero() {
 }
 
 #[test]
-fn a_lifetime_may_begin_anew_with_each_use() {
+fn sliding_restarts_the_ttl_with_each_use() {
     let clock = Hands::default();
     let builder = Cache::builder().default_ttl(10 * SECOND).sliding(true).clock(clock.clone());
     let cache = builder.build().unwrap();
@@ -247,7 +247,7 @@ fn on_removal_gets_each_removed_entry_once_with_its_reason() {
 }
 
 #[test]
-fn tags_find_their_entries() {
+fn invalidate_tag_removes_only_the_entries_that_currently_have_the_tag() {
     let cache = Cache::<&str, u32>::new(100);
     let minute = 60 * SECOND;
     cache.insert_tagged("a", 1, minute, &["x", "y"]);
@@ -262,7 +262,7 @@ fn tags_find_their_entries() {
 }
 
 #[test]
-fn a_tag_finds_each_of_many_entries() {
+fn invalidate_tag_removes_all_of_many_entries() {
     let cache = Cache::<u32, u32>::builder().build().unwrap();
     for key in 0..5_000 {
         cache.insert_tagged(key, key, Duration::MAX, &["all"]);

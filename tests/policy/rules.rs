@@ -33,13 +33,13 @@ fn lru_counts_a_replacement_as_a_use() {
 }
 
 #[test]
-fn fifo_evicts_the_first_that_came_whatever_happens_to_it() {
+fn fifo_evicts_in_insertion_order_despite_reads_and_replacements() {
     assert_eq!(victims(Fifo, 3, "+a +b +c +d +e +f"), "a b c");
     assert_eq!(victims(Fifo, 3, "+a +b +c a a +a +d +e +f"), "a b c");
 }
 
 #[test]
-fn fifo_forgets_the_turn_of_an_entry_that_was_evicted() {
+fn fifo_queues_a_reinserted_key_as_a_new_entry() {
     assert_eq!(victims(Fifo, 2, "+a +b +c +a +d +e"), "a b c a");
 }
 
@@ -62,7 +62,7 @@ fn lfu_keeps_frequency_and_recency_of_a_replaced_entry() {
 }
 
 #[test]
-fn lfu_starts_anew_with_an_entry_that_comes_back() {
+fn lfu_resets_the_frequency_of_a_reinserted_key() {
     assert_eq!(victims(Lfu, 2, "+a a +b b b +c +a +d"), "a c a");
 }
 
@@ -111,7 +111,7 @@ fn w_tinylfu_admits_a_key_that_is_more_frequent_than_the_victim() {
 }
 
 #[test]
-fn w_tinylfu_protects_what_is_used_on_probation() {
+fn w_tinylfu_protects_an_entry_that_is_hit_on_probation() {
     // `b` is evicted first although `a` is older, because `a` is protected.
     assert_eq!(victims(WTinyLfu, 4, "+a +b +c +d a d d +e"), "b");
 }

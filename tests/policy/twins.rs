@@ -31,17 +31,17 @@ use sieve::SieveTwin;
 use tinylfu::WTinyLfuTwin;
 
 #[test]
-fn sieve_chooses_as_the_paper_does() {
+fn sieve_matches_its_reference_model() {
     run(PolicyKind::Sieve, |capacity| Box::new(SieveTwin::new(capacity)));
 }
 
 #[test]
-fn s3_fifo_chooses_as_the_paper_does() {
+fn s3_fifo_matches_its_reference_model() {
     run(PolicyKind::S3Fifo, |capacity| Box::new(S3FifoTwin::new(capacity)));
 }
 
 #[test]
-fn w_tinylfu_chooses_as_the_papers_do() {
+fn w_tinylfu_matches_its_reference_model() {
     run(PolicyKind::WTinyLfu, |capacity| Box::new(WTinyLfuTwin::new(capacity)));
 }
 

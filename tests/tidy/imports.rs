@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_found_wherever_it_begins() {
+    fn imports_are_found_in_use_trees_and_in_inline_paths() {
         let text = "use crate::{a::B, c};\npub use d::{\n    E as F,\n};\n\
             fn g() { super::h::i() }\n// crate::comment\n\
             #[cfg(test)]\nmod tests { use super::*; }";

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_folder_of_a_release_keeps_its_imports() {
+    fn the_frozen_folder_of_a_release_is_exempt_from_the_import_rule() {
         assert!(is_allowed("tests/released/0.1.0/wire/a.mjs", "../../../js/lib/b.mjs"));
         assert!(!is_allowed("tests/released/wire/lib/a.mjs", "../../../js/lib/b.mjs"));
     }

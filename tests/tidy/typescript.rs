@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_caught_once() {
+    fn an_import_cycle_is_reported_once() {
         let file = |name: &str, other: &str| {
             let text = format!("import type {{ A }} from './{other}.js';");
             source(&format!("src/ts/base/{name}.ts"), &text)

@@ -48,7 +48,7 @@ impl Drop for Nodes {
 }
 
 #[tokio::test]
-async fn a_write_brings_its_markers_to_a_node_that_has_restarted_empty() {
+async fn a_tagged_write_restores_its_tag_markers_on_a_node_that_has_restarted_empty() {
     let (_nodes, options) = Nodes::after(
         "shift(-9);
         const cache = new DistributedCache({ nodes, timeout: '60s' });

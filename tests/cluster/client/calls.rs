@@ -27,7 +27,7 @@ async fn a_client_reads_what_another_has_written_until_it_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_keys_are_read_in_their_order_and_cleared_together() {
+async fn get_many_keeps_the_order_of_its_keys_and_clear_removes_them_all() {
     let nodes = three_nodes(&[]);
     let cache = connected(options(&nodes)).await;
     let keys: Vec<String> = (0..1000).map(|number| format!("key {number} ✓")).collect();
@@ -45,7 +45,7 @@ async fn many_keys_are_read_in_their_order_and_cleared_together() {
 }
 
 #[tokio::test]
-async fn values_up_to_a_megabyte_pass_many_at_once() {
+async fn many_values_of_up_to_a_megabyte_can_be_written_and_read_concurrently() {
     let nodes = three_nodes(&[]);
     let cache = connected(options(&nodes)).await;
     let large = "x".repeat((1 << 20) - 2);
@@ -74,7 +74,7 @@ async fn rust_and_javascript_put_a_key_on_the_same_of_five_nodes() {
 }
 
 #[tokio::test]
-async fn a_near_copy_serves_reads_of_one_replica_until_the_key_changes() {
+async fn the_near_cache_serves_reads_with_consistency_one_until_the_key_changes() {
     let nodes = three_nodes(&[]);
     let writer = connected(options(&nodes)).await;
     let quorum = connected(options(&nodes).near_cache(100)).await;

@@ -21,7 +21,7 @@ pub(crate) fn quorum_failure<T: std::fmt::Debug>(result: Result<T, ClientError>)
 }
 
 #[tokio::test]
-async fn an_address_with_a_final_slash_passes_a_proxy_that_routes_it_with_or_without() {
+async fn a_url_with_a_trailing_slash_works_whether_or_not_the_proxy_expects_the_slash() {
     for path in ["/cache/", "/cache"] {
         let node = Node::start(&[]);
         let proxy = route(path, &node).await;
@@ -113,7 +113,7 @@ async fn addresses_of_one_node_count_once_whichever_of_its_threads_they_reach() 
 }
 
 #[tokio::test]
-async fn beyond_ten_thousand_waiting_calls_the_next_fail_at_once() {
+async fn calls_fail_immediately_as_busy_if_ten_thousand_are_already_waiting() {
     let relay = Relay::silent().await;
     let cache = Client::builder().nodes([&relay.url]).timeout(TIMEOUT * 10).build().unwrap();
     for _ in 0..10_000 {
@@ -146,7 +146,7 @@ async fn a_node_that_comes_back_is_connected_again_and_gets_the_writes_that_it_m
 }
 
 #[tokio::test]
-async fn a_higher_epoch_brings_other_nodes_and_takes_over_the_calls_that_wait() {
+async fn reconfigure_with_a_higher_epoch_moves_pending_calls_to_the_new_nodes() {
     let (old, new) = ([Node::start(&[])], three_nodes(&["--epoch", "2"]));
     let cache = connected(options(&old)).await;
     cache.set("old", &1).await.unwrap();

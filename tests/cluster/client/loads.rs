@@ -108,7 +108,7 @@ async fn a_value_that_is_too_large_is_returned_and_not_stored() {
 }
 
 #[tokio::test]
-async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
+async fn without_reachable_nodes_a_loader_runs_only_with_load_when_unavailable() {
     let relay = Relay::silent().await;
     let options = Client::builder().nodes([&relay.url]).timeout(Duration::from_millis(50));
     let strict = options.clone().build().unwrap();
@@ -121,7 +121,7 @@ async fn without_nodes_a_loader_runs_only_if_the_options_say_so() {
 }
 
 #[tokio::test]
-async fn an_entry_of_another_codec_is_a_miss_only_if_the_options_say_so_and_is_left_alone() {
+async fn an_entry_of_another_codec_is_kept_and_is_a_miss_only_with_load_when_unavailable() {
     let nodes = [Node::start(&[])];
     let old = connected(options(&nodes)).await;
     old.set("price", "2.50").await.unwrap();

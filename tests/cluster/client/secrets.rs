@@ -28,7 +28,7 @@ fn guarded_node(name: &str) -> [Node; 1] {
 }
 
 #[tokio::test]
-async fn a_node_with_tokens_takes_only_the_right_one_and_no_message_shows_it() {
+async fn a_node_accepts_only_the_right_token_and_no_error_message_shows_a_token() {
     let nodes = guarded_node("fixed");
     let cache = connected(options(&nodes).token(format!("{TOKEN}\r\n"))).await;
     cache.set("k", &1).await.unwrap();
@@ -42,7 +42,7 @@ async fn a_node_with_tokens_takes_only_the_right_one_and_no_message_shows_it() {
 }
 
 #[tokio::test]
-async fn a_function_is_asked_for_the_token_again_until_the_node_takes_it() {
+async fn token_with_is_called_again_until_the_node_accepts_the_token() {
     static ASKED: AtomicU32 = AtomicU32::new(0);
     let nodes = guarded_node("asked");
     let ask = || async {

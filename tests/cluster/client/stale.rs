@@ -184,7 +184,7 @@ async fn a_client_that_waits_for_a_refresh_gets_its_value_or_after_a_failure_the
 }
 
 #[tokio::test]
-async fn tags_and_windows_fit_into_the_longest_ttl_of_a_node_that_has_just_started() {
+async fn tag_markers_and_stale_windows_fit_into_the_max_ttl_of_a_node_that_has_just_started() {
     let nodes = [Node::start(&["--max-ttl", "1h"])];
     let cache = options(&nodes).stale_if_error(Duration::MAX).build().unwrap();
     cache.with_tags(["t"]).set_with_ttl("k", &1, HOUR / 2).await.unwrap();
@@ -192,7 +192,7 @@ async fn tags_and_windows_fit_into_the_longest_ttl_of_a_node_that_has_just_start
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_tags_make_markers_and_those_outlive_their_entries() {
+async fn only_tagged_writes_create_tag_markers_and_markers_outlive_their_entries() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.builder().reserved_prefix("app:").build().unwrap();
     let mut ask = |words: &str| -> i64 {

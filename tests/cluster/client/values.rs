@@ -191,12 +191,12 @@ fn table(heading: &str, column: usize, lines: Vec<Line>) -> Vec<(Vec<&'static st
 }
 
 #[tokio::test]
-async fn every_line_of_the_tables_of_values_holds_in_both_directions() {
+async fn each_row_of_the_value_tables_holds_between_rust_and_javascript() {
     check_tables(false).await;
 }
 
 #[tokio::test]
-async fn every_line_of_the_tables_of_values_holds_if_javascript_has_compact() {
+async fn each_row_of_the_value_tables_holds_if_javascript_uses_the_compact_option() {
     check_tables(true).await;
 }
 
@@ -282,7 +282,7 @@ async fn javascript_copies_json_far_dates_and_every_typed_array_for_rust() {
 }
 
 #[tokio::test]
-async fn a_value_with_a_type_of_javascript_is_an_error_and_is_not_deleted() {
+async fn a_value_with_a_custom_javascript_type_is_an_error_and_is_not_deleted() {
     /// This type ignores all fields, so any example that is an object could deserialize to it.
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Empty {}

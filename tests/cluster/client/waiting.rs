@@ -242,7 +242,7 @@ async fn after_the_panic_of_a_loader_a_waiting_call_loads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn close_returns_the_leases_in_redis_and_ends_the_waiting_for_others() {
+async fn close_releases_the_leases_in_redis_and_ends_calls_that_wait_for_other_clients() {
     let mut peer = Peer::start("redis", &[]);
     let (cache, other) = (peer.client(), peer.client());
     let call = |key| Box::pin(cache.get_with(key, pending::<u8>()));

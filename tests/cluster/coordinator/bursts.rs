@@ -95,7 +95,7 @@ fn more_than_ten_thousand_requests_that_wait_are_refused_by_the_client() {
 
 /// A client that has started a write must not read the old value from its near cache.
 #[test]
-fn a_write_that_waits_ends_the_near_copy_of_its_key() {
+fn a_queued_write_drops_the_near_copy_of_its_key() {
     let mut alone = Alone::greeted(1, 8);
     alone.get(1, Consistency::One);
     alone.answer_last(0, held(0));
@@ -139,7 +139,7 @@ fn at_most_a_megabyte_of_values_is_in_flight_to_a_node() {
 
 /// Otherwise a later, shorter write would arrive first and be overwritten by the earlier one.
 #[test]
-fn a_write_does_not_overtake_the_values_that_wait() {
+fn a_write_does_not_overtake_queued_writes_of_large_values() {
     let mut alone = Alone::greeted(3, 0);
     (0..3).for_each(|id| put_long(&mut alone, id, 600));
     alone.ask(3, Action::Delete { key: b"k".to_vec() });

@@ -10,7 +10,7 @@ use tidecache::wire::{Reply, Request as Message};
 use super::harness::{Alone, TIMEOUT, config, fill_of, held, put_of, version};
 
 #[test]
-fn a_new_epoch_begins_requests_anew_with_what_is_left_of_their_time() {
+fn a_new_epoch_restarts_requests_with_their_remaining_timeout() {
     let mut alone = Alone::greeted(3, 8);
     alone.get(1, Consistency::Quorum);
     alone.ask(2, Action::Put { key: b"k".to_vec(), value: vec![], flags: 0, ttl: TIMEOUT });

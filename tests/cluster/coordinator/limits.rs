@@ -27,7 +27,7 @@ fn put(ttl_ms: u64) -> Action {
 }
 
 #[test]
-fn one_node_that_allows_nothing_fails_no_call() {
+fn calls_succeed_if_only_one_node_has_too_low_limits() {
     for odd in 0..3 {
         let mut limits = [(DAY_MS, 5_000); 3];
         limits[odd] = (1, 1);
@@ -47,7 +47,7 @@ fn one_node_that_allows_nothing_fails_no_call() {
 }
 
 #[test]
-fn one_node_that_allows_more_allows_nobody_more() {
+fn higher_limits_on_only_one_node_do_not_raise_the_maximum_ttl() {
     let mut alone = told([(DAY_MS, 5_000), (9 * DAY_MS, 99_000), (DAY_MS, 5_000)]);
     let longest = Duration::from_millis(DAY_MS);
     alone.ask(1, put(DAY_MS + 1));
@@ -55,7 +55,7 @@ fn one_node_that_allows_more_allows_nobody_more() {
 }
 
 #[test]
-fn a_call_may_ask_for_what_a_quorum_allows() {
+fn a_write_may_use_a_ttl_that_only_a_quorum_of_the_nodes_allows() {
     let mut alone = told([(DAY_MS, 5_000), (2 * DAY_MS, 5_000), (3 * DAY_MS, 5_000)]);
     alone.ask(1, put(2 * DAY_MS));
     assert_eq!(alone.sent.iter().map(|sent| sent.0).collect::<Vec<_>>(), [1, 2]);

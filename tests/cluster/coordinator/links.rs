@@ -98,7 +98,7 @@ fn the_handshake_eventually_succeeds_on_a_very_slow_link() {
 }
 
 #[test]
-fn a_burst_of_requests_asks_for_the_time_once() {
+fn a_burst_of_requests_samples_the_clock_of_each_node_once() {
     let mut alone = Alone::greeted(3, 0);
     alone.ms += 31_000;
     let before = alone.count(Purpose::Hello);

@@ -16,7 +16,7 @@ fn pushes_are_asked_for_only_if_there_is_a_near_cache() {
 }
 
 #[test]
-fn a_hit_is_kept_near_until_its_key_is_pushed() {
+fn a_hit_stays_in_the_near_cache_until_a_push_invalidates_its_key() {
     let mut alone = Alone::greeted(1, 8);
     alone.get(1, Consistency::One);
     alone.answer_last(0, held(5));
@@ -90,7 +90,7 @@ fn a_new_link_or_a_missing_push_drops_the_near_copies_of_its_node() {
 }
 
 #[test]
-fn a_write_that_waits_for_room_drops_the_near_copy_at_once() {
+fn a_write_that_waits_for_a_congested_link_drops_the_near_copy_immediately() {
     let mut alone = Alone::greeted(1, 8);
     alone.get(1, Consistency::One);
     alone.answer_last(0, held(0));

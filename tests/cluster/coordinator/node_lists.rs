@@ -17,7 +17,7 @@ fn apart() -> Alone {
 }
 
 #[test]
-fn one_refusal_of_the_list_stops_all_calls_and_dials_of_a_new_client() {
+fn a_new_client_stops_all_calls_and_reconnects_if_one_node_rejects_its_node_list() {
     let mut alone = apart();
     assert_eq!(alone.states(), [NodeState::Down; 3]);
     assert_eq!(alone.coordinator.why_silent(0), Cause::Nodes);
@@ -27,7 +27,7 @@ fn one_refusal_of_the_list_stops_all_calls_and_dials_of_a_new_client() {
 }
 
 #[test]
-fn a_refusal_of_the_list_outlasts_its_link_until_the_node_cannot_be_reached() {
+fn a_rejection_of_the_node_list_outlasts_its_link_until_the_node_is_unreachable() {
     let mut alone = apart();
     alone.handle(Input::Down { node: 1 });
     assert!(alone.coordinator.is_apart());
@@ -39,7 +39,7 @@ fn a_refusal_of_the_list_outlasts_its_link_until_the_node_cannot_be_reached() {
 }
 
 #[test]
-fn the_order_of_the_nodes_is_no_part_of_the_list() {
+fn node_lists_that_differ_only_in_their_order_are_equal() {
     let usual = config(5, 1, 0);
     let reversed = Config { nodes: usual.nodes.iter().rev().cloned().collect(), ..usual.clone() };
     assert_eq!(Alone::of(usual).coordinator.known(), Alone::of(reversed).coordinator.known());

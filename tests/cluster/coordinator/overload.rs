@@ -90,7 +90,7 @@ impl Lines {
 }
 
 #[test]
-fn the_window_grows_until_a_long_line_carries_all_requests() {
+fn the_congestion_window_grows_until_a_high_latency_link_carries_all_requests() {
     for round_trip_ms in [200, 450] {
         let mut lines = Lines::new(round_trip_ms, 1);
         lines.offer(2_000, 5);
@@ -109,7 +109,7 @@ fn the_window_follows_a_round_trip_that_grows_under_load() {
 }
 
 #[test]
-fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
+fn throughput_stays_above_90_percent_of_capacity_under_overload() {
     let speeds = [(1, 5_000), (100, 20_000), (100, 2_000), (500, 5_000)];
     for (round_trip_ms, message_us) in speeds.into_iter().take(amount(2, usize::MAX)) {
         // The capacity per second: five requests need eleven messages, spread over three lines.
@@ -128,7 +128,7 @@ fn nine_tenths_of_what_fits_succeed_however_much_is_offered() {
 /// A node that only gets digest requests has a very high throughput, until it gets requests for
 /// values.
 #[test]
-fn nine_tenths_of_what_fits_succeed_when_digests_are_far_shorter_than_values() {
+fn throughput_stays_above_90_percent_of_capacity_if_digests_are_far_shorter_than_values() {
     let mut lines = Lines { bytes: 10_000, ..Lines::new(100, 10_000) };
     // The capacity per second: five requests transfer seven values, spread over three lines.
     let fits = 3 * 5 * 100 / 7;

@@ -27,7 +27,7 @@ fn the_first_call_dials_the_nodes_that_were_never_reached() {
 }
 
 #[test]
-fn a_new_link_is_not_congested_as_the_old_one_was() {
+fn a_new_link_does_not_inherit_the_congestion_of_the_old_one() {
     let mut alone = congested();
     alone.handle(Input::Down { node: 0 });
     alone.greet(0);
@@ -82,7 +82,7 @@ fn a_congested_replica_is_left_out_if_the_others_make_a_quorum() {
 }
 
 #[test]
-fn a_release_or_a_renewal_that_waits_stays_what_it_is_in_a_new_epoch() {
+fn a_queued_release_or_renewal_of_a_lease_keeps_its_kind_in_a_new_epoch() {
     let key = b"k".to_vec();
     for (action, ttl) in [(Action::Release { key: key.clone() }, 0), (Action::Renew { key }, 2_000)]
     {

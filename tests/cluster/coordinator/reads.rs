@@ -192,7 +192,7 @@ fn a_read_that_waits_for_a_late_replica_asks_a_node_that_comes_back() {
 }
 
 #[test]
-fn a_read_that_waits_for_a_late_replica_ends_the_long_pause_of_a_lost_node() {
+fn a_read_that_waits_for_a_late_replica_redials_a_lost_node_despite_a_long_backoff() {
     let (mut alone, [a, _, c]) = Alone::three();
     alone.handle(Input::Lost { node: c });
     alone.wait(1_000);

@@ -18,7 +18,7 @@ fn short_of(lost: u32) -> Alone {
 }
 
 #[test]
-fn a_call_that_has_its_quorum_dials_nobody() {
+fn a_call_that_has_its_quorum_does_not_redial_lost_links() {
     let mut alone = short_of(1);
     put(1, &mut alone);
     alone.get(2, Consistency::Quorum);

@@ -25,7 +25,7 @@ fn refuse(alone: &mut Alone, node: u32) {
 /// No request is sent before a node has reported its time. If the nodes reject the token, the
 /// failure is certain before the deadline.
 #[test]
-fn a_token_that_no_quorum_takes_fails_at_once_with_its_cause() {
+fn calls_fail_immediately_with_cause_auth_if_no_quorum_can_accept_the_token() {
     for action in [
         Action::Get { key: b"k".to_vec(), consistency: Consistency::Quorum },
         Action::Delete { key: b"k".to_vec() },
@@ -162,7 +162,7 @@ fn after_an_early_failure_a_node_without_a_reply_is_pending_and_not_timed_out() 
 }
 
 #[test]
-fn a_node_that_has_just_started_says_when_it_takes_every_write() {
+fn warm_at_returns_when_nodes_that_have_just_started_will_accept_every_write() {
     let mut alone = Alone::new(3, 0);
     assert_eq!(alone.coordinator.warm_at(alone.now()), None, "nobody is up");
     for (node, floor_ms) in [(0, 300), (1, 450), (2, 2_000)] {

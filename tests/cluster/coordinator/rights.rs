@@ -49,7 +49,7 @@ fn a_scoped_token_changes_and_learns_nothing_outside_its_scope() {
 }
 
 #[test]
-fn the_search_for_rights_sends_every_command_of_the_node() {
+fn the_random_test_of_scoped_tokens_covers_every_command_of_the_node() {
     let mut node = Node::new(&Scope::ALL);
     let list = text(&node.ask(START_MS, "COMMAND LIST"));
     for name in list.lines().filter(|line| !line.starts_with(['*', '$']) && *line != "quit") {
@@ -60,7 +60,7 @@ fn the_search_for_rights_sends_every_command_of_the_node() {
 
 /// Without this gap in the sequence numbers, its near copies would survive other clients' writes.
 #[test]
-fn a_token_that_may_not_read_hears_of_a_gap_for_a_write() {
+fn a_token_without_read_rights_gets_a_sequence_gap_instead_of_an_invalidation() {
     let mut node = Node::new(&Scope { reads: false, ..Scope::ALL });
     let mut scoped = node.host.open(START_MS, Trust::Scoped(0), Protocol::Resp3).expect("room");
     scoped.receive(&mut node.host, START_MS, &mut &b"TC.HELLO 1 1 PUSH\n"[..], &mut Vec::new());
@@ -72,7 +72,7 @@ fn a_token_that_may_not_read_hears_of_a_gap_for_a_write() {
 }
 
 #[test]
-fn a_token_with_a_prefix_hears_of_each_clear_that_removes_one_of_its_keys() {
+fn a_token_with_a_prefix_gets_a_push_for_each_clear_that_removes_one_of_its_keys() {
     for (prefix, namespace) in [("team-", "team-1"), ("team-1:a", "team-1"), ("team-", "''")] {
         let mut node = Node::new(&Scope { prefix: prefix.into(), ..Scope::ALL });
         let scoped = node.host.open(START_MS, Trust::Scoped(0), Protocol::Resp3).expect("room");

@@ -26,7 +26,7 @@ fn written(alone: &Alone, node: u32) -> Version {
 /// After a restart, a node's floor is ahead of the clock by the maximum drift. A client that chose
 /// a version above the floor would make other clients' writes wait.
 #[test]
-fn a_floor_is_not_observed_while_the_others_make_a_quorum() {
+fn a_write_ignores_the_floor_of_one_node_if_the_others_make_a_quorum() {
     let mut alone = Alone::greeted(3, 0);
     put(&mut alone, 1);
     let floor = version(500);
@@ -40,7 +40,7 @@ fn a_floor_is_not_observed_while_the_others_make_a_quorum() {
 }
 
 #[test]
-fn a_floor_is_observed_if_there_is_no_quorum_without_its_node() {
+fn a_write_exceeds_the_floor_of_a_node_that_its_quorum_needs() {
     let mut alone = Alone::greeted(3, 0);
     alone.handle(Input::Down { node: 1 });
     put(&mut alone, 1);
@@ -72,7 +72,7 @@ fn the_first_round_of_a_write_waits_a_third_of_the_timeout() {
 /// Each concurrent clear raises a floor above the write's version. With each round, the write waits
 /// less long for an unresponsive node.
 #[test]
-fn a_floor_that_rises_during_a_round_costs_one_more() {
+fn a_floor_that_rises_during_a_write_causes_one_more_round() {
     let mut alone = Alone::greeted(3, 0);
     put(&mut alone, 1);
     for (round, ends_ms) in [(1, 334), (2, 500), (3, 600)] {

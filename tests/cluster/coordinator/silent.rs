@@ -136,7 +136,7 @@ fn the_time_in_which_the_client_was_blocked_does_not_make_a_link_silent() {
 }
 
 #[test]
-fn a_long_value_gets_the_time_that_it_takes_on_a_slow_line_while_its_call_waits() {
+fn a_large_value_delays_the_health_check_of_its_link_while_its_call_waits() {
     for (timeout_s, check_ms) in [(1, 3_000), (60, 8_000)] {
         let mut alone = Alone::new(1, 0);
         alone.handle(Input::Up { node: 0 });

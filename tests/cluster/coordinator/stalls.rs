@@ -19,7 +19,7 @@ fn get() -> Action {
 }
 
 #[test]
-fn an_answer_that_a_stall_has_delayed_is_returned_but_not_kept_near() {
+fn a_reply_that_a_stall_has_delayed_is_returned_but_not_kept_in_the_near_cache() {
     let mut alone = stalled(get(), 2_000);
     alone.handle(Input::Wake);
     alone.answer_last(0, held(0));

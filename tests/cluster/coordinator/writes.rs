@@ -134,7 +134,7 @@ fn a_loaded_value_that_no_replica_refuses_has_its_whole_timeout() {
 }
 
 #[test]
-fn a_write_that_is_early_for_a_replica_is_not_repeated_before_its_time() {
+fn a_write_that_is_ahead_of_the_clock_of_a_replica_is_retried_only_when_it_is_due() {
     let mut alone = writing(put_of(b"k"));
     alone.answer_last(0, Reply::Clock { wall_ms: WALL_MS - 900 });
     alone.wait(400);

@@ -131,7 +131,7 @@ fn hello_auth_and_client_commands_are_parsed() {
 }
 
 #[test]
-fn versioned_commands_can_be_typed() {
+fn versioned_commands_are_parsed_also_as_inline_commands() {
     let key = || b"k".to_vec();
     is("tc.get k", &Command::Request(Request::Get { key: key(), digest: false }));
     is("TC.GET k digest", &Command::Request(Request::Get { key: key(), digest: true }));

@@ -61,7 +61,7 @@ fn broken_messages_are_messages_or_typed_errors() {
 }
 
 #[test]
-fn a_declared_length_reserves_nothing() {
+fn a_declared_length_allocates_no_memory() {
     let lengths =
         ["9223372036854775808", "18446744073709551615", "99999999999999999999", "4294967296"];
     for length in lengths {
@@ -147,7 +147,7 @@ fn malformed_numbers_lines_and_types_are_errors() {
 }
 
 #[test]
-fn a_server_takes_commands_and_nothing_else() {
+fn the_command_decoder_rejects_everything_but_commands() {
     for (bytes, byte) in [("*1\r\n:1\r\n", b':'), ("*1\r\n*0\r\n", b'*'), ("*1\r\n_", b'_')] {
         let end = fails(Decoder::of_commands(), bytes.as_bytes());
         assert_eq!(end, WireError::Type(byte), "{bytes:?}");
@@ -194,7 +194,7 @@ fn fails(decoder: Decoder, bytes: &[u8]) -> WireError {
 
 /// A node that reported an impossible time or a limit of zero would make all clients fail.
 #[test]
-fn a_greeting_with_limits_that_allow_nothing_is_refused() {
+fn a_handshake_reply_with_a_zero_limit_or_an_impossible_time_is_an_error() {
     let hello = |wall_ms, max_ttl_ms, max_op_ms| {
         let (max_drift_ms, floor_ms) = (500, 0);
         let reply =

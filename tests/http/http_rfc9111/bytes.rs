@@ -47,7 +47,7 @@ fn the_index_stays_within_its_byte_limit_and_reports_evictions() {
 }
 
 #[test]
-fn a_smaller_limit_evicts_what_is_too_much() {
+fn resize_evicts_down_to_the_new_byte_limit() {
     for kind in PolicyKind::ALL {
         let mut index = index(kind, 1_000);
         for hash in 0..10 {

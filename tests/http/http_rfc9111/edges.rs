@@ -44,7 +44,7 @@ fn ignores_cargo_cult_drops_expires_only_together_with_the_directives() {
 }
 
 #[test]
-fn a_restriction_counts_with_an_argument_or_a_space_before_it() {
+fn no_store_and_private_apply_despite_an_argument_or_whitespace() {
     for (control, reason) in [
         ("no-store=\"a\"", Reason::ResponseNoStore),
         ("no-store =1", Reason::ResponseNoStore),
@@ -166,7 +166,7 @@ fn a_206_is_stored_only_for_a_get_with_a_sound_content_range() {
 }
 
 #[test]
-fn range_cuts_nothing_from_a_stored_part_that_lacks_a_byte_of_it() {
+fn range_is_not_served_from_a_stored_206_that_lacks_some_of_its_bytes() {
     let part = lines("content-range: bytes 10-19/100");
     let cut = |text: &str| range(("GET", &format!("range:bytes={text}\n")), (206, &part), 10);
     assert!(matches!(cut("10-19"), Range::Part { start: 0, end: 10, .. }));
@@ -215,7 +215,7 @@ fn a_further_language_is_another_variant() {
 }
 
 #[test]
-fn validators_are_compared_in_their_kind() {
+fn only_etags_use_weak_and_strong_comparison_among_validators() {
     let modified = |day| format!("last-modified:Sun, 0{day} Nov 1994 08:49:37 GMT\n");
     assert!(selects(&modified(6), &modified(6)) && !selects(&modified(6), &modified(5)));
     assert!(
@@ -232,7 +232,7 @@ fn a_304_gives_an_etag_only_to_a_response_that_has_none() {
 }
 
 #[test]
-fn cache_status_quotes_a_key_and_what_is_no_token() {
+fn cache_status_quotes_the_key_and_values_that_are_not_tokens() {
     let base = Handling { cache: "*c", is_hit: true, is_collapsed: true, ..Handling::default() };
     let with = |key, detail| cache_status(&Handling { key, detail, ..base });
     assert_eq!(with(Some("a"), Some("a")), "*c;hit;key=\"a\";detail=a");

@@ -14,7 +14,7 @@ fn reasons(request: &str, response: &str) -> (Reason, Reason) {
 }
 
 #[test]
-fn a_block_beyond_the_limits_is_neither_stored_nor_used() {
+fn headers_beyond_the_size_limits_are_neither_stored_nor_used() {
     let line = |length: usize| format!("a:{}\n", "b".repeat(length - 3));
     assert_eq!(reasons("", &line(HEAD_BYTES_MAX)).0, Reason::Storable);
     assert_eq!(reasons("", &line(HEAD_BYTES_MAX + 1)), (Reason::TooLong, Reason::TooLong));
@@ -30,7 +30,7 @@ fn malformed_header_lines_are_skipped() {
 }
 
 #[test]
-fn random_bytes_panic_nowhere_and_grow_nothing() {
+fn random_headers_cause_no_panic_and_do_not_grow_when_stored() {
     const PIECES: [&str; 40] = [
         "cache-control:",
         "cdn-cache-control:",

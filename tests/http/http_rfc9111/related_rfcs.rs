@@ -6,7 +6,7 @@ use tidecache::http::{Options, Reason, Verdict};
 use super::samples::{planned, stored};
 
 #[test]
-fn cache_status_says_what_was_done() {
+fn cache_status_describes_hits_and_forwarded_requests() {
     let base = Handling { cache: "tidecache", ..Handling::default() };
     for (handling, expected) in [
         (Handling { is_hit: true, ttl: Some(376), ..base }, "tidecache;hit;ttl=376"),

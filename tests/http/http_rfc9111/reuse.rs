@@ -229,7 +229,7 @@ fn options_set_the_stale_windows_unless_the_response_has_its_own() {
 }
 
 #[test]
-fn a_request_is_made_conditional_by_what_is_stored() {
+fn revalidation_uses_the_stored_validators_as_conditional_headers() {
     let conditional = |response: &str| planned("", response, &shared(), HOUR).conditional;
     let modified = "last-modified: Sat, 05 Nov 1994 22:49:37 GMT";
     assert_eq!(conditional("etag: \"a\""), "if-none-match:\"a\"\n");
@@ -241,7 +241,7 @@ fn a_request_is_made_conditional_by_what_is_stored() {
 }
 
 #[test]
-fn vary_selects_by_what_it_names_and_nothing_else() {
+fn vary_compares_only_the_request_headers_that_it_names() {
     let verdict = |vary: &str, stored: &str, request: &str| {
         let response = format!("cache-control: max-age=9|vary: {vary}");
         planned_as(("GET", request), (200, stored, &response), &shared(), 0).reason

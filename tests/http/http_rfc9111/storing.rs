@@ -15,7 +15,7 @@ use super::samples::{lines, private, shared, stored, stored_as};
 type Row = (&'static str, &'static str, &'static str, Reason, Reason);
 
 #[test]
-fn the_table_of_what_may_be_stored() {
+fn headers_decide_whether_shared_and_private_caches_may_store_a_response() {
     use Reason::{Authorization, Private, RequestNoStore, ResponseNoStore, Storable, VaryAll};
     let rows: &[Row] = &[
         ("3", "", "", Storable, Storable),
@@ -149,7 +149,7 @@ fn hop_by_hop_and_private_headers_are_not_stored() {
 }
 
 #[test]
-fn a_304_updates_all_but_what_describes_the_body() {
+fn a_304_updates_all_headers_except_those_that_describe_the_body() {
     let stored = lines("etag:\"a\"|x:1|x:2|y:1|content-length:5|content-type:a|age:9|date:then");
     let update = lines(
         "etag:\"b\"|x:3|content-length:0|content-encoding:gzip|content-md5:a|content-range:a|\

@@ -169,7 +169,7 @@ fn a_stale_value_is_loaded_in_the_foreground_and_served_if_that_fails() {
 }
 
 #[test]
-fn a_compute_says_what_it_has_done() {
+fn and_compute_with_returns_the_matching_comp_result_for_each_op() {
     let cache = Cache::<u32, u32>::new(10);
     let compute = |op| {
         let (name, entry) = match block_on(cache.entry(1).and_compute_with(async |_| op)) {
@@ -206,7 +206,7 @@ fn computes_of_a_key_run_in_the_order_of_their_calls() {
 }
 
 #[test]
-fn a_change_during_a_compute_comes_after_it() {
+fn a_change_during_a_compute_wins_over_its_result() {
     let cache = Cache::new(10);
     let during = |change: &dyn Fn()| {
         cache.insert(1, 1);
@@ -221,13 +221,13 @@ fn a_change_during_a_compute_comes_after_it() {
 }
 
 #[test]
-fn a_clear_voids_the_compute_of_a_key_without_an_entry() {
+fn clear_discards_the_result_of_a_running_compute_of_a_missing_key() {
     let cache = Cache::new(10);
     assert_eq!((block_on(count(&cache, async { cache.clear() })), cache.get(&1)), (1, None));
 }
 
 #[test]
-fn a_tag_voids_a_compute_only_while_the_entry_has_it() {
+fn invalidate_tag_discards_a_running_compute_only_if_its_entry_has_the_tag() {
     let cache = Cache::new(10);
     let invalidate = async || _ = cache.invalidate_tag("old");
     cache.insert_tagged(1, 1, std::time::Duration::MAX, &["old"]);
@@ -238,7 +238,7 @@ fn a_tag_voids_a_compute_only_while_the_entry_has_it() {
 }
 
 #[test]
-fn an_insert_that_a_compute_has_seen_does_not_void_it() {
+fn a_compute_is_stored_if_it_has_seen_a_concurrent_insert() {
     type Action = Box<dyn FnOnce() + Send>;
     /// A clock that runs a closure on its next reading. A compute reads the clock just before it
     /// reads its entry.

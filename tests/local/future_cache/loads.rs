@@ -24,7 +24,7 @@ fn timed() -> (Cache<u32, u32>, ManualClock) {
 }
 
 #[test]
-fn a_loader_may_say_how_long_its_value_lives() {
+fn a_loader_may_set_the_ttl_of_its_value() {
     let (cache, clock) = timed();
     let load = |key, ttl| cache.get_or_load_entry(&key, || Loaded::new(key).ttl(ttl));
     assert_eq!([load(1, SECOND), load(3, 90 * SECOND), load(5, Duration::MAX)], [1, 3, 5]);
@@ -38,7 +38,7 @@ fn a_loader_may_say_how_long_its_value_lives() {
 }
 
 #[test]
-fn a_loaded_value_without_a_lifetime_is_returned_and_not_held() {
+fn a_loaded_value_with_a_ttl_of_zero_is_returned_but_not_stored() {
     let (cache, clock) = timed();
     let load = |value| cache.get_or_load_entry(&1, || Loaded::new(value).ttl(Duration::ZERO));
     assert_eq!([load(1), load(2)], [1, 2]);
@@ -119,7 +119,7 @@ fn a_load_that_is_not_stored_leaves_the_tags_of_the_newer_value() {
 }
 
 #[test]
-fn an_async_load_may_say_lifetime_and_tags() {
+fn an_async_loader_may_set_a_ttl_and_tags() {
     let clock = ManualClock::new();
     let builder = future::Cache::<String, u32>::builder().default_ttl(60 * SECOND);
     let background = Arc::new(Mutex::new(Vec::<BoxFuture<()>>::new()));

@@ -60,7 +60,7 @@ fn an_unrelated_tag_causes_no_load_even_if_the_key_is_removed_later() {
 }
 
 #[test]
-fn a_loader_that_invalidates_its_own_tag_runs_twice_for_a_crowd() {
+fn a_loader_that_invalidates_its_own_tag_runs_twice_for_a_burst_of_calls() {
     let app = App::new();
     let get = || app.cache.get_or_load_entry(&1, app.clone().load(true));
     assert_eq!(block_on(join_all((0..6).map(|_| get()))), [1, 2, 2, 2, 2, 2]);

@@ -153,7 +153,7 @@ fn byte_pairs_match_a_map() {
 }
 
 #[test]
-fn pages_serve_another_size_as_soon_as_they_are_empty() {
+fn empty_pages_are_reused_for_other_size_classes() {
     for seed in seeds(1..=amount(1, longer(1, 4))) {
         let mut random = Random(seed);
         let mut pairs = BytePairs::new([seed, 0]);

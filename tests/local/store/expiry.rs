@@ -36,7 +36,7 @@ impl Bench {
 }
 
 #[test]
-fn an_entry_is_dead_at_its_deadline_not_after_it() {
+fn an_entry_expires_exactly_at_its_deadline() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new().default_ttl(SECOND));
     cache.insert(1, 1);
     clock.set(Instant::from_nanos(999_999_999));
@@ -150,7 +150,7 @@ fn touch_starts_a_new_time_to_live_and_is_not_a_use() {
 }
 
 #[test]
-fn sliding_entries_start_their_own_time_to_live_anew_with_each_use() {
+fn each_use_of_a_sliding_entry_restarts_its_own_ttl() {
     let builder = CacheBuilder::new().default_ttl(SECOND).sliding(true);
     let Bench { mut cache, clock, .. } = Bench::new(builder);
     cache.insert(1, 1);
@@ -180,7 +180,7 @@ fn an_entry_without_a_deadline_survives_the_largest_instant() {
 }
 
 #[test]
-fn a_time_to_live_of_zero_is_over_at_once() {
+fn an_entry_with_a_ttl_of_zero_expires_immediately() {
     let Bench { mut cache, clock, .. } = Bench::new(CacheBuilder::new());
     assert!(cache.insert_with_ttl(1, 1, Duration::ZERO));
     assert!(cache.get(&1).is_none() && cache.is_empty());

@@ -260,7 +260,7 @@ fn retain_removes_rejected_and_expired_entries() {
 }
 
 #[test]
-fn a_cache_with_a_capacity_takes_its_memory_at_once() {
+fn with_capacity_allocates_its_memory_in_advance() {
     let mut cache = Cache::with_capacity(20_000);
     let bytes = cache.bytes();
     for key in 0..30_000_u32 {
@@ -306,7 +306,7 @@ fn memory_returns_after_a_burst() {
 }
 
 #[test]
-fn the_least_recently_used_goes_first_after_a_burst_too() {
+fn lru_order_is_kept_when_the_cache_shrinks_after_a_burst() {
     let builder = CacheBuilder::new().max_entries(20_000);
     let mut cache = builder.build_with_clock(ManualClock::new()).unwrap();
     for key in 0..20_000_u32 {

@@ -50,7 +50,7 @@ fn panics(fuse: u32, act: impl FnOnce()) -> bool {
 /// Wherever the panic occurs, every entry that the cache lists can be found, and the cache keeps
 /// working.
 #[test]
-fn a_cache_is_whole_after_a_hash_or_a_drop_that_panicked() {
+fn the_cache_stays_valid_after_a_panic_in_hash_or_drop() {
     for kind in PolicyKind::ALL {
         for fuse in 1..12 {
             let clock = ManualClock::new();

@@ -125,7 +125,7 @@ fn the_task_ends_with_the_cache() {
 }
 
 #[test]
-fn a_cache_of_one_thread_or_of_many_readers_is_swept_as_well() {
+fn sweep_also_works_with_a_ref_cell_and_an_rw_lock() {
     fn frees(cache: impl Sweep + 'static, clock: &ManualClock) {
         let mut runtime = Runtime::new(cache, clock);
         runtime.run();

@@ -52,7 +52,7 @@ fn a_compute_may_write_to_its_own_key() {
 }
 
 #[test]
-fn keys_of_one_hash_neither_wait_for_nor_void_the_loads_of_each_other() {
+fn keys_with_equal_hashes_neither_wait_for_nor_invalidate_each_others_loads() {
     #[derive(PartialEq, Eq)]
     struct Colliding(u32);
     impl Hash for Colliding {

@@ -146,7 +146,7 @@ fn an_entry_expires_when_it_is_idle_or_when_its_lifetime_ends() {
 }
 
 #[test]
-fn a_rule_gives_a_lifetime_unless_the_call_names_one() {
+fn expire_after_sets_the_ttl_unless_the_call_passes_one() {
     let builder = Cache::builder().default_ttl(60 * SECOND);
     let (cache, _clock) =
         on_clock(builder.expire_after(|key, value| Duration::from_secs(key + value)));

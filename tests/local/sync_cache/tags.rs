@@ -53,7 +53,7 @@ fn calls_after_an_invalidation_share_one_more_load_unless_the_tag_is_unrelated()
 }
 
 #[test]
-fn a_loader_that_invalidates_its_own_tag_runs_twice_for_a_crowd() {
+fn a_loader_that_invalidates_its_own_tag_runs_twice_for_a_burst_of_calls() {
     let (cache, loads) = (Cache::new(10), AtomicU64::new(0));
     let load = || {
         cache.invalidate_tag("rows");

@@ -23,7 +23,7 @@ use wasm_bindgen_test::wasm_bindgen_test;
 use super::clock::{HOUR, HOUR_MS, WallClock};
 
 #[wasm_bindgen_test]
-fn a_client_and_the_address_of_a_port_may_go_to_other_threads() {
+fn client_and_node_address_are_send_and_sync() {
     fn is_shared<T: Send + Sync>() {}
     is_shared::<Client>();
     is_shared::<NodeAddress>();

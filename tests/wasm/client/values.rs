@@ -49,7 +49,7 @@ fn json_client(nodes: &Nodes) -> Client {
 }
 
 #[wasm_bindgen_test]
-async fn values_of_javascript_return_as_they_were() {
+async fn javascript_values_survive_a_round_trip() {
     let nodes = Nodes::new();
     let client = nodes.client();
     assert_eq!(client.get_js("k").await, Ok(None));
@@ -82,7 +82,7 @@ async fn values_of_javascript_return_as_they_were() {
 }
 
 #[wasm_bindgen_test]
-async fn a_value_that_would_return_as_another_is_refused() {
+async fn set_js_rejects_values_that_would_not_survive_a_round_trip() {
     let nodes = Nodes::new();
     let (structured, json) = (nodes.client(), json_client(&nodes));
     let never = [

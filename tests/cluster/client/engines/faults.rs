@@ -106,7 +106,7 @@ async fn a_call_to_a_server_that_hangs_ends_by_its_timeout_by_drop_or_by_close()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failed_load_returns_lease_and_guard_and_a_closed_client_its_connections() {
+async fn a_failed_load_releases_its_lease_and_guard_and_close_ends_the_connections() {
     let mut peer = Peer::start("redis", &[]);
     let cache = peer.builder().near_cache(10).build().unwrap();
     cache.connect().await.unwrap();
@@ -187,7 +187,7 @@ async fn a_value_of_another_program_is_an_error_and_no_miss() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_server_leaves_each_client_to_load() {
+async fn get_with_still_loads_if_redis_is_out_of_memory() {
     let peer = Peer::start("redis", &["maxmemory 1", "maxmemory-policy noeviction"]);
     let cache = peer.client();
     assert!(cache.set("k", &1).await.is_err_and(|error| error.is_unavailable()));
@@ -216,7 +216,7 @@ async fn a_full_bucket_keeps_the_markers_of_its_latest_entries_and_reports_all_r
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_is_refused_tracking_works_without_copies_and_pauses() {
+async fn a_client_that_is_denied_tracking_works_without_a_near_cache_and_backs_off() {
     let mut peer = Peer::start("redis", &["user default on nopass ~* &* +@all -client|tracking"]);
     let cache = peer.builder().near_cache(10).consistency(Consistency::One).build().unwrap();
     cache.set("k", "v").await.unwrap();
