@@ -14,7 +14,7 @@ const fn exception(name: &'static str, applies: fn(&Case) -> bool) -> Exception 
     Exception { name, applies }
 }
 
-#[rustfmt::skip] // One exception, one paragraph.
+#[rustfmt::skip] // Keeps each exception compact, directly below its comment.
 pub(crate) const EXCEPTIONS: &[Exception] = &[
     // Any final status with a lifetime is storable. A cache has to know the status only if the
     // response has must-understand.
