@@ -24,7 +24,8 @@ pub(crate) fn purity(source: &Source) -> Vec<String> {
     forbid(source, &banned)
 }
 
-/// Limits the length of a file. Doc comments do not count, so that none is cut to meet the limit.
+/// Limits the length of a file, so that it has one job. Doc comments do not count, so that none is
+/// cut to meet the limit.
 pub(crate) fn file_length(source: &Source) -> Vec<String> {
     let lines = source.lines.len() - source.doc_comment_lines();
     if lines <= FILE_LINES_MAX {
@@ -33,7 +34,8 @@ pub(crate) fn file_length(source: &Source) -> Vec<String> {
     vec![format!("{lines}: more than {FILE_LINES_MAX} lines without doc comments")]
 }
 
-/// Limits the length of a Rust function. Its end is found by indentation, which rustfmt enforces.
+/// Limits the length of a Rust function, so that it fits on a screen. Its end is found by
+/// indentation, which rustfmt enforces.
 pub(crate) fn function_length(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
     let mut open: Option<(usize, &str)> = None;
@@ -67,7 +69,7 @@ pub(crate) fn line_length(source: &Source) -> Vec<String> {
         .collect()
 }
 
-/// Forbids unfinished code, debugging leftovers and skipped tests.
+/// Forbids unfinished code, debugging leftovers, and skipped tests, which leave rules unchecked.
 pub(crate) fn leftovers(source: &Source) -> Vec<String> {
     match source.language {
         Language::Rust => forbid(source, &["#[ignore", "todo!", "unimplemented!", "dbg!"]),

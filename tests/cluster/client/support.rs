@@ -26,8 +26,8 @@ fn reserve_port() -> UdpSocket {
     let reserve = |_| {
         let port = 12_000 + (std::process::id() + TRIES.fetch_add(1, Ordering::Relaxed)) % 10_000;
         let address = format!("127.0.0.1:{port}");
-        // Probe with `connect`: a test listener could be inherited by a process that another thread
-        // is spawning, and keep the port in use.
+        // Probe the TCP port by connecting. A listening probe could be inherited by a process that
+        // another thread is spawning, and keep the port in use.
         UdpSocket::bind(&address).ok().filter(|_| TcpStream::connect(&address).is_err())
     };
     (0..10_000).find_map(reserve).expect("a port is free")

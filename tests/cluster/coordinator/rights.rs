@@ -1,5 +1,6 @@
-//! Isolation of scoped tokens. No command sent with a scoped token changes what other clients read,
-//! or reveals their keys. The node has room for all entries, because eviction ignores tokens.
+//! Isolation of scoped tokens. No command sent with a scoped token changes what other clients read
+//! outside its scope, or reveals their keys. The node has room for all entries, because eviction
+//! ignores tokens.
 //!
 //! Two nodes get the same commands from an unrestricted token, and only one of them also gets the
 //! scoped token's commands. The names that the scoped token must not learn contain [`HIDDEN`].
