@@ -1,8 +1,10 @@
-//! One cell of `cluster::Client` or of the crate `redis`, for benches/js/rust-client/part.mjs.
+//! Measures one case of `cluster::Client` or the `redis` crate, for
+//! benches/js/rust-client/part.mjs.
 //!
-//! Arguments: `nodes`, `engine` or `redis`; URLs with commas between them; `get` or `set`; calls
-//! under way; threads of the runtime; milliseconds. It prints a line of JSON. With `offer` as the
-//! third and last argument it is the twin of tests/soak/links-caller.mjs.
+//! The arguments are: `nodes`, `engine` or `redis`; comma-separated URLs; `get` or `set`; the
+//! number of concurrent calls; the number of runtime threads; the duration in milliseconds. It
+//! prints a line of JSON. With `offer` as the third and last argument, it is the Rust counterpart
+//! of tests/soak/links-caller.mjs.
 
 use std::error::Error;
 use std::sync::atomic::AtomicU64;
@@ -63,7 +65,7 @@ async fn connect(options: ClientBuilder, kind: &str, urls: &str) -> Result<Clien
     Ok(client)
 }
 
-/// Makes calls in `tasks` tasks for some time; returns how many.
+/// Makes calls in `tasks` concurrent tasks for `span`, and returns the number of calls.
 async fn load(who: &Contestant, is_get: bool, tasks: u64, span: Duration) -> Result<u64, Failure> {
     let end = Instant::now() + span;
     let tasks = (0..tasks).map(|task| {
@@ -81,7 +83,7 @@ async fn load(who: &Contestant, is_get: bool, tasks: u64, span: Duration) -> Res
     try_join_all(tasks).await?.into_iter().sum()
 }
 
-/// Begins calls at the rate that the standard input says, and prints how they have ended.
+/// Starts calls at the rate that it reads from stdin, and prints how many succeeded and failed.
 async fn offer(kind: &str, urls: &str) -> Result<(), Failure> {
     const KEYS: u64 = 100;
     static RATE: AtomicU64 = AtomicU64::new(0);

@@ -1,9 +1,9 @@
-//! Time of an operation of the native cache under each policy, and as a ratio to LRU's.
+//! Measures the native cache's time per operation under each policy, and its ratio to LRU.
 //!
-//! `cargo bench --bench policies`, or with another number of entries after `--`. All policies take
-//! turns in each round; a figure is the median of the rounds. *mix*: a skewed load over four times
-//! as many keys as entries, a miss inserts; *hit*: reads of what is held, in no order; *evict*:
-//! inserts of new keys.
+//! Run `cargo bench --bench policies`, optionally with a number of entries after `--`. All policies
+//! take turns in each round, and each result is the median of the rounds. *mix* is a skewed
+//! workload over four times as many keys as fit, in which a miss inserts. *hit* reads cached keys
+//! in random order. *evict* inserts new keys.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -66,7 +66,7 @@ fn median(mut times: Vec<f64>) -> f64 {
     times[ROUNDS / 2]
 }
 
-/// Returns keys of which some are asked for much more often than others.
+/// Returns a skewed workload, in which some keys are requested much more often than others.
 fn load(entries: u64) -> Vec<u64> {
     let mut word = 0x2545_f491_4f6c_dd1d_u64;
     let draw = |_| {

@@ -12,11 +12,11 @@
  *                                                 stampede, single, shared, sql, outages, apps, routes
  *         --browser           `loading` and the programs of `sync` in headless Chromium too
  *         --rounds N          5 by default; with fewer, `native` and `peers` print no ratios
- *         --cells REGEXP      cells by name, such as '^id|start' or '^mix'
+ *         --cells REGEXP      cases by name, such as '^id|start' or '^mix'
  *         --sizes A,B         other numbers of entries in `peers`
- *         --policies A,B      ours in `peers`: lru, sieve and adaptive unless given
- *         --against A,B       libraries in `peers`: all unless given
- *         --json FILE         keeps every single measurement; an interrupted run goes on from there,
+ *         --policies A,B      our policies in `peers`: lru, sieve and adaptive by default
+ *         --against A,B       libraries in `peers`: all by default
+ *         --json FILE         saves every measurement; an interrupted run resumes from there,
  *                             and `--only PART --docs` with the same file repeats a part that failed
  *         --docs              with the other options: writes the tables of the parts that ran
  *         --before PATH       `loading`, `sync`, `browser`, `single`, `shared`, `apps` and `routes`
@@ -24,7 +24,7 @@
  *                             packaging/releases; by default `TIDECACHE_BENCH_BEFORE`; not with --docs
  *
  * README.md lists the parts. How it measures, and what it does not show, is in docs/benchmarks.md.
- * The package is copied first, so that a build meanwhile changes nothing.
+ * The package is copied first, so that a concurrent build cannot change the results.
  */
 import { execFileSync } from 'node:child_process';
 import { access, cp, mkdir, rm } from 'node:fs/promises';
@@ -95,7 +95,7 @@ const PARTS = {
   lru: runLru,
   playground: runPlayground,
 };
-/** What only runs when it is asked for. */
+/** The parts that do not run by default. */
 const ASKED_FOR = [
   'peers',
   'browser',
@@ -117,7 +117,7 @@ const ASKED_FOR = [
   'playground',
 ];
 const OURS = 'tidecache:';
-/** How long the timed parts of one run of one cell are together. */
+/** The total measured time of one run of one case. */
 const CELL_MS = 300;
 const QUICK_CELL_MS = 150;
 
@@ -176,7 +176,7 @@ async function readArguments(args) {
   };
 }
 
-/** Copies the package to where nobody builds. */
+/** Copies the package to a private folder, so that a concurrent build cannot change it. */
 async function copyPackage() {
   const folder = path.join(root, 'target', 'bench', `pkg-${process.pid}`);
   await rm(folder, { recursive: true, force: true });
@@ -201,7 +201,7 @@ async function unpacked(build, folder) {
   return into;
 }
 
-/** Shows how far a run is, on terminals only. */
+/** Shows the progress of a run, only on a terminal. */
 function onProgress(text) {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
 }
@@ -226,10 +226,10 @@ async function main(args) {
         const report = await PARTS[part]({ ...options, folder, environment, onProgress, journal });
         journal.report(part, report, os.loadavg()[0]);
         console.log(`\n${part} took ${Math.round((performance.now() - began) / 1000)} s`);
-        // After each part, so that an interruption loses nothing.
+        // Write the documents after each part, so that an interruption loses nothing.
         if (docs) await writeDocs(journal);
       } catch (error) {
-        // A whole run is too long to be given up for one part.
+        // Continue with the other parts, since a full run takes too long to abandon.
         console.error(`\n${part} failed:`, error);
         failed.push(part);
       }

@@ -1,4 +1,4 @@
-//! The time that this thread has run: what other programs take does not count.
+//! The CPU time of this thread, which excludes the time that other programs take.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub(crate) fn cpu() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Returns the time of day, where there is no such thing.
+/// Returns the wall-clock time, as a fallback for systems other than Unix.
 #[cfg(not(unix))]
 pub(crate) fn cpu() -> Duration {
     std::time::UNIX_EPOCH.elapsed().unwrap_or_default()

@@ -1,5 +1,5 @@
-//! The caches that take part, each as its documentation makes it, with its own hasher, and with a
-//! TTL of five minutes where it has one, unless its name ends with "without TTL".
+//! The compared caches. Each is created as its documentation shows, with its own hasher. If it
+//! supports a TTL, that is five minutes, unless its name ends with "without TTL".
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -9,22 +9,22 @@ use tidecache::{Cache, Clock, PolicyKind, TickingClock};
 const TTL: Duration = Duration::from_secs(300);
 const TICK: Duration = Duration::from_millis(1);
 
-/// What is asked of all of them.
+/// The common interface of the compared caches.
 pub(crate) trait Contestant {
-    /// Reads, as a use; whether it is held.
+    /// Reads `key`, which counts as a use, and returns whether it was a hit.
     fn get(&mut self, key: u64) -> bool;
 
-    /// Holds `value` for `key`.
+    /// Stores `value` under `key`.
     fn set(&mut self, key: u64, value: u64);
 }
 
-/// What is done with one of them: compiled for each, so that no call goes through a table.
+/// Code that runs on a cache. It is monomorphized for each cache, to avoid dynamic dispatch.
 pub(crate) trait Visitor {
-    /// Does it.
+    /// Runs the code on `cache`.
     fn visit(self, cache: impl Contestant);
 }
 
-/// Makes the contestant called `who`, of at most `entries`, and gives it to `visitor`.
+/// Creates the cache called `who` with a capacity of `entries`, and passes it to `visitor`.
 pub(crate) fn with(who: &str, entries: usize, visitor: impl Visitor) {
     if let Some(named) = who.strip_prefix("tidecache:") {
         let (policy, is_ticking) =

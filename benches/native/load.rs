@@ -1,6 +1,6 @@
-//! The keys that are asked for: seeded, so that every contestant gets the same.
+//! Generates the requested keys. They are seeded, so every contestant gets the same keys.
 
-/// Keys that one reading of the clock covers.
+/// The number of keys between two clock readings.
 pub(crate) const BATCH: usize = 1 << 16;
 
 /// Makes batches of keys outside the timed parts.
@@ -12,14 +12,14 @@ pub(crate) struct Load {
 
 /// How the next number is chosen.
 enum Draw {
-    /// One after the other: nobody has seen it.
+    /// Sequential numbers, so every key is new.
     New(u64),
-    /// By Zipf's law, looked up in the sums of the weights.
+    /// A Zipf distribution, sampled by searching these cumulative weights.
     Zipf(Vec<f64>),
 }
 
 impl Load {
-    /// Returns the load of an operation on a cache of `entries`.
+    /// Returns the workload for `operation` on a cache of `entries`.
     pub(crate) fn new(operation: &str, entries: u64) -> Self {
         let draw = match operation {
             "hit" => Draw::Zipf(sums(entries)),
@@ -48,7 +48,7 @@ impl Load {
         &self.keys
     }
 
-    /// Draws from 0 to 1: xorshift64.
+    /// Returns a random number from 0 to 1, using xorshift64.
     fn uniform(&mut self) -> f64 {
         self.state ^= self.state << 13;
         self.state ^= self.state >> 7;
@@ -57,12 +57,12 @@ impl Load {
     }
 }
 
-/// Returns the key of a number: what is popular does not lie side by side.
+/// Scrambles a number into a key, so that popular keys are not adjacent.
 pub(crate) fn key(number: u64) -> u64 {
     number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// Returns the sums of the weights of Zipf's law, exponent 0.99.
+/// Returns the cumulative weights of a Zipf distribution with exponent 0.99.
 fn sums(count: u64) -> Vec<f64> {
     let mut sum = 0.0;
     let add = |rank| {
@@ -84,7 +84,7 @@ pub(crate) fn fraction(seed: u64) -> f64 {
     (mix(seed) >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Turns a number from 0 to 1 into one of so many keys, by Zipf's law with an exponent of 0.9.
+/// Maps a number from 0 to 1 to one of `keys` keys, in a Zipf distribution with exponent 0.9.
 pub(crate) fn zipf(chance: f64, keys: f64) -> u64 {
     (1.0 + chance * (keys.powf(0.1) - 1.0)).powi(10) as u64
 }

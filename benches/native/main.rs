@@ -1,15 +1,16 @@
-//! One cell of one contestant: `native WHO OPERATION ENTRIES MILLISECONDS`; prints a line of JSON.
+//! Measures one case of one cache, and prints a line of JSON:
+//! `native WHO OPERATION ENTRIES MILLISECONDS`.
 //!
-//! `cargo xtask bench --only native` runs it for every contestant, each in a process of its own,
-//! alternating and in rounds: benches/js/native/part.mjs. A harness that measures one contestant
-//! after the other, as Criterion does, compares different minutes of the machine.
+//! `cargo xtask bench --only native` (benches/js/native/part.mjs) runs it in a new process for each
+//! contestant, in alternating rounds. A harness that measures one contestant after the other, such
+//! as Criterion, would compare them under different machine load.
 //!
-//! *hit*: reads of held keys; *mix*: reads of four times as many keys as fit, and an insert after
-//! a miss; both by Zipf's law, exponent 0.99. *evict*: inserts of new keys into a full cache.
-//! *sweep*: one `advance` after the other through thirty days, in microseconds.
+//! *hit* reads cached keys. *mix* reads four times as many keys as fit, and inserts after a miss.
+//! Both use a Zipf distribution with exponent 0.99. *evict* inserts new keys into a full cache.
+//! *sweep* times consecutive `advance` calls over 30 simulated days, in microseconds.
 //!
 //! `native shared ROUNDS`, `native weigher ROUNDS` and `native weights [FILE...]` measure the
-//! caches that threads share.
+//! thread-safe caches.
 
 mod clock;
 mod contestant;
@@ -34,7 +35,7 @@ fn main() {
         _ => {}
     }
     let [who, operation, entries, milliseconds] = &words[..] else {
-        // `cargo bench` and `cargo test --benches` say nothing more.
+        // `cargo bench` and `cargo test --benches` pass no further arguments.
         println!("native WHO OPERATION ENTRIES MILLISECONDS; see cargo xtask bench --only native");
         return;
     };

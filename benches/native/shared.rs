@@ -1,8 +1,9 @@
-//! `sync::Cache` and `future::Cache` beside `quick_cache` and moka: a line of JSON for each case.
+//! Compares `sync::Cache` and `future::Cache` with `quick_cache` and moka. Prints a line of JSON
+//! for each case.
 //!
-//! Each cache has its default hasher and room for 100,000 entries, and is full and warm. In a round
-//! all three get the same new requests, one after the other; who begins changes each round.
-//! Loads return at once. `quick_cache` has no TTL, also where the others have one.
+//! Each cache has its default hasher and a capacity of 100,000 entries, and is full and warm. In a
+//! round, all three get the same new requests, one cache after the other. The order rotates each
+//! round. Loaders return immediately. `quick_cache` has no TTL, even when the others have one.
 
 use std::convert::Infallible;
 use std::hash::Hash;
@@ -17,7 +18,7 @@ use crate::load::{fraction, mix, zipf};
 
 pub(crate) const CAPACITY: usize = 100_000;
 const TTL: Duration = Duration::from_secs(300);
-/// A measurement ends when one thread has made so many requests, or after `LIMIT`.
+/// A measurement ends when one thread has made this many requests, or after `LIMIT`.
 const REQUESTS: u64 = 500_000;
 const LIMIT: Duration = Duration::from_millis(60);
 
@@ -41,17 +42,17 @@ impl Key for String {
     }
 }
 
-/// Which keys are asked for.
+/// The distribution of the requested keys.
 #[derive(Clone, Copy)]
 pub(crate) enum Keys {
     /// Zipf's law over a million keys: about a third are misses.
     Zipf,
-    /// This part of the requests is for new keys, the rest for 20,000 hot ones.
+    /// This fraction of the requests is for new keys, and the rest for 20,000 hot keys.
     Misses(f64),
 }
 
 impl Keys {
-    /// Returns the requests of one thread; each `series` has other new keys.
+    /// Returns the requests of one thread. Each `series` has different new keys.
     pub(crate) fn draw<K: Key>(self, series: u64, count: u64) -> Vec<K> {
         let id = |serial| match self {
             Self::Zipf => zipf(fraction(serial), 1e6),
@@ -62,10 +63,10 @@ impl Keys {
     }
 }
 
-/// Runs the requests of each thread for at most some time, and returns the calls a second.
+/// Runs each thread's requests up to a time limit, and returns the calls per second.
 pub(crate) type Contestant<K> = Box<dyn Fn(&[Vec<K>], Duration) -> f64>;
 
-/// The calls of blocking caches never wait, so their `await` compiles to a plain call.
+/// Wraps `call` as a contestant. Blocking caches never yield, so their `await` is a plain call.
 pub(crate) fn contestant<K: Key>(call: impl AsyncFn(&K) -> u64 + Sync + 'static) -> Contestant<K> {
     Box::new(move |requests, limit| {
         let (gate, has_ended) = (Barrier::new(requests.len()), AtomicBool::new(false));
@@ -176,7 +177,7 @@ fn run_cases<K: Key>(has_ttl: bool, rounds: u64) {
     }
 }
 
-/// Returns the calls a second of each contestant in each round. The series 0 and 1 are not used.
+/// Returns each contestant's calls per second in each round. Series 0 and 1 are left for warm-up.
 pub(crate) fn measure<K: Key>(
     all: &[Contestant<K>; 3],
     keys: Keys,

@@ -1,4 +1,4 @@
-//! How long one `advance` takes while entries die all the time.
+//! Measures how long one `advance` takes while entries expire continuously.
 
 use std::time::Duration;
 
@@ -10,9 +10,8 @@ const STEPS: u32 = 20_000;
 const TTL_MIN: f64 = 1.0;
 const TTL_MAX: f64 = 30.0 * 86_400.0;
 
-/// Fills a cache with entries that live from a second to thirty days, goes through those days in
-/// growing steps with one `advance` each, and prints the microseconds of CPU
-/// time that they took.
+/// Fills a cache with TTLs from one second to 30 days, and moves the clock through those days in
+/// growing steps, with one `advance` each. Prints percentiles of their CPU time in microseconds.
 pub(crate) fn run(entries: u64) {
     let clock = ManualClock::new();
     let builder = Cache::builder().max_entries(entries as usize);

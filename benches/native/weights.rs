@@ -1,7 +1,8 @@
-//! Hit ratios and speed with a weigher, beside `quick_cache` and moka: a line of JSON per case.
+//! Compares hit ratios and speed with a weigher against `quick_cache` and moka. Prints a line of
+//! JSON for each case.
 //!
-//! A miss inserts. A key's weight does not depend on how popular it is. Without files of requests,
-//! each a key of 32 bits in little-endian order, it generates four workloads.
+//! A miss inserts the key. A key's weight does not depend on its popularity. Trace files hold one
+//! little-endian 32-bit key per request. Without such files, it generates four workloads.
 
 use std::collections::HashSet;
 use std::fs;
@@ -11,7 +12,7 @@ use crate::shared::{CAPACITY, Keys, contestant, measure};
 
 const REQUESTS: u64 = 150_000;
 
-/// The least and the greatest weight; the logarithms between them are equally likely.
+/// The ranges of the weights. Within a range, the distribution is log-uniform.
 const WEIGHTS: [(&str, f64, f64); 2] = [("1 to 4 kB", 1e3, 4e3), ("100 B to 100 kB", 1e2, 1e5)];
 
 #[derive(Clone)]
@@ -29,7 +30,7 @@ type Caches = (
     moka::sync::Cache<u64, u32>,
 );
 
-/// Returns caches for a weight of `room`, which is about so many `entries`.
+/// Returns caches with a maximum weight of `room`. `entries` estimates how many entries fit.
 fn caches(entries: usize, room: u64) -> Caches {
     let ours = tidecache::sync::Cache::builder().max_weight(room);
     let ours = ours.weigher(|_, weight: &u32| u64::from(*weight)).build();
@@ -43,7 +44,7 @@ pub(crate) fn run_speeds(rounds: u64) {
     let warm_up: Vec<u64> = Keys::Zipf.draw(0, 1_500_000);
     let counted: Vec<u64> = Keys::Zipf.draw(1, 300_000);
     for (weights, least, most) in WEIGHTS {
-        // Computing a weight would take about as long as a call.
+        // Use a lookup table, since computing a weight would take about as long as a cache call.
         let table: [u32; 256] =
             std::array::from_fn(|at| (least * (most / least).powf(at as f64 / 255.0)) as u32);
         let mean = u64::from(table.iter().sum::<u32>()) / table.len() as u64;
@@ -106,7 +107,7 @@ fn run_cases(name: &str, keys: &[u64]) {
         for percent in [2, 20] {
             let room = total * percent / 100;
             let (ours, quick, moka) = caches(distinct.len() * percent as usize / 100, room);
-            // The part of the requests that hit, and their part of the requested weight.
+            // Computes the hit ratio by requests, and by requested weight.
             macro_rules! ratios {
                 ($cache:ident $(, $after_insert:expr)?) => {{
                     let (mut hits, mut all) = ([0.0; 2], [0.0; 2]);
@@ -123,7 +124,7 @@ fn run_cases(name: &str, keys: &[u64]) {
                     [hits[0] / all[0], hits[1] / all[1]]
                 }};
             }
-            // Otherwise moka holds more than it may for a while.
+            // Without `run_pending_tasks`, moka would exceed its capacity for a while.
             let ratios = [ratios!(ours), ratios!(quick), ratios!(moka, moka.run_pending_tasks())];
             println!(
                 "{{\"requests\":{name:?},\"weights\":{weights:?},\"percent\":{percent},\

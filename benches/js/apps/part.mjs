@@ -1,4 +1,4 @@
-/** What a request costs a Hono or Fastify server, with the response cache and without it. */
+/** Measures the CPU time per request of Hono and Fastify, with and without the response cache. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-/** `folder` has a build of the package; without it the app has no cache. */
+/** `folder` holds a build of the package. Without it, the app has no cache. */
 const { framework, folder } = JSON.parse(process.argv[2]);
 const require = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const load = (file) => import(pathToFileURL(path.join(folder, file)).href);
@@ -38,7 +38,7 @@ const START = {
 };
 
 const server = await START[framework]();
-// The connections stay open while the other servers have their turns.
+// Keep the connections open while the other servers are measured.
 server.keepAliveTimeout = 0;
 process.on('message', () => process.send(process.cpuUsage()));
 process.on('disconnect', () => process.exit());

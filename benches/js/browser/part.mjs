@@ -1,9 +1,9 @@
-/** The programs of the part `sync` in pages of Chromium. */
+/** Runs the benchmarks of the `sync` part in Chromium. */
 import { openChromium } from '../lib/chromium.mjs';
 import { printHead } from '../lib/report.mjs';
 import { ABOUT, ROWS, runRows } from '../sync/part.mjs';
 
-/** Runs the programs of the first three rows in pages of Chromium. */
+/** Runs the first three rows of `sync` in Chromium pages. */
 export async function runBrowser(options) {
   printHead('browser', `${ABOUT} By the clock, in Chromium.`);
   const chromium = await openChromium(options.folder, options.before);

@@ -1,4 +1,4 @@
-/** One contestant of the bytes part with many entries, in a process of its own. */
+/** Measures one cache of the `bytes` benchmark with many entries, in its own process. */
 import v8 from 'node:v8';
 import vm from 'node:vm';
 
@@ -10,11 +10,11 @@ const collect = vm.runInNewContext('gc');
 const TTL_MS = 300_000;
 const VALUE_LENGTH = 64;
 const BATCH = 4096;
-/** Operations that one reading of the clock covers. */
+/** The number of operations between two clock readings. */
 const STEP = 64;
 const COLLECTIONS = 5;
 
-/** Values unlike each other, as they come from elsewhere. */
+/** Factories of distinct values, like the values that an application receives from outside. */
 const MAKE = {
   bytes: (number) => {
     const value = new Uint8Array(VALUE_LENGTH);
@@ -49,7 +49,7 @@ function memory() {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Returns the CPU milliseconds of a full collection, the least of some. */
+/** Returns the CPU milliseconds of a full garbage collection, as the minimum of several runs. */
 async function collectionMs() {
   const times = [];
   for (let at = 0; at < COLLECTIONS; at++) {
@@ -62,7 +62,7 @@ async function collectionMs() {
   return Math.min(...times);
 }
 
-/** Of 16 operations 8 read what was set lately, 7 set new keys, one deletes. */
+/** Of every 16 operations, 8 read recently set keys, 7 set new keys, and one deletes. */
 function operate(cache, keys, values, from) {
   let hits = 0;
   for (let at = from; at < from + STEP; at++) {
@@ -99,7 +99,7 @@ async function churn(cache, make, entries, operations) {
 
 async function measure({ who, kind, entries, operations }) {
   const [open, make] = [CONTESTANTS[who], MAKE[kind]];
-  // Whatever is made once is not an entry's.
+  // Create a small cache first, so that one-time allocations do not count as memory per entry.
   const before = await open(10);
   before.set('key', make(1));
   const empty = memory();

@@ -1,4 +1,4 @@
-/** Bytes mode against lru-cache, which holds the same values: memory, collections, churn. */
+/** Compares bytes mode with lru-cache on the same values: memory, garbage collection and churn. */
 import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';

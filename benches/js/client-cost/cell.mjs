@@ -1,4 +1,4 @@
-/** Calls of one client of Redis, NATS or nodes; prints a line of JSON for gets and sets. */
+/** Measures gets and sets of one client of Redis, NATS or nodes, and prints a line of JSON. */
 import { WebSocket } from 'ws';
 
 const KEYS = Array.from({ length: 10_000 }, (_, at) => `user:${at}`);
@@ -57,7 +57,7 @@ const CLIENTS = {
   'natsEngine, servers': () => onNats({ servers: urls.nats, WebSocket }),
 };
 
-/** Makes calls in `tasks` loops for some milliseconds; returns what one has cost. */
+/** Makes calls in `tasks` concurrent loops for `span` ms. Returns wall and CPU time per call. */
 async function load(call, span) {
   const [cpu, begun] = [process.cpuUsage(), performance.now()];
   let calls = 0;

@@ -1,4 +1,4 @@
-/** What a call costs the caller's process: the cache beside the clients of Redis and NATS. */
+/** Measures the client's CPU time per call: the cache compared with bare Redis and NATS clients. */
 import { fileURLToPath } from 'node:url';
 
 import { NatsServers } from '../../../tests/lib/servers/nats-servers.mjs';

@@ -1,4 +1,4 @@
-/** One contestant, one load, one client process, nodes of its own; prints a line of JSON. */
+/** Runs one workload with one client setup, on newly started nodes. Prints a line of JSON. */
 import { freshKey, seeded } from '../../../tests/lib/keys.mjs';
 import { kill, late, restart } from './faults.mjs';
 import { DistributedCache, Nodes, up } from './host.mjs';
@@ -6,13 +6,13 @@ import { DistributedCache, Nodes, up } from './host.mjs';
 const KEYS = 1_000;
 const VALUE = 'x'.repeat(100);
 
-/** Who takes part in the loads without faults. */
+/** The client setups for the workloads without faults. */
 const CLIENTS = {
-  /** Three nodes, two of them for each read and write: the default. */
+  /** The default: three nodes, with a quorum of two for each read and write. */
   quorum: { nodes: 3 },
-  /** The same nodes, one of them for each read. */
+  /** Three nodes, but each read needs only one. */
   one: { nodes: 3, consistency: 'one' },
-  /** One node alone, whose writes are guarded by versions all the same. */
+  /** A single node. Its writes are still guarded by versions. */
   single: { nodes: 1 },
   near: { nodes: 3, consistency: 'one', hasNear: true },
   fetch: { nodes: 3, transport: 'fetch' },
@@ -24,7 +24,7 @@ async function makeNear() {
   return new TTLCache({ maxSize: 2 * KEYS });
 }
 
-/** Runs `operation` in so many loops for `ms` milliseconds; returns how often. */
+/** Runs `operation` in `loops` concurrent loops for `ms` ms, and returns the number of calls. */
 async function load(loops, ms, operation) {
   const until = performance.now() + ms;
   let done = 0;
@@ -38,7 +38,7 @@ async function load(loops, ms, operation) {
   return done;
 }
 
-/** The time of one operation with `loops` of them under way, by the clock and by CPUs. */
+/** Measures the wall-clock and CPU time per operation, with `loops` concurrent operations. */
 async function speed({ who, kind, loops, ms }) {
   const { nodes: count, transport, consistency, hasNear = false } = CLIENTS[who];
   const nodes = await Nodes.start(count, { transport });

@@ -1,4 +1,4 @@
-/** Real nodes for one run: processes with sockets, or threads with ports, and proxies before them. */
+/** Starts real nodes for one run (processes with sockets, or threads with ports) and proxies. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -6,15 +6,15 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 
 /**
- * A node that has begun empty takes no older write until the largest drift of clocks has passed: a
- * write before that may be on two nodes of three only, which a read of one notices.
+ * A node that has started empty rejects older writes until the maximum clock drift has passed. An
+ * earlier write may reach only two of three nodes, so a read from one node could miss it.
  */
 const SETTLE_MS = 600;
 
 const NODE = new URL('node.mjs', import.meta.url);
 const PROXY = new URL('proxy.mjs', import.meta.url);
 
-/** Returns the classes of the package as it was copied when the benchmark began. */
+/** `DistributedCache` from the copy of the package that was made when the benchmark began. */
 export const { DistributedCache } = await import(process.env.TIDECACHE_BENCH_CLUSTER);
 
 async function start(script, args) {
@@ -25,14 +25,17 @@ async function start(script, args) {
 
 /** The nodes of one run. */
 export class Nodes {
-  /** Where the nodes are, in their order. */
+  /** The addresses of the nodes, in order. */
   addresses = [];
   #children = [];
   #workers = [];
   #options = [];
   #proxy;
 
-  /** Starts `count` nodes, which clients reach by 'ws', 'fetch' or 'port'; they take all writes. */
+  /**
+   * Starts `count` nodes for the transport 'ws', 'fetch' or 'port', and waits until they accept all
+   * writes.
+   */
   static async start(count, { transport = 'ws', ...options } = {}) {
     const nodes = new Nodes();
     const ids = Array.from({ length: count }, (_, at) => `node-${at}`);
@@ -59,7 +62,7 @@ export class Nodes {
     this.addresses[at] = { address: message.url, id: options.id };
   }
 
-  /** Ends a node as if its machine had lost power; resolves when it is gone. */
+  /** Kills a node with SIGKILL, like a power loss, and resolves when it has exited. */
   async kill(at) {
     const child = this.#children[at];
     const gone = once(child, 'exit');
@@ -67,7 +70,7 @@ export class Nodes {
     await gone;
   }
 
-  /** Puts a proxy before each node. */
+  /** Puts a proxy in front of each node. */
   async hideBehindProxies() {
     const { child, message } = await start(
       PROXY,
@@ -80,12 +83,12 @@ export class Nodes {
     }));
   }
 
-  /** Makes the answers of the nodes late, each by so many milliseconds. */
+  /** Delays the responses of each node by its number of milliseconds in `late`. */
   delay(late) {
     this.#proxy.send({ late });
   }
 
-  /** Returns the microseconds of CPU time that the nodes have used; of threads nobody knows. */
+  /** Returns the CPU microseconds that the node processes have used. Threads are not counted. */
   async usage() {
     const usages = this.#children.map(async (child) => {
       const answer = once(child, 'message');
@@ -96,19 +99,19 @@ export class Nodes {
     return (await Promise.all(usages)).reduce((sum, one) => sum + one, 0);
   }
 
-  /** Ends them all. */
+  /** Stops all nodes and the proxy. */
   async stop() {
     for (const child of [...this.#children, this.#proxy]) child?.kill('SIGKILL');
     await Promise.all(this.#workers.map((worker) => worker.terminate()));
   }
 }
 
-/** Resolves when nodes that have just begun take every write. */
+/** Resolves when newly started nodes accept every write. */
 export function settled() {
   return pause(SETTLE_MS);
 }
 
-/** Resolves when the client sees all nodes up: before, a write may miss one and be brought later. */
+/** Resolves when the client sees all nodes up. Until then, a write may reach a node only later. */
 export async function up(cache) {
   await cache.connect();
   while (cache.nodes.some(({ state }) => state !== 'up')) await pause(20);

@@ -1,6 +1,6 @@
 /**
- * One node of the cluster under test: a process that listens, or a thread that talks through its
- * own port. It says what it has used so far when it is asked, and ends with its parent.
+ * One node of the benchmarked cluster: a process that listens on a socket, or a thread that uses
+ * its message port. The process answers each message with its CPU usage, and exits with its parent.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 

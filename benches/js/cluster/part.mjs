@@ -1,4 +1,4 @@
-/** The cluster: real nodes behind real sockets, one client process. */
+/** Benchmarks the cluster with real nodes, real sockets and one client process. */
 import { fileURLToPath } from 'node:url';
 
 import { casesOf, figure, figureOf, printHead, printTable } from '../lib/report.mjs';
@@ -7,7 +7,7 @@ import { chosen, runRounds } from '../lib/rounds.mjs';
 const ABOUT = `CacheNodes in processes of their own, sockets of \`ws\` on this machine, one client process; keys of 32
 characters, values of 100. Microseconds by the clock, divided by the calls.`;
 
-/** The clients of cell.mjs with their heads; a full run has the others too. */
+/** The client setups of cell.mjs with their column headings. `--full` adds `EXTRA_CLIENTS`. */
 const CLIENTS = { quorum: 'three nodes', single: 'one node', near: 'near cache' };
 const EXTRA_CLIENTS = { one: 'three, reading one', fetch: 'by fetch', port: 'by MessagePort' };
 
@@ -20,7 +20,7 @@ const SPEEDS = [
 
 const grouped = (number) => number.toLocaleString('en');
 
-/** Each fault runs once; `result` puts what was measured into words. */
+/** Each fault runs once. `result` formats its measurements as a sentence. */
 const FAULTS = [
   {
     name: 'one node is 200 ms late',

@@ -1,9 +1,9 @@
 /**
- * A TCP proxy before each node, whose answers it can make late. A process of its own, so that its
- * work is nobody's latency.
+ * A TCP proxy in front of each node, which can delay the node's responses. It runs in a separate
+ * process, so that its work adds no latency to the client or the nodes.
  *
- * Takes the ports of the nodes as arguments and sends `{ ports }`, its own in the same order; takes
- * `{ late: [ms, ...] }`, how much later the answers of each node arrive from now on.
+ * The arguments are the ports of the nodes. It sends `{ ports }` with its own ports in the same
+ * order. The message `{ late: [ms, ...] }` sets the delay of each node's responses.
  */
 import { TcpProxy } from '../../../tests/lib/proxy.mjs';
 

@@ -1,15 +1,15 @@
 /**
- * Byte hit rates of the response cache's index: of the bytes asked for, the part that was there.
+ * Measures the byte hit ratio of the response cache's index: the share of requested bytes that hit.
  *
  *     node benches/js/http/bytes.mjs                      the generator, below
  *         --seeds 1,2,3                                   three by default
  *         --trace FILE.u32.zst                            the order of requests from a trace
- *         --policies w-tinylfu,lru                        whom to compare
+ *         --policies w-tinylfu,lru                        the policies to compare
  *
  * The generator: 1,000,000 requests for 200,000 responses by Zipf's law with exponent 0.9; bodies
  * are log-normal (median 10 kB, sigma 1.5, at most 20 MB), whatever their popularity. A trace gives
- * the order of requests only: its keys get sizes by the same law, so such a figure is half real.
- * Caches hold 1, 3 and 10 % of the bytes of all responses that are asked for.
+ * the order of requests only: its keys get sizes by the same law, so the result is half synthetic.
+ * Caches hold 1, 3 and 10 % of the bytes of all requested responses.
  */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -44,7 +44,7 @@ function readArguments(args) {
   };
 }
 
-/** Returns the size of a response by its number: always the same for one seed. */
+/** Returns a function from a response's number to its size, which is fixed for a given seed. */
 function sizesOf(seed) {
   const sizes = new Map();
   const random = seeded(seed * 7919 + 1);
@@ -62,7 +62,7 @@ function sizesOf(seed) {
   };
 }
 
-/** Returns the keys asked for, in order. */
+/** Returns the requested keys, in order. */
 async function requestsOf({ trace }, seed) {
   if (trace !== undefined) {
     const bytes = decompress(await readFile(trace));
@@ -72,7 +72,7 @@ async function requestsOf({ trace }, seed) {
   return Uint32Array.from({ length: REQUESTS }, draw);
 }
 
-/** Returns the part of the bytes that `cache` had. */
+/** Replays the requests, and returns the byte hit ratio of `cache`. */
 function replay(cache, keys, sizeOf) {
   let asked = 0;
   let had = 0;
@@ -94,7 +94,7 @@ function ours(openIndex, policy, maxBytes) {
   };
 }
 
-/** Returns lru-cache with a limit in bytes: the plain twin of our `lru`. */
+/** Returns lru-cache with a limit in bytes, as a reference implementation for our `lru`. */
 function twin(maxBytes) {
   const cache = new LRUCache({ maxSize: maxBytes });
   return {
@@ -103,7 +103,7 @@ function twin(maxBytes) {
   };
 }
 
-/** Resolves with the per cent of bytes hit, by policy, in caches of `share` of all bytes. */
+/** Resolves with each policy's byte hit ratio in percent, for a cache of `share` of all bytes. */
 export async function byteHitRatios({ trace, seed, policies }, share) {
   const { openIndex } = await loadInsides();
   const keys = await requestsOf({ trace }, seed);

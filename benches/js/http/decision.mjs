@@ -1,10 +1,10 @@
 /**
- * What one decision of the response cache costs, and one hit through `cache.fetch`; prints a line of
- * JSON with microseconds of CPU time.
+ * Measures one freshness decision of the response cache, and one hit through `cache.fetch`. Prints
+ * a line of JSON with microseconds of CPU time.
  *
- * A decision: `Rules.plan` for a stored response and a request as Chromium sends it, and the touch
- * of the index. Beside it a policy object of http-cache-semantics that is kept in memory. A hit: the
- * URL is asked for, its body is read; beside it undici's `interceptors.cache`.
+ * A decision is `Rules.plan` for a stored response and a typical Chromium request, plus a touch of
+ * the index. It is compared with an in-memory policy object of http-cache-semantics. A hit fetches
+ * the URL and reads the body. It is compared with undici's `interceptors.cache`.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -41,7 +41,7 @@ const RESPONSE = {
   'x-content-type-options': 'nosniff',
 };
 
-/** Returns fields as the rules read them. */
+/** Serializes headers to the text format that `Rules` parses. */
 const textOf = (fields) =>
   Object.entries(fields)
     .map((pair) => `${pair.join(':')}\n`)
@@ -55,7 +55,7 @@ async function cost(count, work) {
   return (user + system) / count;
 }
 
-/** Returns what is measured by name: functions that do it so many times. */
+/** Returns the decision benchmarks by name. Each is a function that makes `count` decisions. */
 function decisions({ openIndex, Rules }) {
   const rules = new Rules({ shared: false });
   const index = openIndex({ maxBytes: 1e8, maxEntries: Infinity });
@@ -90,7 +90,7 @@ function decisions({ openIndex, Rules }) {
   };
 }
 
-/** Returns the hits to measure, over a server that is asked once by each. */
+/** Returns the hit benchmarks by name. Each sends only its first request to the server. */
 function hits(createCache, url) {
   const cached = createCache({ storage: 'memory' }).fetch(globalThis.fetch);
   const dispatcher = new Agent().compose(interceptors.cache({ type: 'private' }));

@@ -1,4 +1,4 @@
-/** The response cache in Node: what a hit and a decision cost, and how many bytes are hit. */
+/** Benchmarks the response cache in Node: CPU time per hit and per decision, and byte hit ratio. */
 import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';

@@ -1,4 +1,4 @@
-/** The insides of `tidecache/http` that the package does not export, for its benchmarks. */
+/** Loads the unexported internals of `tidecache/http` for its benchmarks. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ import { build } from 'esbuild';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 
-/** Resolves with `openIndex` and `Rules`, over the modules of the last build. */
+/** Resolves with `openIndex` and `Rules`, using the WebAssembly modules of the last build. */
 export async function loadInsides() {
   const manifest = await readFile(path.join(root, 'pkg/package.json'), 'utf8');
   const { version } = JSON.parse(manifest);
@@ -23,7 +23,7 @@ export async function loadInsides() {
         export { Rules } from './rules/rules.ts';
         export { httpModule } from './rules/module.ts';`,
       resolveDir: path.join(root, 'src/ts/http'),
-      // In TypeScript a missing export would pass for a type.
+      // The TypeScript loader would treat a missing export as a type, and report no error.
       loader: 'js',
     },
   });
@@ -34,7 +34,7 @@ export async function loadInsides() {
   return insides;
 }
 
-/** Imports the package as the last build left it. */
+/** Imports `tidecache/http` from the last build. */
 export function loadPackage() {
   return import(new URL('../../../pkg/http.js', import.meta.url));
 }

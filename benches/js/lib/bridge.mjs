@@ -1,6 +1,7 @@
 /**
- * What people put before a Redis for pages: each WebSocket has a connection to it, and bytes go
- * both ways as they are. `node bridge.mjs PORT-OF-REDIS` prints the port that it listens to.
+ * A typical WebSocket-to-Redis bridge for browser clients. Each WebSocket gets a Redis connection,
+ * and bytes pass unchanged in both directions. `node bridge.mjs PORT-OF-REDIS` prints the port that
+ * it listens on.
  */
 import net from 'node:net';
 

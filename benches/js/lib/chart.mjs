@@ -1,6 +1,6 @@
 /**
- * A bar chart as SVG. It is as narrow as a phone, and has its own background, because a page's theme
- * need not be the one that the system tells an image.
+ * Draws a bar chart as SVG, narrow enough for a phone. It has its own background, because a page's
+ * theme may differ from the system colour scheme that the image sees.
  */
 import { figure } from './report.mjs';
 

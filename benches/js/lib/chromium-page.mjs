@@ -1,4 +1,4 @@
-/** One program with one cache in a page, which calls `measureCell` or `openLoads`. */
+/** The page script of the Chromium benchmarks. It exposes `measureCell` and `openLoads`. */
 import { openLoads } from '../loading/load.mjs';
 import { runProgram } from '../sync/load.mjs';
 import { clocks } from './clocks.mjs';

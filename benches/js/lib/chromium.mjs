@@ -1,4 +1,4 @@
-/** Pages of headless Chromium that run cells. */
+/** Runs benchmark cases in pages of headless Chromium. */
 import { createServer } from 'node:http';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import { startChromium } from '../../../tests/lib/browsers/browsers.mjs';
 
 const PACKAGE = '/package/index.js';
 
-/** Serves the package in `folder`, another in `before`, and the page, and starts a browser. */
+/** Serves the benchmark page and the builds in `folder` and `before`, and starts a browser. */
 export async function openChromium(folder, before) {
   const scripts = {
     '/cell.js': await bundle(fileURLToPath(new URL('chromium-page.mjs', import.meta.url))),
@@ -26,12 +26,12 @@ export async function openChromium(folder, before) {
   const origin = `http://127.0.0.1:${server.address().port}`;
   return {
     version: browser.version(),
-    /** Runs one cell in a page that nobody has used. */
+    /** Runs one benchmark case in a new page. */
     measure: (parameters) =>
       inPage(browser, `${origin}/`, (page) =>
         page.evaluate((cell) => globalThis.measureCell(cell), parameters),
       ),
-    /** Opens a contestant of the loading calls in such a page. `ask(workload)` runs one slice. */
+    /** Opens a cache of the `loading` benchmark in a new page. `ask(workload)` runs one slice. */
     async open(parameters) {
       const context = await browser.newContext();
       const page = await context.newPage();
@@ -43,7 +43,7 @@ export async function openChromium(folder, before) {
         close: () => context.close(),
       };
     },
-    /** Returns the milliseconds from the import in a new page to the answer of the first get. */
+    /** Returns the milliseconds from the import in a new page to the result of the first get. */
     start: () => inPage(browser, `${origin}/empty`, (page) => page.evaluate(firstGet, PACKAGE)),
     async close() {
       await browser.close();
@@ -58,7 +58,7 @@ async function bundle(entry) {
   return (await build({ ...options, entryPoints: [entry] })).outputFiles[0].text;
 }
 
-/** A context of its own is a process of its own. */
+/** Runs `act` on a page in a new browser context, which gets its own process. */
 async function inPage(browser, url, act) {
   const context = await browser.newContext();
   try {
@@ -86,12 +86,12 @@ async function answer(url, scripts, folder) {
     return ['text/html', `<!doctype html><title>cell</title>${tag}`];
   }
   if (url in scripts) return ['text/javascript', scripts[url]];
-  // The names of files in the package, and nothing outside.
+  // `basename` allows only the package's own files, and nothing outside.
   const file = path.join(folder, path.basename(url));
   return ['text/javascript', await readFile(file)];
 }
 
-/** Isolated pages have the finer clock. */
+/** Response headers for cross-origin isolation, which gives pages a more precise clock. */
 const headers = (type) => ({
   'content-type': type,
   'cross-origin-opener-policy': 'same-origin',

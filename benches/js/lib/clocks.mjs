@@ -1,4 +1,4 @@
-/** For Node and for pages: `cpu` reads a clock in microseconds, and `turn` ends the turn. */
+/** Clocks for Node and pages. `cpu` returns microseconds, and `turn` yields to the event loop. */
 
 const inNode = () => ({
   cpu() {
@@ -8,7 +8,7 @@ const inNode = () => ({
   turn: () => new Promise((resolve) => setImmediate(resolve)),
 });
 
-/** Pages have no CPU time, and a timer's delay would let the processor sleep. */
+/** Pages cannot read CPU time. `turn` avoids a timer, whose delay would let the CPU sleep. */
 function inPage() {
   const channel = new MessageChannel();
   return {

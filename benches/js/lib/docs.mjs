@@ -1,11 +1,11 @@
 /**
- * Writes what was measured into the documents, between `<!-- bench:PART -->` and
- * `<!-- bench:end -->`. What stands outside the markers stays.
+ * Writes benchmark results into the documentation, between `<!-- bench:PART -->` and
+ * `<!-- bench:end -->`. Text outside the markers is unchanged.
  *
- * Of a part's report, `tables` and the `versions` of what was compared go into a page of docs/,
- * `details` are the tables of the block `PART:details`, `cases` go into docs/data/PART.csv, `chart`
- * into docs/data/PART.svg, and `headline` into the README. `node` is the version of Node, if the
- * part has run in another one.
+ * From a part's report, `tables` and the `versions` of the compared libraries go into a page of
+ * docs/, `details` into the block `PART:details`, `cases` into docs/data/PART.csv, `chart` into
+ * docs/data/PART.svg, and `headline` into the README. `node` is the version of Node, if the part
+ * has run in a different one.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -33,7 +33,7 @@ export async function writeDocs({ reports, machine }, folder = root) {
   for (const file of pages) {
     await rewrite(file, (name, text) => {
       const [part, field = 'tables'] = name.split(':');
-      // After a run of some parts the page keeps that block, and their tables name their run.
+      // After a partial run, the page keeps its machine block, and each new table names its run.
       const summed = text.includes(`<!-- bench:${SUMMARY} -->`) ? SUMMED_UP : [];
       const isWhole = [...partsOf(text), ...summed].every((one) => one in reports);
       if (part === MACHINE) return isWhole ? measuredOn : undefined;
@@ -63,7 +63,7 @@ function runOf({ cpu, cores, node, date, build }, ownNode = node) {
   return `${cpu}, ${cores} cores, Node ${ownNode}, ${date.slice(0, 10)}, build ${build}`;
 }
 
-/** Returns the rows of the table in a block, without its heads. */
+/** Returns the rows of the table in a block, without the header row. */
 const rowsIn = (block) =>
   (block.match(/^\| .*/gm) ?? []).slice(1).map((row) => row.slice(2, -2).split(' | '));
 
@@ -88,7 +88,7 @@ async function rewrite(file, contentOf) {
   if (written !== text) await writeFile(file, written);
 }
 
-/** Returns the line below a table: the arguments, the run if it is another, and what was compared. */
+/** Returns the line below a table: the arguments, the run if it differs, and library versions. */
 function sourceOf(part, { versions = {} }, { settings }, run) {
   const words = ['--only', part, ...settings].join(' ');
   const compared = Object.entries(versions).map((pair) => pair.join(' '));

@@ -1,4 +1,4 @@
-/** Measures what requests cost HTTP servers, each of which runs in a process of its own. */
+/** Measures the CPU time per request of HTTP servers, each of which runs in its own process. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ export const versionIn = (folder) =>
 const CONNECTIONS = 16;
 const WARM_UP_ROUNDS = 5;
 const REQUESTS = 2_000;
-/** Another build gets fewer requests, since it may take ten times as long for each. */
+/** The `--before` build gets fewer requests, since each may take ten times as long. */
 const REQUESTS_BEFORE = 400;
 
 /** The headers of a browser's request. */
@@ -39,7 +39,7 @@ export function versionsOf(names) {
   return Object.fromEntries(names.map((name) => [name, versionIn(path.join(installed, name))]));
 }
 
-/** Lets the servers take turns, and stops them. Resolves with the rounds of each cell. */
+/** Measures the servers in turns, and stops them. Resolves with the rounds of each case. */
 export async function measure(cells, servers, { rounds, onProgress }) {
   const results = cells.map(() => []);
   try {

@@ -1,15 +1,15 @@
 /**
- * Every measurement of a run, kept in the file that `--json` names as soon as it is there: a run
- * that was interrupted goes on where it was, with the same command.
+ * Saves each measurement immediately to the `--json` file, so that the same command can resume an
+ * interrupted run.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 
-/** Measurements by what was measured. Without a file they are kept in memory only. */
+/** Measurements, keyed by a description of the case. Without a file, they are only in memory. */
 export class Journal {
   #file;
   #content;
 
-  /** Opens or begins the journal of one build; refuses one that was kept of another build. */
+  /** Opens or creates the journal of one build. Throws if the file is from another build. */
   constructor(file, machine) {
     this.#file = file;
     this.#content = { machine, reports: {}, measured: {} };
@@ -22,28 +22,28 @@ export class Journal {
     this.#content.resumed = [...(found.resumed ?? []), machine.date];
   }
 
-  /** The machine as it was when the journal was begun. */
+  /** The description of the machine from when the journal was created. */
   get machine() {
     return this.#content.machine;
   }
 
-  /** What the parts came to, by part; also of earlier runs. */
+  /** The reports by part, including the reports of earlier runs. */
   get reports() {
     return this.#content.reports;
   }
 
-  /** Returns what was measured, or undefined. */
+  /** Returns the saved measurement for the key `what`, or `undefined`. */
   find(what) {
     return this.#content.measured[JSON.stringify(what)];
   }
 
-  /** Keeps a measurement. */
+  /** Saves a measurement under the key `what`. */
   add(what, measured) {
     this.#content.measured[JSON.stringify(what)] = measured;
     this.#save();
   }
 
-  /** Keeps what a part came to. */
+  /** Saves the report of a part. */
   report(part, report, loadAtEnd) {
     this.#content.reports[part] = report;
     this.#content.machine.loadAtEnd = loadAtEnd;
@@ -52,7 +52,7 @@ export class Journal {
 
   #save() {
     if (this.#file === undefined) return;
-    // Whole or not at all: an interruption may come while it is written.
+    // Write and rename, so that an interruption cannot leave a partial file.
     writeFileSync(`${this.#file}.new`, JSON.stringify(this.#content));
     renameSync(`${this.#file}.new`, this.#file);
   }

@@ -1,4 +1,4 @@
-/** What a figure has to carry along: the machine, the versions, the date and the command. */
+/** Describes a benchmark run: the machine, the versions, the date and the command. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import os from 'node:os';
@@ -16,7 +16,7 @@ export const versionsOf = (names) =>
       .map(({ name, version }) => [name, version]),
   );
 
-/** Returns the description that goes to the head of a report and into the JSON file. */
+/** Returns the description for the top of a report and for the JSON file. */
 export function describeMachine(packageFolder, args) {
   const [cpu] = os.cpus();
   const build = createHash('sha256');
@@ -27,7 +27,7 @@ export function describeMachine(packageFolder, args) {
   return {
     date: new Date().toISOString(),
     command: ['node benches/js/main.mjs', ...args].join(' '),
-    // The arguments that change a figure.
+    // The arguments that affect the results.
     settings: args.filter(
       (word, at) =>
         /^--(quick|full|rounds|cells)/.test(word) || /^--(rounds|cells)$/.test(args[at - 1]),

@@ -1,4 +1,4 @@
-/** The benchmark in Rust, benches/native: built once, then a process for each cell. */
+/** Builds the Rust benchmark in benches/native once, and runs it in a new process for each case. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 
-/** Builds it and returns a function that runs it and parses the lines that it prints. */
+/** Builds the benchmark, and returns a function that runs it and parses its JSON lines. */
 export async function buildProgram(onProgress) {
   onProgress('building benches/native');
   const args = ['bench', '--quiet', '--bench', 'native', '--no-run', '--message-format=json'];
@@ -23,7 +23,7 @@ export async function buildProgram(onProgress) {
   };
 }
 
-/** Builds it and returns a function that runs one cell. */
+/** Builds the benchmark, and returns a function that runs one case. */
 export async function buildNative(onProgress) {
   const program = await buildProgram(onProgress);
   return async ({ who, op, size, ms }) => (await program(who, op, size, ms))[0];

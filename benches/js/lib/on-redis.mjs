@@ -3,7 +3,7 @@ import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
 import { newNodeVersion } from './rounds.mjs';
 import { redisVersion, Server } from './servers.mjs';
 
-/** Resolves with the report of `measure`, which gets a server, and with the versions. */
+/** Starts Redis and calls `measure`. Resolves with its report, with the versions added. */
 export async function onRedis(options, measure) {
   const { project, versions, msgpackr } = await installPeers();
   const folders = { Tidecache: options.folder, before: options.before };

@@ -1,7 +1,7 @@
-/** The tables that people read. */
+/** Formats and prints the tables of results. */
 import { compare, geometricMean, median, ROUNDS_MIN, spread } from './statistics.mjs';
 
-/** Prints rows of words under their heads, and returns both. */
+/** Prints a table with aligned columns, and returns its headings and rows. */
 export function printTable(heads, rows) {
   const widths = heads.map((head, at) =>
     Math.max(...[head, ...rows.map((row) => row[at])].map(({ length }) => length)),
@@ -35,11 +35,11 @@ export function quotient(dividend, divisor) {
   return ratio < 0.1 ? ratio.toPrecision(2) : ratio.toFixed(2);
 }
 
-/** Returns the median of a contestant's `field` over the rounds of a cell, divided by `unit`. */
+/** Returns the median of a contestant's `field` over the rounds of a case, divided by `unit`. */
 export const figureOf = (rounds, who, field, unit = 1) =>
   figure(median(rounds.map((round) => round[who][field])) / unit);
 
-/** Returns every number that the rounds of the cells have measured, as the rows of a CSV file. */
+/** Returns CSV rows with the median, minimum and maximum of every measured number in each case. */
 export function casesOf(cells, results) {
   const rows = cells.flatMap(({ name, contestants }, at) =>
     contestants.flatMap((who) =>
@@ -54,7 +54,7 @@ export function casesOf(cells, results) {
   return { heads: ['case', 'subject', 'measure', 'median', 'least', 'greatest'], rows };
 }
 
-/** Prints a line for each comparison that came to something. */
+/** Prints a summary line for each comparison that has a total. */
 export function printTotals(reports) {
   const rows = reports.filter(({ total }) => total !== undefined).map(totalRow);
   if (rows.length === 0) return;
@@ -75,7 +75,7 @@ export const TOTAL_HEADS = [
   'least',
 ];
 
-/** Returns the words of one line of {@link printTotals}. */
+/** Returns the columns of one line of {@link printTotals}. */
 export function totalRow({ title, total }) {
   const {
     geometricMean: mean,
@@ -96,7 +96,7 @@ export function totalRow({ title, total }) {
   ];
 }
 
-/** Prints what a part measures. */
+/** Prints the name and the description of a part. */
 export function printHead(part, about) {
   console.log(`\n=== ${part} ===\n${about}`);
 }
@@ -106,8 +106,8 @@ const percent = (ratio) => `${(100 * ratio).toFixed(1)}%`;
 export const interval = ({ least, greatest }) => `${least.toFixed(2)}-${greatest.toFixed(2)}`;
 
 /**
- * Prints one table, a row for each cell, and what they come to; returns both as data. A cell's times
- * are medians of the rounds.
+ * Prints a comparison with a row for each case and a total, and returns both as data. The times of
+ * a case are medians over the rounds.
  */
 export function printComparison({
   ours,
@@ -121,7 +121,7 @@ export function printComparison({
   const cells = rows.map(({ name, rounds }) => summarise(name, rounds, ours, peer));
   const total = cells[0].cpu === undefined || isControl ? undefined : sum(cells);
   const report = { title, about, ours, peer, cells, total };
-  // Its mean is told with all the others.
+  // `printTotals` prints its mean later, together with the others.
   if (isBrief && total !== undefined) return report;
   console.log(`\n${title}\n`);
   const heads = [
@@ -171,12 +171,12 @@ function line({ name, oursNs, peerNs, ratio, oursHitRatio, peerHitRatio, cpu, wa
   ].join('');
 }
 
-/** Returns both hit ratios, or one if they differ by no more than the time they were cut off at. */
+/** Returns both hit ratios, or only one if the difference is noise from the time-limited runs. */
 function hitRatios(ours, peer) {
   return Math.abs(ours - peer) < 0.005 ? percent(ours) : `${percent(ours)}/${percent(peer)}`;
 }
 
-/** Returns what the cells come to: also the mean of each round, whose spread is the machine's. */
+/** Returns the totals of the cases. The spread of the per-round means shows the machine's noise. */
 function sum(cells) {
   const medians = cells.map(({ ratio }) => ratio);
   const means = cells[0].cpu.ratios.map((_, round) =>

@@ -1,8 +1,8 @@
 /**
- * Runs cells in rounds. Each contestant has a process of its own for each cell and round, so none
- * profits or suffers from what the engine learnt about another; the order is reversed from round to
- * round, so none is always the first; and a round runs all cells before the next round begins, so a
- * disturbance of a minute touches one ratio of a cell and not all of them.
+ * Runs benchmark cases ("cells") in rounds. Each contestant gets a new process for each case and
+ * round, so the JIT state of one cannot help or harm another. The order is reversed in each round,
+ * so none is always first. A round runs all cases before the next round begins, so a minute of
+ * noise affects only one of a case's ratios.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -16,7 +16,7 @@ export const NODE_24 = fileURLToPath(
   new URL('../../../node_modules/node-24/bin/node', import.meta.url),
 );
 
-/** Node 24, if it is installed. Most users run it, and some peers no longer support Node 20. */
+/** Node 24, if it is installed. Most users run it, and some rivals no longer support Node 20. */
 export const NEW_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
 
 /** Returns the version of {@link NEW_NODE}. */
@@ -24,8 +24,8 @@ export const newNodeVersion = () =>
   execFileSync(NEW_NODE, ['--print', 'process.versions.node'], { encoding: 'utf8' }).trim();
 
 /**
- * Returns the cells that a run has: those that `--cells` names, or else those of the documents, and
- * with `--full` also those with `isExtra`.
+ * Returns the cases to run: the ones that `--cells` matches, or else the ones in the documentation.
+ * `--full` adds the cases with `isExtra`.
  */
 export function chosen(cells, { pattern, extent }) {
   const hasExtras = extent === 'full' || !pattern.test('');
@@ -33,9 +33,9 @@ export function chosen(cells, { pattern, extent }) {
 }
 
 /**
- * Runs `cells` in `count` rounds by the program `script`, or by `measure`; returns for each cell an
- * array of rounds, each of which has the measurements by contestant. A round of a cell that is in
- * the journal under `part` is not run again.
+ * Runs `cells` in `count` rounds, with the program `script` or the function `measure`. For each
+ * case it returns an array of rounds, each with the measurements by contestant. A round that is
+ * already in the journal under `part` is not run again.
  */
 export async function runRounds({
   script,
@@ -66,17 +66,17 @@ export async function runRounds({
 async function runCell({ contestants, parameters }, isReversed, measure, environment) {
   const measured = {};
   for (const name of isReversed ? [...contestants].reverse() : contestants) {
-    // A control stands for somebody who runs twice.
+    // 'NAME again' is a control, which runs the contestant NAME a second time.
     const who = name.replace(/ again$/, '');
     measured[name] = await measure({ ...parameters, who }, environment);
   }
   return measured;
 }
 
-/** Runs one cell by a script in a process of its own; returns what it prints. */
+/** Runs one case with a script in a new process, and returns the JSON that it prints. */
 export const runNode = (...cell) => runIn(process.execPath, ...cell);
 
-/** The same in {@link NEW_NODE}. */
+/** Like `runNode`, but in {@link NEW_NODE}. */
 export const runNewNode = (...cell) => runIn(NEW_NODE, ...cell);
 
 async function runIn(node, script, parameters, environment, flags = []) {

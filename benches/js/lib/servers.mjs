@@ -1,4 +1,4 @@
-/** The servers that are measured, each in a process of its own: started, looked at and ended. */
+/** Starts and stops the benchmarked server processes, and reads their CPU time and memory. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 const bridge = fileURLToPath(new URL('bridge.mjs', import.meta.url));
-/** The kernel counts a process' time in these, whatever the machine. */
+/** The unit of the CPU times in /proc: 10 ms, on every machine. */
 const TICK_NS = 1e7;
 
 /** Returns the version of redis-server. */
@@ -18,14 +18,17 @@ export async function redisVersion() {
   return /v=(\S+)/.exec(stdout)[1];
 }
 
-/** What answers at one address, of one process or two. */
+/** A benchmarked server: one process, or two for Redis behind a bridge. */
 export class Server {
   #children = [];
-  /** Where it speaks RESP, and where WebSocket. */
+  /** Its RESP port, and its WebSocket URL. */
   respPort;
   ws;
 
-  /** Starts `tidecache-node`, also `of 2 threads`, `redis-server`, or `redis-server by a bridge`. */
+  /**
+   * Starts `who`: 'tidecache-node', 'tidecache-node of 2 threads', 'redis-server' or 'redis-server
+   * by a bridge'.
+   */
   static async start(who, program) {
     const server = new Server();
     try {
@@ -48,13 +51,13 @@ export class Server {
     return (await Promise.all(times)).reduce((sum, time) => sum + time, 0);
   }
 
-  /** Resolves with the memory of its first process that is in use, in bytes. */
+  /** Resolves with the resident memory of its first process, in bytes. */
   async memory() {
     const status = await readFile(`/proc/${this.#children[0].pid}/status`, 'utf8');
     return Number(/^VmRSS:\s*(\d+) kB/m.exec(status)[1]) * 1024;
   }
 
-  /** Ends it. */
+  /** Kills its processes, and waits for them to exit. */
   async stop() {
     await Promise.all(
       this.#children.map(async (child) => {

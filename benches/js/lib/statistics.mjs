@@ -17,12 +17,13 @@ export function spread(values) {
   return { least: Math.min(...values), greatest: Math.max(...values) };
 }
 
-/** Fewer rounds than this give no ratio: one disturbed run would be a third of the truth. */
+/** With fewer rounds, no ratio is reported, because one disturbed run would weigh too much. */
 export const ROUNDS_MIN = 5;
 
 /**
- * Returns what the rounds of a cell say about `peer / ours`, above 1 if ours is faster; `undefined`
- * if there are too few. Both times of one ratio are of the same round, minutes apart at most.
+ * Returns the time ratios `peer / ours` of a case, which are above 1 if ours is faster, or
+ * `undefined` if there are too few rounds. Both times of a ratio are from the same round, at most
+ * minutes apart.
  */
 export function compare(rounds, ours, peer, clock) {
   if (rounds.length < ROUNDS_MIN) return undefined;

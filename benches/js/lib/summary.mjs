@@ -11,7 +11,7 @@ const BENTO = 'BentoCache';
 const down = (report, head) => (who) => cellOf(report, who, head);
 const across = (report, row) => (who) => cellOf(report, row, who);
 
-/** The rows in their order: the part of each, and a function of that part's report. */
+/** The rows in order. Each has a part's name, and a function from its report to the row. */
 const ROWS = [
   [
     'stampede',
@@ -101,7 +101,7 @@ function isSteady({ job, workload, runtime }) {
   return workload !== 'mixed' && !isStaleInChromium;
 }
 
-/** Returns the usual call's hits and misses in the first runtime, and the worst case in any. */
+/** Returns rows for `getOrSet` hits and misses in the first runtime, and the worst case in any. */
 function loadingRows({ compared }) {
   const ratioOf = ({ ours, theirs }) => numberIn(ours) / numberIn(theirs);
   const steady = compared.filter(isSteady);

@@ -1,6 +1,6 @@
 /**
- * One contestant of `part.mjs`, in a process of its own. It answers each workload that its
- * parent sends with the time of one slice. With `count` it prints the memory of one large call.
+ * One contestant of `part.mjs`, in its own process. For each workload that its parent sends, it
+ * replies with the time of one slice. With `count`, it prints the memory of one large call instead.
  */
 import { clocks } from '../lib/clocks.mjs';
 import { peakBytes } from '../lib/peak-memory.mjs';

@@ -1,16 +1,16 @@
 /**
- * The loading calls, for Node and for pages. In each job, all contestants do the same work. One
- * cache goes through all workloads, so its hits run on code that has also seen misses. Keys are new
- * strings, made outside the timed parts.
+ * The workloads of the loading benchmark, for Node and for pages. In each job, all contestants do
+ * the same work. One cache runs all workloads, so hits run on JIT code that has also seen misses.
+ * Keys are new strings, created outside the timed sections.
  */
 import { seeded, zipf } from '../../../tests/lib/keys.mjs';
 
 const SIZE = 5_000;
 const TTL_MS = 3_600_000;
 const TIMEOUT_MS = 2_000;
-/** The keys of one timed part. */
+/** The number of keys in one timed slice. */
 const SLICE = 5_000;
-/** The keys of one call for several keys. */
+/** The number of keys in one batch call. */
 const BATCH = 100;
 
 /** The name of our contestant in each job. */
@@ -41,13 +41,13 @@ async function lruOf(more) {
   return new LRUCache({ max: SIZE, ttl: TTL_MS, ...more });
 }
 
-/** `optionsOf` makes new options for each call, as a program that writes them there does. */
+/** `optionsOf` creates new options for each call, like an object literal at the call site. */
 const byGetOrSet = (defaults, optionsOf) => (ours) => {
   const cache = cacheOf(ours, defaults);
   return (key) => cache.getOrSet(key, () => load(key), optionsOf?.());
 };
 
-/** With a tag, the keys that have it are kept in a Set, since lru-cache has no tags. */
+/** lru-cache has no tags, so with `hasTag` the tagged keys are tracked in a Set. */
 const byLru =
   ({ loader = load, hasTag = false, ...more } = {}) =>
   async () => {
@@ -70,7 +70,10 @@ const byDedupe =
     return (key) => cache.load(key);
   };
 
-/** Keeps the Promises themselves, so a TTL begins before its load, and there are no stale values. */
+/**
+ * Caches the Promises themselves, so the TTL starts before the load ends, and there are no stale
+ * values.
+ */
 async function byPromises() {
   const cache = await lruOf();
   return (key) => {
@@ -87,7 +90,7 @@ const byDataLoader = (loadInOrder) => async () => {
   const { default: DataLoader } = await import('dataloader');
   const loader = new DataLoader(loadInOrder, {
     cacheMap: await lruOf(),
-    // In pages it would wait for a timer.
+    // In browsers, DataLoader's default scheduler would wait for a timer.
     batchScheduleFn: (dispatch) => Promise.resolve().then(dispatch),
   });
   return async (keys) => (await loader.loadMany(keys))[0];
@@ -109,7 +112,7 @@ const ALL_STALE = 'every hit stale';
 export const MANY = 'getOrSetMany';
 
 /**
- * The contestants of each job. Each takes Tidecache's module, and gives a function that resolves
+ * The contestants of each job. Each takes Tidecache's module, and returns a function that resolves
  * with the value of a key, or of the first of several keys.
  */
 export const JOBS = {
@@ -175,7 +178,7 @@ export const WORKLOADS = ['mixed', 'hits', 'misses', CONCURRENT];
 /** Returns the workloads of a job. */
 export const workloadsOf = (name) => (name === ALL_STALE ? ['hits'] : WORKLOADS);
 
-/** Asks for some keys, `step` in each call, and checks the first value of each. */
+/** Requests the keys from `from` to `to`, `step` per call, and checks each call's first value. */
 async function ask(call, keys, from, to, step) {
   for (let at = from; at < to; at += step) {
     const { key } = await call(step === 1 ? keys[at] : keys.slice(at, at + step));
@@ -183,12 +186,12 @@ async function ask(call, keys, from, to, step) {
   }
 }
 
-/** Resolves with a function that runs one slice of a workload, and gives the ns for a key. */
+/** Resolves with a function that runs one slice of a workload and returns the ns per key. */
 export async function openLoads({ entry, job: name, who }, { cpu, turn }) {
   const call = await JOBS[name][who](entry && (await import(entry)));
   const random = seeded(20261228);
   let unused = 3 * SIZE;
-  // Keys in a cycle are all stale again when their turn comes.
+  // With keys in a cycle, each key is stale again by its next request.
   const hits = name === ALL_STALE ? () => unused++ % (0.8 * SIZE) : zipf(SIZE / 2, 0.9, random);
   const draws = { mixed: zipf(3 * SIZE, 0.9, random), hits };
   const step = name === MANY ? BATCH : 1;

@@ -1,4 +1,4 @@
-/** `getOrSet`, `withCache` and `getOrSetMany`, against the libraries that do the same job. */
+/** Compares `getOrSet`, `withCache` and `getOrSetMany` with libraries that do the same job. */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -15,11 +15,11 @@ import { isRival, JOBS, MANY, OURS, WORKLOADS, workloadsOf } from './load.mjs';
 const ABOUT = `Awaited calls whose loader returns at once, in a cache of 5,000 entries with a TTL. CPU
 time; in Chromium elapsed time. In parentheses: the build that --before names.`;
 
-/** Our contestant with the other build. */
+/** The name of our contestant for the `--before` build. */
 const BEFORE = `${OURS} before`;
-/** The slices of a workload for each of `--rounds`. The first half of all slices warms up. */
+/** The number of slices per workload and round. The first half of all slices is warm-up. */
 const SLICES = 8;
-/** A contestant whose slices of a workload add up to this many ns for a key has had enough. */
+/** A contestant stops early when its slices of a workload add up to this many ns per key. */
 const ENOUGH_NS = 200_000;
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
@@ -29,7 +29,7 @@ export async function runLoading(options) {
   const { folder, before, rounds } = options;
   printHead('loading', ABOUT);
   const chromium = options.hasBrowser ? await openChromium(folder, before) : undefined;
-  // The first runtime is that of the README, the summary and the table of times.
+  // The README, the summary and the table of times use the first runtime.
   const nodes = {
     ...(existsSync(NODE_24) && { 'Node 24': NODE_24 }),
     [`Node ${parseInt(process.versions.node)}`]: process.execPath,
@@ -62,7 +62,7 @@ export async function runLoading(options) {
     parameters: { runtime, count: 100_000 },
     contestants: Object.keys(builds),
   }));
-  // The contestants of a cell run together, when the first of them is asked for.
+  // All contestants of a case run together, when the first one's result is requested.
   const begun = {};
   const measure = async ({ who, ...cell }) =>
     (await (begun[JSON.stringify(cell)] ??= inTurns(cell, contestantsOf(cell.job), open)))[who];
@@ -95,7 +95,7 @@ export async function runLoading(options) {
   }
 }
 
-/** Starts a contestant in a process of its own. `ask(workload)` runs one slice. */
+/** Starts a contestant in its own process. `ask(workload)` runs one slice. */
 function openNode(execPath, cell) {
   const child = fork(script, [JSON.stringify(cell)], { execPath });
   const ended = new AbortController();
@@ -106,8 +106,8 @@ function openNode(execPath, cell) {
 }
 
 /**
- * Resolves with the ns for a key, by contestant and workload. The contestants take turns slice by
- * slice, so that a change in the machine's speed reaches all of them.
+ * Resolves with the ns per key, by contestant and workload. The contestants take turns after each
+ * slice, so that a change in the machine's speed affects all of them.
  */
 async function inTurns(cell, contestants, open) {
   const runners = await Promise.all(contestants.map((who) => open(cell, who)));
@@ -159,7 +159,7 @@ const ratioOf = (row, workload, who = OURS) =>
 const lowestOf = (row, who) =>
   Math.min(...workloadsOf(row.job).map((workload) => ratioOf(row, workload, who)));
 
-/** Returns the README's sentence, on the call of its example. `mixed` varies too much for it. */
+/** Returns the README's sentence about `getOrSet`. It omits `mixed`, which varies too much. */
 function headlineOf([row]) {
   if (row.job !== 'getOrSet') return undefined;
   const [hits, misses] = ['hits', 'misses'].map((workload) => ratioOf(row, workload).toFixed(1));

@@ -1,4 +1,4 @@
-/** What each call of `tidecache/lru` costs beside lru-cache's, in a small and a large cache. */
+/** Compares the time of each `tidecache/lru` call with lru-cache, in small and large caches. */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
@@ -19,7 +19,7 @@ const sized = (size) => ({ max: 0, maxSize: size, sizeCalculation: () => 1 });
 const loading = () => ({ fetchMethod: async () => 1, memoMethod: () => 1 });
 const disposing = () => ({ dispose: noop });
 
-/** A call for each of some keys: `call(cache, held, absent)`. `options` depend on the size. */
+/** Benchmarks `call(cache, held, absent)` once per key. `options` is a function of the size. */
 const each = (call, options) => ({
   options,
   run(cache, held, absent) {
@@ -29,7 +29,7 @@ const each = (call, options) => ({
   },
 });
 
-/** The same, awaited. */
+/** Like `each`, but awaits every call. */
 const awaited = (call) => ({
   options: loading,
   async run(cache, held, absent) {
@@ -38,7 +38,7 @@ const awaited = (call) => ({
   },
 });
 
-/** One call that visits all entries; it gets the result of `prepare`. */
+/** Benchmarks one call that visits all entries. `call` receives the result of `prepare`. */
 const whole = (call, options, prepare) => ({
   options,
   prepare,
@@ -86,7 +86,7 @@ const WORK = {
 const keysOf = (prefix, count) =>
   JSON.parse(JSON.stringify(Array.from({ length: count }, (_, at) => `${prefix}:profile:${at}`)));
 
-/** Resolves with the nanoseconds of one unit of `work`, in a cache that has `keys` and was used. */
+/** Resolves with the nanoseconds per call or entry of `work`, in a warm cache that holds `keys`. */
 async function measure(Class, work, keys, absent) {
   const cache = new Class({ max: keys.length, ttl: 300_000, ...work.options?.(keys.length) });
   const held = absent.map((_, at) => keys[(at * 7_919) % keys.length]);
@@ -109,7 +109,7 @@ export async function runLru({ folder, rounds, pattern, onProgress }) {
   for (const [name, work] of Object.entries(WORK).filter(([name]) => pattern.test(name))) {
     onProgress(name);
     const row = [name];
-    // Not counted: the engine compiles the call.
+    // Warm up the JIT. These runs are not counted.
     for (const Class of [Original, LRUCache]) await measure(Class, work, keySets[0], absent);
     for (const keys of keySets) {
       const [theirs, ours] = [[], []];

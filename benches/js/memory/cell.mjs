@@ -1,9 +1,9 @@
-/** One contestant with a million entries, in a process of its own, started with `--expose-gc`. */
+/** Measures one cache with a million entries, in its own process. It needs `--expose-gc`. */
 import { freshKey, seeded } from '../../../tests/lib/keys.mjs';
 import { SYNC } from '../peers/contestants.mjs';
 
 const VALUE = { answer: 42 };
-/** Operations that one reading of the clock covers. */
+/** The number of operations between two clock readings. */
 const STEP = 64;
 const BATCH = 4096;
 
@@ -15,9 +15,9 @@ function memory() {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Lets entries come and go. */
+/** Measures a full cache under a constant turnover of entries. */
 async function churn({ who, entries, operations }) {
-  // Whatever is made once is not an entry's.
+  // Create a small cache first, so that one-time allocations do not count as memory per entry.
   const before = await SYNC[who].make(10);
   before.set('key', VALUE);
   const empty = memory();
@@ -63,13 +63,13 @@ function operate(cache, keys, from) {
   return hits;
 }
 
-/** Measures the second of two caches: what the compiler does with the first is no sweep's cost. */
+/** Sweeps a smaller cache first, so that JIT compilation does not count as sweep time. */
 async function sweep({ entries }) {
   await sweepMonth({ entries: entries / 10 });
   return sweepMonth({ entries });
 }
 
-/** Sweeps through thirty days, as the cache's timer does: it is rung by hand. */
+/** Simulates 30 days of expiry sweeps by calling the cache's timer callback directly. */
 async function sweepMonth({ entries }) {
   let now = 0;
   let wake;

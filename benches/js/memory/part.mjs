@@ -1,4 +1,4 @@
-/** A million entries that come and go: time, pauses and memory, and the sweep of expired entries. */
+/** Measures time, pauses and memory for a million entries under churn, and the expiry sweep. */
 import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';
@@ -15,7 +15,7 @@ steps, and each step sweeps once, as the timer would. Microseconds of CPU time o
 
 const NAMES = { 'tidecache:lru': 'Tidecache', 'lru-cache': 'lru-cache' };
 const ENTRIES = 1_000_000;
-/** The fields of each table, with their heads. */
+/** The fields of each table, with their column headings. */
 const HEADS = {
   churn: { cpuNs: 'ns per operation', pauseMs: 'longest pause, ms', bytes: 'bytes per entry' },
   sweep: { p50: 'median', p99: 'p99', p999: 'p99.9', longest: 'longest' },

@@ -1,4 +1,4 @@
-/** The caches of the crate beside other crates. */
+/** Compares the caches of the Rust crate with other crates. */
 import { buildNative, buildProgram, crateVersions } from '../lib/native-program.mjs';
 import {
   figure,
@@ -25,12 +25,12 @@ has a TTL unless its name says otherwise, and so have mini-moka and moka.
 'ticking': ours with TickingClock, which is
 a millisecond late, or as its thread is; without that word ours asks the system for each operation.`;
 
-/** In the order in which the program prints their figures. */
+/** The caches, in the order in which benches/native prints their results. */
 const CACHES = ['tidecache', 'quick_cache', 'moka'];
 const WITH_TTL = ['mini-moka', 'moka'];
-/** The rows of the documentation, for the first policies of both lists below. */
+/** The row labels in the documentation, for the first two policies of both lists below. */
 const SHOWN = ['`tidecache::Cache`', '`tidecache::Cache` without a TTL'];
-/** What the cache for one thread is compared with, by default and with `--full`. */
+/** The comparisons of the single-threaded cache: `FEW` by default, and `ALL` with `--full`. */
 const FEW = { policies: ['lru', 'lru without TTL'], peers: ['lru', 'mini-moka'], sizes: [100_000] };
 const ALL = {
   policies: [
@@ -143,7 +143,7 @@ function groups(all, field) {
   return new Map(names.map((name) => [name, all.filter((one) => one[field] === name)]));
 }
 
-/** Returns one part, or none if there are no cells or too few rounds for a ratio. */
+/** Returns one result in an array, or none if there are no cases or too few rounds for a ratio. */
 async function runOneThread(options, { policies, peers, sizes }, measure) {
   const ours = policies.map((name) => `tidecache:${name}`);
   const cells = sizes
@@ -175,7 +175,7 @@ async function runOneThread(options, { policies, peers, sizes }, measure) {
   return [{ detail: { heads: ['times as fast as', ...peers], rows: shown }, cases: [] }];
 }
 
-/** One `advance` after the other while a million entries die. */
+/** Measures consecutive `advance` calls while a million entries expire. */
 async function runSweep(options, measure) {
   const cell = { op: 'sweep', size: 1_000_000, ms: 1 };
   const cells = [{ name: 'sweep 1M', parameters: cell, contestants: ['tidecache:lru'] }];

@@ -1,4 +1,4 @@
-/** What clients ask of the servers. */
+/** The client workloads of the server benchmark. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import net from 'node:net';
@@ -17,7 +17,7 @@ const command = (...words) =>
 /** The key that redis-benchmark writes for a number. */
 const keyOf = (number) => `key:${String(number).padStart(12, '0')}`;
 
-/** Asks by redis-benchmark with 50 connections, of so many threads; resolves with what it says. */
+/** Runs redis-benchmark with 50 connections and `threads`. Resolves with its rate and p99. */
 export async function benchmark({ respPort, op, pipeline, keys, count, threads }) {
   const words = ['-p', respPort, '-t', op, '-n', count, '-r', keys, '-d', 64, '-P', pipeline];
   if (threads !== undefined) words.push('--threads', threads);
@@ -29,7 +29,7 @@ export async function benchmark({ respPort, op, pipeline, keys, count, threads }
 
 const cells = (line) => line.split(',').map((cell) => cell.replaceAll('"', ''));
 
-/** Sets so many keys, in pipelines, with a life of an hour if that is asked for. */
+/** Sets `keys` keys in pipelines, with a TTL of one hour if `hasTtl`. */
 export async function fill({ respPort, keys, hasTtl = false }) {
   const socket = net.connect({ host: '127.0.0.1', port: respPort });
   await once(socket, 'connect');
@@ -46,7 +46,7 @@ export async function fill({ respPort, keys, hasTtl = false }) {
   socket.destroy();
 }
 
-/** Returns what resolves when so many replies of one length have come. */
+/** Returns a function that resolves when `count` replies of `length` bytes have arrived. */
 function countReplies(socket) {
   let missing = 0;
   let done;
@@ -64,8 +64,8 @@ function countReplies(socket) {
 }
 
 /**
- * Reads keys that are held over `connections` WebSockets, a frame of `batch` commands after the
- * other on each; resolves with the milliseconds by the clock.
+ * Reads stored keys over `connections` WebSockets, each of which sends one frame of `batch`
+ * commands at a time. Resolves with the wall-clock milliseconds.
  */
 export async function readBySockets({ ws, keys, connections, batch, count }) {
   const pages = await Promise.all(Array.from({ length: connections }, () => open(ws)));
@@ -91,7 +91,7 @@ export async function readBySockets({ ws, keys, connections, batch, count }) {
 
 const REPLY_BYTES = command(VALUE).length - '*1\r\n'.length;
 
-/** Opens a socket; returns what sends a frame and resolves when so many bytes have come. */
+/** Opens a WebSocket. Returns a function that sends a frame and waits for `length` reply bytes. */
 async function open(url) {
   const socket = new WebSocket(url, SUBPROTOCOL, { perMessageDeflate: false });
   await once(socket, 'open');
@@ -107,7 +107,7 @@ async function open(url) {
   const ask = (text, length) =>
     new Promise((resolve, reject) => {
       [missing, done, fail] = [length, resolve, reject];
-      // A bridge passes bytes on, and those of a text would have to be valid UTF-8.
+      // Send a binary frame: a bridge forwards raw bytes, and text frames must be valid UTF-8.
       socket.send(Buffer.from(text));
     });
   return Object.assign(ask, { socket });

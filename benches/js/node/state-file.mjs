@@ -1,9 +1,10 @@
 /**
- * How long `tidecache-node` takes to save and to restore a million entries of 64 bytes, by its log.
+ * Measures how long `tidecache-node` takes to save and to restore a million entries of 64 bytes,
+ * according to its log.
  *
  *     node benches/js/node/state-file.mjs
  *
- * `TIDECACHE_NODE` is the path of the server, which is built otherwise.
+ * `TIDECACHE_NODE` is the path of the server. Without it, the server is built.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * What an application gains from a shared cache, and what outages of Redis cost it: the shop of
- * tests/lib/shop without a cache, with ours and with BentoCache. Linux only.
+ * Measures the benefit of a shared cache for an application, and the cost of Redis outages. It runs
+ * the shop of tests/lib/shop without a cache, with Tidecache and with BentoCache. Linux only.
  */
 import { readFile } from 'node:fs/promises';
 
@@ -21,7 +21,7 @@ import { casesOf, figure, printHead, printTable, quotient } from '../lib/report.
 import { redisVersion } from '../lib/servers.mjs';
 import { median } from '../lib/statistics.mjs';
 
-/** How many requests warm the JIT of a shop up. */
+/** The number of requests that warm up a shop's JIT. */
 const WARM_REQUESTS = 16_000;
 
 const CALM_FIELDS = ['queriesPer100', 'p99Ms', 'appUs', 'serversUs'];
@@ -43,7 +43,8 @@ async function measureAll(postgres, parameters, { rounds, quick, onProgress }) {
     for (const [at, round] of calm.entries()) {
       for (const who of at % 2 === 0 ? CONTESTANTS : CONTESTANTS.toReversed()) {
         onProgress(`round ${at + 1} of ${rounds}: ${who}`);
-        // Near copies last a minute, so many have expired during the turns of the others.
+        // Near-cache entries last a minute, so many have expired while the other shops were
+        // measured.
         await shops.get(who).readAll();
         round[who] = await measurePhase(shops.get(who), postgres);
       }
@@ -61,7 +62,7 @@ async function measureAll(postgres, parameters, { rounds, quick, onProgress }) {
   }
 }
 
-/** Prints the figures of contestants, which are given by their names; returns the tables. */
+/** Prints and returns the tables for `results`, which are keyed by contestant. */
 function printShops(results) {
   printHead('outages', ABOUT);
   const all = Object.entries(results);

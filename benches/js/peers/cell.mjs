@@ -1,9 +1,9 @@
 /**
- * One contestant, one cell, one process:
+ * Measures one case of one contestant, in its own process:
  *
  *     node benches/js/peers/cell.mjs '{"who":"lru-cache","op":"mix","size":1000,...}'
  *
- * Prints a line of JSON: CPU and wall nanoseconds an operation, and what the checks need.
+ * Prints a line of JSON: CPU and wall nanoseconds per operation, and counts for the checks.
  */
 import { measureSync } from './load.mjs';
 

@@ -1,25 +1,25 @@
-/** Which synchronous cells there are, how many of them a run has, and who is in which. */
+/** Defines the cases of the `peers` benchmark, and selects the cases and libraries of a run. */
 import { short } from '../lib/report.mjs';
 
 const OPERATIONS = ['hit', 'mix', 'set-evict'];
 const KINDS = ['int', 'fresh'];
 const SKEWS = [0.7, 0.99];
 
-/** Sizes and skews by how much is asked for. */
+/** The cache sizes and Zipf exponents of a quick, default and full run. */
 const GRIDS = {
   quick: { sizes: [1_000, 100_000], skews: [0.99] },
   default: { sizes: [1_000, 10_000, 100_000], skews: [0.99] },
   full: { sizes: [1_000, 10_000, 100_000, 1_000_000], skews: SKEWS },
 };
 
-/** A million entries in a default run: each kind of work once, for the time it takes. */
+/** The cases with a million entries in a default run. They are slow, so each operation has one. */
 const MILLION = [
   { op: 'hit', size: 1_000_000, kind: 'int', skew: 0.99 },
   { op: 'mix', size: 1_000_000, kind: 'fresh', skew: 0.99 },
   { op: 'set-evict', size: 1_000_000, kind: 'fresh' },
 ];
 
-/** Where all peers are, and not lru-cache alone; everywhere in a full run. */
+/** The cases that include all competitors, not only lru-cache. In a full run, every case does. */
 const FOR_ALL = {
   quick: ['hit 1k int zipf 0.99', 'mix 1k fresh zipf 0.99', 'mix 100k fresh zipf 0.99'],
   default: [
@@ -31,10 +31,10 @@ const FOR_ALL = {
     'set-evict 100k fresh',
   ],
 };
-/** The contestants of every cell. */
+/** The competitors that are in every case. */
 const EVERYWHERE = ['lru-cache', 'lru-cache-no-ttl'];
 
-/** Returns the cells of a run: name, parameters, and the contestants out of those asked for. */
+/** Returns the cases of a run, each with its name, parameters and selected contestants. */
 export function syncCells({ extent, policies, against, ms, pattern, ...asked }) {
   const ours = policies.map((policy) => `tidecache:${policy}`);
   const { skews } = GRIDS[extent];
@@ -52,7 +52,7 @@ export function syncCells({ extent, policies, against, ms, pattern, ...asked }) 
 }
 
 function cellsOf(op, size, skews) {
-  // Keys that are never read again have no skew.
+  // `set-evict` never reads its keys, so it needs no Zipf exponent.
   const drawn = op === 'set-evict' ? [undefined] : skews;
   return KINDS.flatMap((kind) => drawn.map((skew) => ({ op, size, kind, skew })));
 }

@@ -1,9 +1,10 @@
 /**
- * Who takes part. To add one: a line in a table here, and the package in xtask/npm/package.json.
+ * The compared caches. To add one, add a line to the table here, and its package to
+ * xtask/npm/package.json.
  *
- * A synchronous contestant is `{ get, set, size }` over at most `maxSize` entries, `undefined` on a
- * miss. Every contestant is made as its own documentation shows, with nothing turned off that it
- * has by default, and with a TTL of five minutes where it has one: nothing dies during a run.
+ * A synchronous contestant is `{ get, set, size }` with at most `maxSize` entries, and returns
+ * `undefined` on a miss. Each is created as its own documentation shows, with no default feature
+ * turned off. If it supports a TTL, that is five minutes, so nothing expires during a run.
  */
 
 const TTL_MS = 300_000;
@@ -22,12 +23,12 @@ const makeOurs = (evictionPolicy) => async (maxSize) => {
   return new TTLCache({ maxSize, defaultTtl: TTL_MS, evictionPolicy }).sync;
 };
 
-/** Returns a contestant; `exact` names the policy that it follows to the letter, if it does. */
+/** Defines a competitor. `exact` names the eviction policy that it implements exactly, if any. */
 const peer = (name, exact, ttl, make) => ({ package: name, exact, ttl, make });
 
 /**
- * Caches that answer at once. `isLoose`: it may hold more or fewer entries than it is told, so its
- * work is not quite the same; the hit ratios beside the times say how far.
+ * The synchronous caches. One with `isLoose` may hold more or fewer entries than its limit, so its
+ * work is not quite the same. The hit ratios next to the times show the difference.
  */
 export const SYNC = {
   'tidecache:lru': tidecache('lru', 'lru'),
@@ -81,7 +82,7 @@ export const SYNC = {
   },
 };
 
-/** Makes a cache whose misses are `null` answer as the others do. */
+/** Adapts a cache that returns `null` on a miss to the common interface. */
 function nullIsMiss(cache) {
   return {
     get: (key) => cache.getIfPresent(key) ?? undefined,

@@ -1,30 +1,30 @@
 /**
- * The work of the synchronous cells against other libraries. Keys are drawn and made outside the
- * timed parts, in batches; the event loop turns between batches, so every contestant's own coarse
- * clock works as in a server.
+ * The synchronous workloads of the `peers` benchmark. Keys are generated in batches, outside the
+ * timed sections. The event loop runs between batches, so each library's coarse clock updates as it
+ * would in a server.
  */
 import { freshKey, heldKeys, seeded, zipf } from '../../../tests/lib/keys.mjs';
 import { SYNC } from './contestants.mjs';
 
 const BATCH = 4096;
-/** Batches that one reading of the clocks covers. */
+/** The number of batches between two clock readings. */
 const BATCHES = 4;
-/** The least number of operations before measuring. */
+/** The minimum number of warm-up operations. */
 const WARM_UP = 100 * BATCH;
-/** How much larger than the cache what is asked for is, in `mix` and `set-evict`. */
+/** The number of distinct keys as a multiple of the cache size, in `mix` and `set-evict`. */
 const UNIVERSE = 4;
 
 const VALUE = { answer: 42 };
 
 /** Operations on a batch of keys; each returns its hits. */
 const OPERATIONS = {
-  /** Reads keys that are held. */
+  /** Reads keys that are in the cache. */
   hit(cache, keys) {
     let hits = 0;
     for (let at = 0; at < keys.length; at++) if (cache.get(keys[at]) !== undefined) hits++;
     return hits;
   },
-  /** Reads, and sets what was missed: what programs do. One operation is one read. */
+  /** Reads, and sets after a miss, as applications do. Each read counts as one operation. */
   mix(cache, keys) {
     let hits = 0;
     for (let at = 0; at < keys.length; at++) {
@@ -34,12 +34,12 @@ const OPERATIONS = {
     }
     return hits;
   },
-  /** Sets keys that are not held in a full cache: each evicts one. */
+  /** Sets absent keys in a full cache, so each set evicts an entry. */
   'set-evict'(cache, keys) {
     for (let at = 0; at < keys.length; at++) cache.set(keys[at], VALUE);
     return 0;
   },
-  /** Of 16 operations 8 read what was set lately, 7 set new keys, and one deletes. */
+  /** Of every 16 operations, 8 read recently set keys, 7 set new keys, and one deletes. */
   churn(cache, keys) {
     let hits = 0;
     for (let at = 0; at < keys.length; at++) {
@@ -58,7 +58,7 @@ function prepare(cache, { op, size, kind, skew }) {
   const universe = op === 'hit' || op === 'churn' ? size : UNIVERSE * size;
   const { keys, order } = heldKeys(universe, random);
   const draw = skew === undefined ? cycle(universe) : zipf(universe, skew, random);
-  // In the order of the ranks, what is popular would lie side by side.
+  // Insert in shuffled order. In rank order, popular keys would be adjacent in memory.
   for (const number of order) if (number < size) cache.set(keys[number], VALUE);
   if (op === 'churn') return churnKeys(size, random);
   if (kind === 'fresh') keys.length = 0;
@@ -66,7 +66,7 @@ function prepare(cache, { op, size, kind, skew }) {
     Array.from({ length: BATCH }, () => (kind === 'fresh' ? freshKey(draw()) : keys[draw()]));
 }
 
-/** Returns a function that makes batches for `churn`: its own numbers for what is new. */
+/** Returns a function that generates batches of keys for `churn`, with new numbers for its sets. */
 function churnKeys(size, random) {
   let next = size;
   return () =>
@@ -85,7 +85,7 @@ function cycle(count) {
   };
 }
 
-/** Returns what one cell takes; `cpu` reads a clock in microseconds, `turn` ends the turn. */
+/** Measures one case. `cpu` returns microseconds, and `turn` yields to the event loop. */
 export async function measureSync(cell, { cpu: readCpu, turn }) {
   const cache = await SYNC[cell.who].make(cell.size);
   const operate = OPERATIONS[cell.op];

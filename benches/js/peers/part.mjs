@@ -1,4 +1,4 @@
-/** Tight loops over one cache with numbered keys, against every other library. */
+/** Compares Tidecache with other in-memory caches, in tight loops with numbered keys. */
 import { fileURLToPath } from 'node:url';
 
 import { printComparison, printHead, printTotals } from '../lib/report.mjs';
@@ -6,9 +6,9 @@ import { runRounds } from '../lib/rounds.mjs';
 import { syncCells } from './cells.mjs';
 import { SYNC } from './contestants.mjs';
 
-/** The cell by which the machine is held against itself: one contestant, twice. */
+/** The control case, which runs one contestant twice to show the machine's noise. */
 const CONTROL = 'mix 1k fresh zipf 0.99';
-/** Whose cells are all shown when there are others too. */
+/** The only competitor whose cases are all printed when there are several competitors. */
 const MAIN_PEER = 'lru-cache';
 
 const ABOUT = `Synchronous calls, CPU time. hit: get of held keys. mix: get, and set after a miss, over four
@@ -17,7 +17,7 @@ same string objects again. fresh: strings made for the call (outside the timed p
 The ratio is the peer's time divided by ours in the same round, above 1 ours is faster; the median
 of the rounds, and the least and greatest of them. '~': the interval holds 1.`;
 
-/** Runs the cells and returns what to write into the JSON file. */
+/** Runs the cases, and returns the reports for the JSON file. */
 export async function runPeers(options) {
   const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
   printHead('peers', ABOUT);
@@ -67,7 +67,7 @@ function makeControl(who, ms) {
   return { name: CONTROL, parameters, contestants: [who, `${who} again`] };
 }
 
-/** Makes sure that the contestants did the same: exact policies have the same hits, to the last. */
+/** Checks that the contestants did the same work: exact policies must have identical hit counts. */
 function checkSameWork(name, measured) {
   const all = Object.entries(measured).filter(([who]) => !SYNC[who].isLoose);
   const held = new Set(all.map(([, { held }]) => held));

@@ -1,9 +1,9 @@
 /**
- * What one change costs a persisted cache, in a file and in IndexedDB (headless Chromium).
+ * Measures a persisted cache's cost per change, in a file and in IndexedDB (headless Chromium).
  *
  *     node benches/js/persist/main.mjs [ENTRIES ...]      5000 and 500000 by default; needs pkg/
  *
- * Values are texts of 100 characters. Bytes are those given to the file system, or to `put`.
+ * Values are strings of 100 characters. It counts the bytes passed to the file system or to `put`.
  */
 import { promises as files } from 'node:fs';
 import { createServer } from 'node:http';
@@ -60,7 +60,7 @@ async function inFile(size) {
   }
 }
 
-/** Runs in the page. */
+/** Measures a cache in IndexedDB. This function runs in the page. */
 async function inDatabase(size) {
   const { TTLCache } = await import('/index.js');
   const { indexedDb } = await import('/persist.js');

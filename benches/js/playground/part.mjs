@@ -1,4 +1,4 @@
-/** How much work the playground makes: before it can be used, and with a million entries. */
+/** Measures the playground's CPU time until it is interactive, and with a million entries. */
 import { startChromium } from '../../../tests/lib/browsers/browsers.mjs';
 import {
   chooseMillion,
@@ -13,16 +13,16 @@ import { trace } from './trace.mjs';
 const ABOUT = `Milliseconds that the threads of Chromium ran, by its tracing, in pages that have nothing kept;
 the median of the rounds, and the least and greatest.`;
 
-/** What is measured, with its name in the table. */
+/** The measurements, with their labels in the table. */
 const FIGURES = {
   interactive: 'all threads, until the first panel answers',
   task: 'a million entries: the longest task of the page',
   frame: 'a million entries: 95 % of the frames',
 };
-/** Frames that are looked at once all entries are there. */
+/** The number of frames that are measured after the cache is filled. */
 const FRAMES = 300;
 
-/** Loads and fills the playground of www/dist, and returns how much work that was. */
+/** Loads and fills the playground in www/dist, and returns the report of its CPU times. */
 export async function runPlayground({ rounds, onProgress, journal }) {
   printHead('playground', ABOUT);
   const measured = journal.find(['playground']) ?? [];
@@ -55,7 +55,7 @@ function printFigures(measured) {
   return printTable(['work', 'ms', 'least-most'], rows);
 }
 
-/** A page of its own has a context of its own: no cache, no service worker. */
+/** Runs `act` in a new page with its own context, so it has no cache and no service worker. */
 async function inPage(browser, act) {
   const page = await browser.newPage();
   try {

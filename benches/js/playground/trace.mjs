@@ -1,17 +1,17 @@
 /**
- * What a page's threads computed, by the browser's own tracing. Work is judged by the time that a
- * thread ran and not by the time that passed: the machine may have other work.
+ * Measures the CPU time of a page's threads with Chromium's tracing. It uses CPU time instead of
+ * elapsed time, because the machine may have other work.
  */
 import assert from 'node:assert/strict';
 
 const CATEGORIES = ['toplevel', 'devtools.timeline', 'disabled-by-default-devtools.timeline'];
 CATEGORIES.push('blink.user_timing');
 
-/** A task of a thread that has a queue of its own, and one of the pool. */
+/** The trace events for a task on a thread with its own queue, and on the thread pool. */
 const TASKS = ['RunTask', 'ThreadPool_RunTask'];
 const US_PER_MS = 1000;
 
-/** Begins to record what the browser does; resolves with what ends that and has the record. */
+/** Starts tracing. Resolves with a function that stops it and resolves with the `Trace`. */
 export async function trace(page) {
   const browser = page.context().browser();
   await browser.startTracing(page, { categories: CATEGORIES });
@@ -21,7 +21,7 @@ export async function trace(page) {
   };
 }
 
-/** What was recorded; all times are milliseconds. */
+/** A recorded trace. All times are in milliseconds. */
 class Trace {
   #events;
 
@@ -29,7 +29,7 @@ class Trace {
     this.#events = events;
   }
 
-  /** Returns what all threads of the browser computed from the page's navigation to its mark. */
+  /** Returns the CPU time of all browser threads from the page's navigation to the mark `name`. */
   untilMark(name) {
     const mark = this.#named(name);
     const { navigationId } = mark.args.data;
@@ -42,7 +42,7 @@ class Trace {
     return sum(tasks);
   }
 
-  /** Returns what each task of the page's own thread computed between two marks, most first. */
+  /** Returns the CPU time of each main-thread task between two marks, longest first. */
   tasksBetween(from, to) {
     const [first, last] = [this.#named(from), this.#named(to)];
     const isOfPage = ({ pid, tid, ts }) =>
@@ -52,7 +52,7 @@ class Trace {
     return tasks.map(({ tdur }) => tdur / US_PER_MS).sort((left, right) => right - left);
   }
 
-  /** Returns what the page's own thread computed for each frame between two marks, most first. */
+  /** Returns the main thread's CPU time for each frame between two marks, longest first. */
   framesBetween(from, to) {
     const [first, last] = [this.#named(from), this.#named(to)];
     const isOfPage = ({ pid, tid, ts }) =>
@@ -80,7 +80,7 @@ class Trace {
   }
 }
 
-/** Returns the time that threads ran; a task without it was too short to tell. */
+/** Returns the total CPU time of tasks. A task without `tdur` was too short to measure. */
 function sum(tasks) {
   return tasks.reduce((total, { tdur = 0 }) => total + tdur, 0) / US_PER_MS;
 }

@@ -1,6 +1,4 @@
-/**
- * One contestant, one awaited operation, one process; prints a line of JSON.
- */
+/** Measures one awaited operation of one cache, in its own process. Prints a line of JSON. */
 import { heldKeys, seeded } from '../../../tests/lib/keys.mjs';
 import { PROMISE } from './contestants.mjs';
 
@@ -9,7 +7,7 @@ const WARM_UP_BATCHES = 100;
 const MANY = 100;
 const VALUE = { answer: 42 };
 
-/** Awaited reads of held keys; one operation is one key. */
+/** Awaited reads of cached keys. Each key counts as one operation. */
 const OPERATIONS = {
   async get({ cache }, keys) {
     let hits = 0;

@@ -1,11 +1,11 @@
 /**
- * Who takes part in the awaited cells: `make` returns the cache, with `get` and `set`, and a way to
- * read many keys at once.
+ * The caches of the `promise` benchmark. `make` returns the cache, with `get` and `set`, and a
+ * function that reads many keys in one call.
  */
 
 const TTL_MS = 300_000;
 
-/** Caches whose reads are awaited. `getMany` takes keys and gives an array or a Map. */
+/** Caches whose reads are awaited. `getMany` takes keys, and resolves with an array or a Map. */
 export const PROMISE = {
   tidecache: {
     async make(maxSize) {
@@ -14,7 +14,7 @@ export const PROMISE = {
       return { cache, getMany: (keys) => cache.getMany(keys) };
     },
   },
-  /** The least that any awaited cache costs: no limit, no TTL, no policy. */
+  /** The baseline for any async cache: a Map without a limit, TTL or eviction policy. */
   'async-map': {
     async make() {
       const map = new Map();
@@ -30,7 +30,7 @@ export const PROMISE = {
       return { cache, getMany };
     },
   },
-  /** keyv over its own Map, values by reference as ours are, with a TTL. No limit, no policy. */
+  /** keyv on its own Map, with a TTL, storing values by reference like ours. No limit or policy. */
   'keyv-by-reference': {
     package: 'keyv',
     async make() {
@@ -39,7 +39,7 @@ export const PROMISE = {
       return { cache, getMany: (keys) => cache.getMany(keys) };
     },
   },
-  /** keyv as installed, which serialises every value. */
+  /** keyv with its default settings, which serialise every value. */
   keyv: {
     package: 'keyv',
     async make() {
@@ -48,7 +48,7 @@ export const PROMISE = {
       return { cache, getMany: (keys) => cache.getMany(keys) };
     },
   },
-  /** cache-manager as installed: over a keyv that keeps values by reference. */
+  /** cache-manager with its default settings: a keyv that stores values by reference. */
   'cache-manager': {
     package: 'cache-manager',
     async make() {
@@ -57,7 +57,7 @@ export const PROMISE = {
       return { cache, getMany: (keys) => cache.mget(keys) };
     },
   },
-  /** cacheable as installed. */
+  /** cacheable with its default settings. */
   cacheable: {
     package: 'cacheable',
     async make() {

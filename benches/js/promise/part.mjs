@@ -1,4 +1,4 @@
-/** Awaited calls: one get after the other, and many keys at once. */
+/** Benchmarks awaited calls: sequential `get`s, and `getMany`. */
 import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';

@@ -1,5 +1,5 @@
 /**
- * Whether in-memory caches recover after their database has stalled for a minute:
+ * Measures whether in-memory caches recover after their database has stalled for a minute:
  *
  *     node benches/js/recovery/main.mjs
  *
@@ -33,7 +33,7 @@ const bentoCache = (options) => async (database, ttl) => {
   return (key) => cache.getOrSet({ key, ...all });
 };
 
-/** It has no option for a timeout, so each caller races a timer while the load goes on. */
+/** lru-cache has no timeout option, so each caller races a timer while the load continues. */
 const lruCache = (options) => async (database, ttl) => {
   const { LRUCache } = await import('lru-cache');
   const fetchMethod = database.query;

@@ -1,4 +1,4 @@
-/** What a request costs a server with `routeCache`, with apicache, and without a cache. */
+/** Measures a server's CPU time per request with `routeCache`, apicache and no cache. */
 import { BROWSER, measure, Server, versionsOf } from '../lib/http-servers.mjs';
 import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
 import { chosen } from '../lib/rounds.mjs';
@@ -32,7 +32,7 @@ export async function runRoutes(options) {
       requests: REQUESTS,
       ...one,
       name: `${framework}: ${one.name}`,
-      // apicache is for Express, and stores private responses too.
+      // apicache runs only the Express hits: it is for Express, and stores private responses too.
       contestants: [
         NONE,
         ...(framework === 'Express' && one.isHit ? [PEER] : []),

@@ -15,13 +15,13 @@ const ITEMS = Array.from({ length: 40 }, (_, id) => ({ id, name: `item ${id}`, p
 const STORED = { 'cache-control': 'public, max-age=3600' };
 const VARIED = { ...STORED, vary: 'Origin' };
 const PRIVATE = { 'cache-control': 'private' };
-/** Above the number of connections. More runs of a cached handler show that nothing hits. */
+/** A cached handler may run once per connection. More runs than this mean that nothing hits. */
 const RUNS_MAX = 100;
 
 /** The CPU time of the slow route's handler, in microseconds. */
 const WORK_US = 5_000;
 
-/** Computes for `WORK_US`, as rendering a page does. Other processes do not shorten that. */
+/** Uses `WORK_US` of CPU time, like rendering a page, regardless of the machine's load. */
 function render(items) {
   const began = process.cpuUsage();
   for (let used = 0; used < WORK_US;) {
@@ -77,7 +77,7 @@ const START = {
 
 const server = await START[framework]();
 if (!server.listening) await once(server, 'listening');
-// The connections stay open while the other servers have their turns.
+// Keep the connections open while the other servers are measured.
 server.keepAliveTimeout = 0;
 process.on('message', () => process.send(process.cpuUsage()));
 process.on('disconnect', () => process.exit());

@@ -1,4 +1,4 @@
-/** The load of benches/client.rs by the JavaScript client; prints a line of JSON. */
+/** Runs the workload of benches/client.rs with the JavaScript client, and prints a line of JSON. */
 import { Redis } from 'ioredis';
 import { WebSocket } from 'ws';
 
@@ -15,7 +15,7 @@ const client = kind === 'engine' ? new Redis(urls[0], { enableAutoPipelining: tr
 const where = client ? { engine: redisEngine({ client }) } : { nodes: urls, WebSocket };
 const cache = new DistributedCache({ ...where, timeout: '5s' });
 
-/** Makes calls in `tasks` loops for some milliseconds; returns how many. */
+/** Makes calls in `tasks` concurrent loops for `span` ms, and returns the number of calls. */
 async function load(span) {
   const end = performance.now() + span;
   let all = 0;

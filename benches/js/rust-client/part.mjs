@@ -1,4 +1,4 @@
-/** The Rust client beside the JavaScript one, and beside the crate `redis` at one redis-server. */
+/** Compares the Rust client with the JavaScript client, and with the `redis` crate on one Redis. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -66,7 +66,7 @@ async function build(onProgress) {
   return Object.fromEntries(built.map(({ target, executable }) => [target.name, executable]));
 }
 
-/** Runs one contestant with servers of its own. */
+/** Measures one contestant on newly started servers. */
 async function measureOne(programs, { who, op, tasks, ms }, environment) {
   const { kind, nodes, threads = 1, isJs = false } = CONTESTANTS[who];
   const servers = [];

@@ -68,7 +68,7 @@ function openBentoCache(client, isHot) {
   };
 }
 
-/** Calls `call` with 0, 1, 2 and so on, 64 at once, while `goesOn`; resolves with their number. */
+/** Calls `call` with 0, 1, 2 and so on, 64 at a time, while `goesOn`. Resolves with the count. */
 async function repeat(call, goesOn) {
   let calls = 0;
   const loop = async () => {
@@ -83,7 +83,7 @@ const heldKey = (at) => `user:${at % KEYS}`;
 const tagsOf = (at) => ['users', `team:${at % TEAMS}`];
 const taggedHit = (cache, at) => cache.load(heldKey(at), tagsOf(at));
 
-/** Each `call` runs the loader `misses` times. Without `fill`, it fills the cache itself. */
+/** Each `call` runs the loader `misses` times. Without `fill`, `call` also fills the cache. */
 const CASES = {
   'hot hit': { call: taggedHit, isHot: true },
   'hit from Redis': { call: taggedHit },
@@ -118,8 +118,8 @@ const CASES = {
 };
 
 /**
- * Starts a proxy to Redis. While it `holds`, it passes requests on in batches and counts these.
- * It is no `TcpProxy`, whose queues would add CPU time of their own to this process.
+ * Starts a proxy to Redis. While `holds` is true, it forwards requests in batches and counts the
+ * batches. It does not use `TcpProxy`, whose queues would add CPU time to this process.
  */
 async function startProxy() {
   const proxy = { holds: false, batches: 0 };
@@ -154,7 +154,7 @@ function cpuNsSince(start) {
   return 1e3 * (user + system);
 }
 
-/** Measures one call alone. */
+/** Measures the CPU time, round trips and Redis commands of a single call. */
 async function count(call) {
   await pause(4 * QUIET_MS);
   const before = await commandsSoFar();
@@ -163,12 +163,12 @@ async function count(call) {
   await call(0);
   const measured = { calls: 1, cpuNs: cpuNsSince(start), roundTrips: proxy.batches };
   proxy.holds = false;
-  // Commands that the call does not wait for count, too; the first INFO does not.
+  // Also count the commands that the call does not await. The first INFO is subtracted.
   await pause(2 * QUIET_MS);
   return { ...measured, commands: (await commandsSoFar()) - before - 1 };
 }
 
-/** Measures calls for `ms` of CPU time, after as much to warm up. */
+/** Measures calls for `ms` of CPU time, after an equally long warm-up. */
 async function time(call) {
   const run = async () => {
     const start = process.cpuUsage();
@@ -185,7 +185,7 @@ async function measure({ call, fill, check, isHot = false, misses = 0 }) {
   const cache = await (who === 'BentoCache' ? openBentoCache : openOurs)(client, isHot);
   const bound = (at) => call(cache, at);
   if (who === 'BentoCache') {
-    // It reads a tag twice unless that has been invalidated before.
+    // BentoCache reads a tag twice unless the tag has been invalidated before.
     await repeat(
       (at) => Promise.all(tagsOf(at).map(cache.invalidate)),
       (at) => at < TEAMS,

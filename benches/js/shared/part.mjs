@@ -1,4 +1,4 @@
-/** `getOrSet` on one Redis beside BentoCache, with 64 concurrent calls. */
+/** Compares `getOrSet` on one Redis with BentoCache, with 64 concurrent calls. */
 import { fileURLToPath } from 'node:url';
 
 import { onRedis } from '../lib/on-redis.mjs';

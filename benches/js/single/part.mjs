@@ -1,4 +1,4 @@
-/** `getOrSet` on one Redis beside BentoCache, one call at a time. */
+/** Compares `getOrSet` on one Redis with BentoCache, one call at a time. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -12,7 +12,7 @@ const app = fileURLToPath(new URL('app.mjs', import.meta.url));
 const ABOUT = `Microseconds of CPU time of the client's process, through ioredis,
 for one call at a time in a namespace.`;
 
-/** The cases of one call at a time, each with the `calls` of one slice. */
+/** The cases. `calls` is the number of calls in one slice. */
 const CASES = [
   { name: 'hit, one row', rows: 1, calls: 300 },
   { name: 'hit, 10 rows with a tag', rows: 10, hasTag: true, calls: 200 },
@@ -87,7 +87,7 @@ async function measureSingles(cases, contestants, where, { rounds, quick, onProg
 
 /** Prints and returns the times of the usual set-ups, their bytes, and the times of the others. */
 function printSingles(cases, results, others) {
-  // A column is a contestant, or the two whose quotient it has.
+  // A column is one contestant, or a pair whose quotient it shows.
   const tableOf = (head, columns, field, unit) => {
     const rows = cases.flatMap(({ name }, at) => {
       const of = (who) => figureOf(results[at], who, field, unit);

@@ -1,4 +1,4 @@
-/** What users download: every entry of the package after gzip at level 9. */
+/** Measures the download sizes of the package's main files, with gzip at level 9. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';

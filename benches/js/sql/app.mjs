@@ -10,7 +10,7 @@ const ROW = { id: 7, name: 'Ada', bio: 'x'.repeat(400) };
 const HOT_KEYS = 64;
 let misses = 0;
 
-/** Returns the CPU microseconds of one of `calls` calls, of which `concurrency` are under way. */
+/** Makes `calls` calls, `concurrency` at a time, and returns the CPU microseconds per call. */
 async function cost(calls, keyOf, loader, { tags, concurrency = 1 } = {}) {
   const before = process.cpuUsage();
   let next = 0;
@@ -42,7 +42,7 @@ const JOBS = {
     return (1000 * (performance.now() - began)) / calls;
   },
 
-  /** Asks for a few keys at a steady rate; returns how often the query has run. */
+  /** Requests a few keys at a steady rate, and returns how often the query has run. */
   async stampede({ beginAt, seconds, perSecond, keys, queryMs }) {
     let queries = 0;
     const query = () => {

@@ -1,4 +1,4 @@
-/** `getOrSet` on PostgreSQL and SQLite, beside the database drivers of BentoCache and Keyv. */
+/** Compares `getOrSet` on PostgreSQL and SQLite with the SQL drivers of BentoCache and Keyv. */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -79,12 +79,12 @@ async function install() {
   return JSON.parse(await readFile(path.join(project, 'package.json'), 'utf8')).dependencies;
 }
 
-/** Calls `work` with a process of app.mjs for each of the settings. Each is a function of a job. */
+/** Starts app.mjs for each of `settings`, and calls `work` with functions that send them jobs. */
 async function withApps(settings, work) {
   const children = [];
   const apps = [];
   try {
-    // One after the other, because the rivals fail if two processes create their table.
+    // Start them sequentially, because the rivals fail if two processes create the same table.
     for (const one of settings) {
       const options = { execPath: NODE, execArgv: ['--no-warnings'] };
       const child = fork(path.join(project, 'app.mjs'), [JSON.stringify(one)], options);
@@ -161,7 +161,7 @@ function measureGrowth(where, fill, rounds) {
   });
 }
 
-/** Each returns a function that copies the only row of a table, which is faster than calls. */
+/** These two fill a table by copying its only row in SQL, which is faster than cache calls. */
 const fillPostgres = (postgres) => (table, rows) =>
   postgres.query(`
     INSERT INTO ${table} (key, version, expires, used, value)

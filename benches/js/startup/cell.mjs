@@ -1,4 +1,4 @@
-/** One start of the package, in a process of its own; prints its milliseconds. */
+/** Imports the package in a new process, and prints the milliseconds until the first `get` ends. */
 const { TTLCache } = await import(process.env.TIDECACHE_BENCH_ENTRY);
 const imported = performance.now();
 const cache = new TTLCache({ maxSize: 1_000 });

@@ -1,4 +1,4 @@
-/** What the first `get` costs after the import: the module's compilation, mostly. */
+/** Measures the first `get` after the import, which is mostly WebAssembly compile time. */
 import { fileURLToPath } from 'node:url';
 
 import { openChromium } from '../lib/chromium.mjs';

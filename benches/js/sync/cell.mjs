@@ -1,5 +1,5 @@
 /**
- * One program with one cache, in a process of its own. Prints a line of JSON.
+ * Runs one program of load.mjs with one cache, in its own process. Prints a line of JSON.
  *
  *     node benches/js/sync/cell.mjs '{"entry":"lru-cache","program":"alone","kind":"id","size":1000}'
  */

@@ -1,8 +1,8 @@
-/** Keys as programs get them: new strings out of parsed input. For Node and for pages. */
+/** Generates realistic keys, as new strings from parsed input. It runs in Node and in pages. */
 import { seeded, zipf } from '../../../tests/lib/keys.mjs';
 
 const SKEW = 0.9;
-/** How many times as many keys are asked for as fit into the cache. */
+/** The number of distinct keys, as a multiple of the cache size. */
 const UNIVERSE = 3;
 
 const HEX = '0123456789abcdef';
@@ -13,12 +13,12 @@ const HOSTS = ['example.com', 'example.com', 'mail.example.org', 'example.net'];
 const FOLDERS = ['src', 'src/components', 'src/utils', 'lib', 'test', 'dist/esm'];
 const ENDINGS = ['.js', '.ts', '.test.ts', '.json'];
 
-/** The fields of a JSON body. V8 interns those of up to ten characters, and knows their hashes. */
+/** Strings from a JSON body. V8 interns strings of up to ten characters, with their hashes. */
 const fromJson = (inputs) => JSON.parse(JSON.stringify(inputs));
-/** The lines of a text: slices of it. */
+/** The lines of a text, which are slices of one string. */
 const fromLines = (inputs) => inputs.join('\n').split('\n');
 
-/** For each kind `make` returns an input, and `parse` the keys of many inputs. */
+/** For each kind of key, `make` returns one input, and `parse` turns many inputs into keys. */
 const KINDS = {
   id: { make: ({ below }) => String(1e6 + below(9e6)), parse: fromJson },
   uuid: {

@@ -1,17 +1,18 @@
 /**
- * The programs, for Node and for pages. Each reads keys and sets those that it misses. Keys are made
- * outside the timed parts, and the event loop turns between batches of them.
+ * The programs of the `sync` benchmark, for Node and for pages. Each reads keys, and sets a key
+ * after a miss. Keys are created outside the timed sections, and the event loop runs between
+ * batches.
  */
 import { median } from '../lib/statistics.mjs';
 import { keysOf } from './keys.mjs';
 
 const TTL_MS = 300_000;
 const BATCH = 2_000;
-/** The least number of reads before the timed ones. */
+/** The minimum number of warm-up reads. */
 const WARM_UP = 100_000;
 const READS = 140_000;
 
-/** The caches beside the measured one: keys, values, and the options of either interface. */
+/** The other caches of `among`: kind of key, value, `TTLCache` options and `LRUCache` options. */
 const OTHERS = [
   ['uuid', 'a text', { evictionPolicy: 'sieve', onEvicted() {} }, { dispose() {} }],
   ['email', 0.5, { sliding: true }, { updateAgeOnGet: true }],
@@ -24,7 +25,7 @@ const OTHERS = [
   ['path', true, { defaultTtl: Infinity, evictionPolicy: 'fifo' }, { ttl: 0 }],
 ];
 
-/** Returns a function that makes a cache. Without a `policy` the module has an `LRUCache`. */
+/** Returns a cache factory: of `TTLCache`s with `policy`, or without a policy of `LRUCache`s. */
 function makerOf({ TTLCache, LRUCache }, policy) {
   return policy === undefined
     ? (max, _, more) => new LRUCache({ max, ttl: TTL_MS, ...more })
@@ -61,7 +62,7 @@ async function inBatches(cache, { kind, size }, { cpu, turn }, between) {
 const PROGRAMS = {
   alone: (make, cell, clocks) => inBatches(make(cell.size), cell, clocks),
 
-  /** All five caches go through the same call sites, in the program and in the library. */
+  /** Five caches share the same call sites, both in the program and in the library. */
   among(make, cell, clocks) {
     const others = OTHERS.map(([kind, value, ...options]) => {
       const [cache, next] = [make(500, ...options), keysOf(kind, 500)];
@@ -71,8 +72,8 @@ const PROGRAMS = {
   },
 
   /**
-   * Two reads in each turn. A turn takes much longer than they do, so the clock is read around
-   * them, and what a reading takes is subtracted. The result is the median of the batches.
+   * Makes two reads per event-loop turn. A turn takes much longer than the reads, so only the reads
+   * are timed, minus the cost of reading the clock. The result is the median of the batches.
    */
   async turns(make, { kind, size }, { turn }) {
     const [cache, next, value] = [make(size), keysOf(kind, size), {}];
@@ -95,7 +96,7 @@ const PROGRAMS = {
     return { ns: median(times), hitRatio: hits / (times.length * BATCH) };
   },
 
-  /** Makes `count` caches with `reads` reads each. The time is that of one cache. */
+  /** Creates `count` caches with `reads` reads each, and returns the time per cache. */
   async many(make, { kind, size, count, reads, isKept }, { cpu, turn }) {
     const keys = keysOf(kind, reads)(count * reads);
     const kept = [make(size)];
@@ -111,7 +112,7 @@ const PROGRAMS = {
   },
 };
 
-/** Runs the program of a case; `cpu` reads a clock in microseconds, `turn` ends the turn. */
+/** Runs the program of a case. `cpu` returns microseconds, and `turn` yields to the event loop. */
 export async function runProgram(cell, clocks) {
   return PROGRAMS[cell.program](makerOf(await import(cell.entry), cell.policy), cell, clocks);
 }

@@ -1,6 +1,6 @@
 /**
- * What programs do with a cache, against lru-cache with a TTL.
- * `--before` names another build, which then runs in the same rounds.
+ * Compares synchronous calls in realistic programs with lru-cache with a TTL. `--before` names
+ * another build, which then runs in the same rounds.
  */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
@@ -35,7 +35,7 @@ const KEYS = {
 
 const one = (name, parameters) => [{ name, parameters }];
 
-/** The rows of the table, each with its cases. Pages run the first three. */
+/** The rows of the table, each with its cases. The `browser` part runs the first three. */
 export const ROWS = {
   'one cache, seven kinds of keys': Object.entries(KEYS).flatMap(([kind, sizes]) =>
     sizes.flatMap((size) => one(`${kind} ${short(size)}`, { program: 'alone', kind, size })),
@@ -80,7 +80,7 @@ function start({ entry, policy, size }) {
     const hitRatio = cache.get('key');
     const [{ user, system }, bytes] = [process.cpuUsage(usage), process.memoryUsage.rss() - rss];
     console.log(JSON.stringify({ ns: 1e3 * (user + system), bytes, hitRatio }));`;
-  // In its own folder a package is found by its name.
+  // A package can import itself by name from inside its own folder.
   const cwd = new URL('.', entry.replace(/dist\/esm\/.*/, ''));
   const run = () => execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd });
   return Array.from({ length: 5 }, () => JSON.parse(run())).sort((a, b) => a.ns - b.ns)[2];
@@ -106,7 +106,7 @@ export async function runRows(allRows, { folder, before, pattern, urlOf, rival, 
   return report(rows, roundsOf, Object.keys(caches).slice(1));
 }
 
-/** Throws unless all that evict the least recently used entry have had the same hits. */
+/** Throws unless all LRU contestants have the same hit ratio. */
 function checkHits(measured) {
   for (const [who, { hitRatio }] of Object.entries(measured)) {
     if (!who.startsWith('adaptive') && hitRatio !== measured[RIVAL].hitRatio) {

@@ -1,4 +1,4 @@
-/** What `cargo xtask bench --docs` needs of the sources, and how it writes the documents. */
+/** Tests how `cargo xtask bench --docs` writes the documents, and the internals that it imports. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import os from 'node:os';
@@ -34,7 +34,7 @@ const report = {
   headline: 'Fast.',
 };
 
-/** Writes the reports into documents of the test's own; resolves with a function that reads one. */
+/** Writes the reports into temporary documents. Resolves with a function that reads a document. */
 async function written(context, reports, pages = {}) {
   const folder = await mkdtemp(path.join(os.tmpdir(), 'tidecache-bench-'));
   context.after(() => rm(folder, { recursive: true }));

@@ -12,7 +12,7 @@ const [maxSize, evictionPolicy] = [Number(process.argv[2]), process.argv[3]];
 const cache = new TTLCache({ maxSize, evictionPolicy, defaultTtl: '1h' });
 
 let next = 10_000_000;
-/** Fills `count` new keys, and returns the memory in use, that of WebAssembly included. */
+/** Fills in `count` new keys, and returns the memory in use, including WebAssembly memory. */
 function bytesAfter(count) {
   for (let left = count; left > 0; left--) fill(cache, `u:${next++}`);
   // Array buffers are freed one collection later.

@@ -1,5 +1,5 @@
 /**
- * The errors, time and memory of `whatIf`, on the package in pkg/:
+ * Measures the accuracy, time and memory of `whatIf`, on the package in pkg/:
  *
  *     node benches/js/what-if/main.mjs [FOLDER] [--only traces,uses,cost] [--size ENTRIES]
  *

@@ -1,5 +1,6 @@
 /**
- * How much slower `tidecache/js` is than `tidecache`: ratios of medians, both in turn in one process.
+ * Measures how much slower `tidecache/js` is than `tidecache`. Both take turns in one process, and
+ * each result is a ratio of medians.
  *
  *     node benches/js/without-wasm/main.mjs        after `cargo xtask build`
  */
@@ -12,7 +13,7 @@ const caches = await Promise.all(
 );
 const keys = Array.from({ length: 2 * ENTRIES }, (_, at) => `key:${at}`);
 
-/** What is timed, on a cache that is full. */
+/** The timed operations, which run on a full cache. */
 const WORK = {
   hit: (cache, at) => cache.get(keys[at % ENTRIES]),
   'set that evicts': (cache, at) => cache.set(keys[(at * 7) % keys.length], at),

@@ -1,13 +1,15 @@
 /**
- * Service workers beside those of vite-plugin-pwa, which are Workbox's. Vite builds the same app
- * with each plugin, and one Chromium runs all of them, each on an origin of its own. They take
- * turns, so that noise of the machine meets all.
+ * Compares our service workers with the Workbox workers of vite-plugin-pwa. Vite builds the same
+ * app with each plugin, and one Chromium runs all of them, each on its own origin. They take turns,
+ * so that the machine's noise affects all of them.
  *
- * A cold hit is one request of the page after the workers were stopped, until its body is read. A
- * warm hit is the mean of some that follow. The run fails if one reaches the server.
+ * A cold hit is one request from the page after the workers were stopped, timed until its body is
+ * read. A warm hit is the mean of the requests that follow. The run fails if a hit reaches the
+ * server.
  *
- * In a visit, a navigation starts the worker, and the page at once asks for a route's response. A
- * call without a route is a request of an open page for the server, after the workers were stopped.
+ * In a visit, a navigation starts the worker, and the page immediately requests a route's response.
+ * A call without a route is a request from an open page to the server, after the workers were
+ * stopped.
  */
 import { cp, readdir, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -22,7 +24,7 @@ import { figure, printHead, printTable } from '../lib/report.mjs';
 import { median } from '../lib/statistics.mjs';
 
 const PROJECT = inRoot('target/bench/worker');
-/** The number of files of the app in the table, and those that a full run has too. */
+/** The number of files in the app of the table. A full run also measures a larger app. */
 const SIZE = 100;
 const FULL_SIZES = [SIZE, 1_000];
 /** The files of an app that are not lazy chunks: two pages and two scripts. */
@@ -31,11 +33,11 @@ const TURNS_A_ROUND = 4;
 /** A first hit shares the cores with its loading page, so its time varies more than the others. */
 const VISITS_A_TURN = 3;
 const WARM_HITS = 20;
-/** Time for a worker to end, or to finish what it does at its start. */
+/** The time for a worker to stop, or to finish its startup work. */
 const QUIET_MS = 60;
 /** Chromium closes an origin's databases two seconds after their last connection. */
 const CLOSED_MS = 2_500;
-/** The responses that a route holds, and those of the larger visit. */
+/** The number of responses that a route holds: normally, and in the larger visit. */
 const ENTRIES = WARM_HITS + 1;
 const MANY_ENTRIES = 500;
 const BODY = 'x'.repeat(2_000);
@@ -50,7 +52,7 @@ const routes = [route('/data/*', new CacheFirst(${JSON.stringify(STRATEGY)}))];
 cache.listen({ routes, appShell: '/index.html' });
 `;
 
-/** The workers, each with its plugin, what it is asked for, and the peer of a row. */
+/** The workers, each with its plugin, the kinds of request to time, and its Workbox `peer`. */
 const contestants = ({ serviceWorker, VitePWA }) => [
   { name: 'generated', peer: 'pwa', asked: ['script', 'page'], plugin: () => serviceWorker() },
   { name: 'pwa', asked: ['script', 'page'], plugin: () => VitePWA({ manifest: false }) },
@@ -153,7 +155,7 @@ async function writeApp(size) {
   return root;
 }
 
-/** Returns the folder of the build, the bytes of its worker after gzip, and the URLs to ask for. */
+/** Builds an app. Returns its folder, the gzipped size of its worker, and the URLs to request. */
 async function buildApp({ build }, root, { name, plugin }) {
   const outDir = path.join(root, 'dist', name.replace(/\W/g, '-'));
   const plugins = [plugin()];
@@ -169,7 +171,7 @@ async function buildApp({ build }, root, { name, plugin }) {
 
 const routedUrls = (length) => Array.from({ length }, (_, at) => `/data/${at}`);
 
-/** Gives each app its `times`, by what is asked for; returns the version of the browser. */
+/** Sets each app's `times`, by kind of request. Returns the version of the browser. */
 async function measure(apps, visited, turns, onProgress) {
   const all = new Set([...apps, ...visited]);
   // Puppeteer leaves workers alone. Playwright attaches to each, which slows its start.
@@ -208,7 +210,7 @@ async function measure(apps, visited, turns, onProgress) {
   }
 }
 
-/** Serves an app, and opens its page under its worker, with all that is asked for stored. */
+/** Serves an app, opens its page under its worker, and fills the cache for the timed requests. */
 async function open(browser, app) {
   app.times = Object.fromEntries(app.asked.map((what) => [what, { cold: [], warm: [] }]));
   app.server = await serve(app.outDir, (pathname) => {
@@ -255,11 +257,11 @@ async function visit(app, stop) {
   app.stoppedAt = performance.now();
 }
 
-/** Runs in the page. Returns the milliseconds of a hit, as the mean of one after the other. */
+/** Runs in the page. Requests `urls` one by one, and returns the mean milliseconds per request. */
 async function timeHits(what, urls) {
   const began = performance.now();
   for (const url of urls) {
-    // A page imports each URL only once, and a fragment makes it another.
+    // A page imports each URL only once, so add a unique fragment.
     await (what === 'script' ? import(`${url}#${began}`) : (await fetch(url)).arrayBuffer());
   }
   return (performance.now() - began) / urls.length;
