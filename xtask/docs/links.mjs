@@ -16,9 +16,7 @@ const ANCHOR = /^[^/]/;
 /** Files in these folders can be link targets, but their own links are not checked. */
 const GUESTS = ['rust/', 'play/', 'files/'];
 
-/**
- * Checks the site in `folder`, served at the path `base`. Returns one complaint for each problem.
- */
+/** Checks the site in `folder`, served at the path `base`. Returns a complaint for each problem. */
 export async function brokenLinks(folder, base = '/') {
   const found = await readdir(folder, { recursive: true, withFileTypes: true });
   const files = new Set(

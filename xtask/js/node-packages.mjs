@@ -66,9 +66,7 @@ export const PLATFORMS = [
   },
 ];
 
-/**
- * The names of all packages in publishing order. The launcher is last, since it needs the others.
- */
+/** The names of all packages in publishing order. The launcher needs the others, so it is last. */
 export const PACKAGES = [...PLATFORMS.map(({ name }) => `${LAUNCHER}-${name}`), LAUNCHER];
 
 /**

@@ -87,9 +87,7 @@ class TestFile {
     return reached;
   }
 
-  /**
-   * Finds and kills the `mutants` that make `tests` fail, given that they fail with all enabled.
-   */
+  /** Kills the `mutants` that make `tests` fail, given that the tests fail with all of them on. */
   async #blame(tests, mutants) {
     // A mutant that few tests reach is the likeliest, so a small part of the rarest is tried first.
     const sorted = mutants.toSorted((one, other) => one.reachedBy - other.reachedBy);

@@ -126,9 +126,7 @@ function end(child) {
   }
 }
 
-/**
- * Parses the log of preload.cjs into the part before the first test, and one part for each test.
- */
+/** Parses the log of preload.cjs into the part before the first test, and a part for each test. */
 function readLog(log) {
   const parts = [{ cpu: 0, idle: 0, reached: [] }];
   let before = { cpu: 0, seconds: 0 };
