@@ -50,7 +50,7 @@ impl Record {
 }
 
 #[test]
-fn cpu_time_is_that_of_a_program_and_of_those_it_has_waited_for() {
+fn cpu_time_includes_the_children_that_a_program_has_waited_for() {
     let line = "7 (a) b) Z 1 7 7 0 -1 4194560 90 80 0 0 100 20 300 5 20 0 1 0";
     assert_eq!(Record::parse(line), Some(Record { has_ended: true, cpu_seconds: 4.25 }));
     assert_eq!(Record::parse("7 (a) S 1"), None);

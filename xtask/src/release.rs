@@ -268,7 +268,7 @@ fn keep_compresses_so_that_an_early_change_leaves_the_later_bytes() {
 }
 
 #[test]
-fn keep_says_before_the_build_which_gzip_it_needs() {
+fn keep_fails_before_the_build_without_a_suitable_gzip() {
     let project = scratch("other-gzip");
     put(&project, "Cargo.lock", "[[package]]\nname = \"tidecache\"\nversion = \"9.0.0\"\n");
     assert!(check_gzip(&project).is_ok());

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn printing_computing_and_starting_programs_are_work() {
+    fn output_cpu_time_and_new_processes_count_as_activity() {
         let at = |printed_bytes, pid, cpu_seconds| Activity {
             printed_bytes,
             pids: vec![pid],
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_linux_and_of_macos_are_read() {
+    fn ps_times_are_parsed_in_the_linux_and_macos_formats() {
         let seconds = |line| Process::parse(line).map(|process| process.cpu_seconds);
         assert_eq!(seconds("  7   1 01:02:03 rustc --edition 2024"), Some(3723.0));
         assert_eq!(seconds("7 1 2:03.50 rustc"), Some(123.5));

@@ -88,7 +88,7 @@ mod tests {
     use crate::project::Project;
 
     #[test]
-    fn fingerprint_depends_on_settings_and_on_files_but_not_on_the_moment() {
+    fn fingerprint_is_repeatable_and_depends_on_settings_and_files() {
         let project = Project::locate();
         let once = fingerprint(&project, &["xtask/src", "xtask/Cargo.toml"], &["-O3"]);
         assert_eq!(once, fingerprint(&project, &["xtask/src", "xtask/Cargo.toml"], &["-O3"]));

@@ -13,7 +13,7 @@ const STRANGE: &str = "--no-such-argument";
 const OTHERS: [&str; 2] = ["bench", "hit-ratio"];
 
 #[test]
-fn command_lines_of_released_versions_are_taken() {
+fn command_lines_of_released_versions_are_accepted() {
     each_line(|words| {
         let with = |more: &[&str]| said(env!("CARGO_BIN_EXE_xtask"), &[words, more].concat());
         let verb = words[0];
@@ -30,7 +30,7 @@ fn command_lines_of_released_versions_are_taken() {
 
 #[cfg(feature = "replay")]
 #[test]
-fn arguments_of_hit_ratio_of_released_versions_are_taken() {
+fn hit_ratio_arguments_of_released_versions_are_accepted() {
     each_line(|words| {
         // Arguments are parsed in order, so an error about the last one shows the others are valid.
         let said = || said(env!("CARGO_BIN_EXE_hit-ratio"), &[&words[1..], &[STRANGE]].concat());

@@ -51,7 +51,7 @@ async function written(context, reports, pages = {}) {
   return (name) => readFile(path.join(folder, name), 'utf8');
 }
 
-test('a whole run writes the machine once, tables, cases and README', async (context) => {
+test('a full run writes tables, cases and README, and one machine line', async (context) => {
   const read = await written(context, { a: report, b: report });
   const tables = ['a', 'b'].map((part) => tableOf(`\`--only ${part}\`, other 1.0.`));
   assert.equal(await read('docs/page.md'), pageOf(RUN, ...tables));
@@ -61,7 +61,7 @@ test('a whole run writes the machine once, tables, cases and README', async (con
   assert.equal(await read('README.md'), `Speed: ${block('a', 'Fast.')}`);
 });
 
-test('a run of one part names its other machine, and leaves the rest', async (context) => {
+test('a run of one part changes only its table, and names its machine', async (context) => {
   const read = await written(context, { b: report });
   const table = tableOf(`\`--only b\`, ${RUN}, other 1.0.`);
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
@@ -74,7 +74,7 @@ const [summaryPage, detailsPage] = await Promise.all(
   ['benchmarks', 'benchmarks-details'].map((name) => readFile(inRoot(`docs/${name}.md`), 'utf8')),
 );
 
-test('a part that has run in another Node names it', async (context) => {
+test('a table names its Node version if the part ran in another one', async (context) => {
   const b = { ...report, node: '24' };
   for (const [reports, run] of [
     [{ a: report, b }, 'Node 24'],

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn no_choice_is_better_than_beladys() {
+    fn belady_equals_the_brute_force_optimum() {
         let mut state = 1_u32;
         for round in 0..400 {
             let keys = 2 + round % 7;
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loop_hits_in_all_but_one_place_at_best() {
+    fn belady_hits_9_of_10_looping_keys_in_a_cache_of_9() {
         let requests: Vec<u32> = (0..1000).map(|at| at % 10).collect();
         assert_eq!(hits(&requests, 9), 99 * 9);
         assert_eq!(hits(&[], 3), 0);

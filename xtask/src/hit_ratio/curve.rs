@@ -223,14 +223,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_goes_from_left_to_right_and_falls() {
+    fn svg_draws_a_falling_miss_ratio_from_top_left_to_bottom_right() {
         let text = svg(&[panel(&[(1.0, 0.8), (10.0, 0.4)])]);
         assert!(text.contains("a&lt;b") && text.contains("prefers-color-scheme: dark"));
         assert!(text.contains("d=\"M50.0 24.0L326.0 226.0\""), "{text}");
     }
 
     #[test]
-    fn one_point_and_none_are_pictures_too() {
+    fn svg_is_valid_with_one_point_or_none() {
         for panels in [vec![], vec![panel(&[])], vec![panel(&[(5.0, 1.0)])]] {
             let text = svg(&panels);
             assert!(text.ends_with("</svg>\n") && !text.contains("NaN"), "{text}");

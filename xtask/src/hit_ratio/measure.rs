@@ -243,7 +243,7 @@ fn run_node(folder: &Path, jobs: &[Job]) -> Result<Vec<Hits>, String> {
 }
 
 #[test]
-fn the_cache_folds_the_wide_hash_to_that_of_the_key() {
+fn the_cache_folds_the_widened_hash_back_to_the_original() {
     for hash in ["", "7", "123456", "naïve"].map(|key| hash_of(key, 99)) {
         let product = KeyHasher(hash).finish().wrapping_mul(0xa651_5d77_94cf_0a95);
         assert_eq!((product >> 32 ^ product) as u32, hash);

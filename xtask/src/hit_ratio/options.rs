@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_done_is_refused_with_what_to_do() {
+    fn invalid_arguments_are_rejected_with_advice() {
         for (line, says) in [
             ("--policies lru", "pass --traces DIR, or --generate all"),
             ("--uses --through npm", "leave out --through"),

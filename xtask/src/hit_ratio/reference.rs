@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_line_is_named() {
+    fn the_error_names_the_invalid_line() {
         for (text, says) in [
             ("", "line 1 must begin with `trace,size,`"),
             ("trace,size,lru\na,5\n", "line 2 has 2 fields; line 1 has 3"),

@@ -55,7 +55,7 @@ mod tests {
     use super::{Project, STEPS, Tool, can_break};
 
     #[test]
-    fn every_file_but_papers_breaks_a_step() {
+    fn every_file_selects_a_step_except_licenses_and_the_like() {
         let files = Tool::new(&Project::locate(), "git").arg("ls-files").output();
         let files = files.expect("a checkout");
         let papers = ["LICENSE", "fuzz/", ".gitignore", ".dockerignore", "docs/screens/"];

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn helpers_beside_the_tests_are_no_tests() {
+    fn helpers_and_files_in_node_modules_are_not_test_files() {
         assert!(is_test_file("tests/js/ttl.test.mjs".as_ref()));
         assert!(!is_test_file("tests/js/clock.mjs".as_ref()));
         assert!(!is_test_file("tests/package/node_modules/x/x.test.js".as_ref()));
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn long_files_exist_and_run_on_a_release_alone() {
+    fn long_files_exist_and_run_only_on_a_release() {
         let long = |has_release| {
             let files = super::expand(&Project::locate(), "{tests:tests/js}", has_release);
             files.expect("it has files").iter().filter(|file| super::is_long(file)).count()
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn soak_seeds_runs_each_file_that_is_left_to_it() {
+    fn soak_seeds_runs_all_soak_files() {
         let project = Project::locate();
         let steps = STEPS.iter().filter(|step| SEARCHING_STEPS.contains(&step.name));
         let lines: Vec<&str> = steps.flat_map(|step| step.commands).copied().collect();
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn each_file_is_plain_or_goes_further() {
+    fn each_file_is_in_either_plain_tests_or_further_tests() {
         let files = |word| super::expand(&Project::locate(), word, true).expect("it has files");
         let (plain, further) = (files("{plain-tests:tests/js}"), files("{further-tests:tests/js}"));
         assert_eq!(plain.len() + further.len(), files("{tests:tests/js}").len());

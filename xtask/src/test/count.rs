@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn of_xtask_only_the_sum_counts() {
+    fn only_the_total_line_of_xtask_is_counted() {
         let text = "js: 3 passed, 1 failed (2.0 s)\n3 passed, 1 failed\n";
         assert_eq!(count(Counting::Xtask, text, false), (3, 1));
     }

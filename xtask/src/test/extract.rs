@@ -57,7 +57,7 @@ mod tests {
     use super::{Counting, failures, files};
 
     #[test]
-    fn node_names_its_failing_tests_at_its_end() {
+    fn node_failures_are_taken_from_its_final_list() {
         let text = "✖ one (1 ms)\nℹ fail 1\n\n\u{1b}[31m✖ failing tests:\u{1b}[39m\n\n\
             test at a:1\n✖ one\n";
         let shown = failures(Counting::NodeTest, text);
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn each_binary_of_libtest_names_its_own() {
+    fn libtest_failures_are_taken_only_from_the_failed_binary() {
         let text = "running 2 tests\nfailures:\n    a::b\ntest result: FAILED. 1 passed\n\
             running 1 test\ntest result: ok. 1 passed; 0 ignored\n";
         let shown = failures(Counting::Libtest, text);

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn changed_takes_a_commit_or_the_last_one() {
+    fn changed_takes_a_commit_and_defaults_to_head() {
         assert_eq!(names("--changed").expect("a checkout"), names("--changed HEAD").expect("too"));
         assert_eq!(names("--changed no-such-commit"), None);
     }
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_have_names_of_their_own_and_a_command() {
+    fn steps_have_unique_names_and_a_command() {
         for (position, step) in STEPS.iter().enumerate() {
             assert!(STEPS[..position].iter().all(|other| other.name != step.name));
             assert!(!step.commands.is_empty());

@@ -130,7 +130,7 @@ mod tests {
     ];
 
     #[test]
-    fn a_step_starts_when_it_has_what_it_needs_and_there_is_room_and_two_have_cargo() {
+    fn steps_wait_for_prerequisites_the_concurrency_limit_and_one_of_two_cargo_turns() {
         let mut queue = Queue::new(&STEPS.each_ref());
         let next = |queue: &mut Queue<'_>, most| queue.start_next(most).map(|step| step.name);
         assert_eq!([next(&mut queue, 1), next(&mut queue, 1)], [Some("one"), None]);
