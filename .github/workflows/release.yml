@@ -34,7 +34,7 @@ jobs:
     needs: publish
     runs-on: ubuntu-latest
     permissions:
-      contents: write # for the release
+      contents: write # to create the GitHub release
     steps:
       - uses: actions/checkout@v7
         with:
