@@ -1,4 +1,6 @@
-/** The response cache keeps API keys apart in each runtime for servers, however like a browser. */
+/**
+ * The response cache separates API keys in each server runtime, even one that resembles a browser.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** What Vite and esbuild make of the package for a browser: its characters and its size. */
+/** The character set and the size of the browser bundles that Vite and esbuild build. */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** The packed package bundled for Node, then run there without node_modules in reach. */
+/** Bundles the packed package for Node, and runs the bundle where it cannot find node_modules. */
 import assert from 'node:assert/strict';
 import { copyFile, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,14 +16,14 @@ const project = await makeProject('bundlers', {
   'app.mjs': moduleScript(),
   'required.cjs': commonScript(),
   'part.cjs': "module.exports = require('tidecache');\n",
-  // Bundlers see a `require` only in files of its kind.
+  // Bundlers only recognize `require` in CommonJS files.
   'both.mjs': BOTH_WAYS.replace(/import \{ createRequire.*\n/, '').replace(
     /const required = .*/,
     "import required from './part.cjs';",
   ),
 });
 
-/** Runs a bundle from a folder where no package can be found, so that it must hold everything. */
+/** Runs a bundle in a folder where no package resolves, so it must be self-contained. */
 async function runAlone(bundle) {
   const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-'));
   try {
@@ -45,7 +45,7 @@ for (const { runtime, version, bundle } of BUNDLERS) {
       assert.deepEqual(await runAlone(file), EXPECTED);
     });
   }
-  // rollup leaves `require` to a plugin.
+  // Rollup needs a plugin to handle `require`.
   if (runtime === 'rollup') continue;
   row({ runtime, version, by: '`require`, bundled to CommonJS' }, async () => {
     const to = `${runtime}-required`;
@@ -71,7 +71,7 @@ for (const { runtime, bundle } of BUNDLERS.filter(({ runtime }) => runtime !== '
     const file = await bundle({ ...options, format: 'esm' });
     assert.deepEqual(await runAlone(file), ONE);
     const text = await readFile(file, 'utf8');
-    // What every module begins with, as src/ts/wasm/module-text.ts writes it.
+    // The start of every WebAssembly module, as src/ts/wasm/module-text.ts encodes it.
     assert.equal(text.split('#}+}=}7$###').length - 1, 1, 'the module is inside once');
   });
 }

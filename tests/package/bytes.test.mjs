@@ -1,4 +1,4 @@
-/** `tidecache/bytes` in each runtime, beside whichever entry of `tidecache` it takes. */
+/** `tidecache/bytes` in each runtime, together with the build of `tidecache` that it resolves. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -6,7 +6,7 @@ import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
 import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
-/** Stands alone: its text goes into each runtime. */
+/** Must be self-contained, because its source text is run in each runtime. */
 async function contract({ TTLCache }, { bytes }) {
   const cache = new TTLCache({ storage: bytes(), maxWeight: 100, cleanupInterval: false });
   await cache.set('text', 'h\u00e9llo \ud800');

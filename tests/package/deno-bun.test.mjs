@@ -1,4 +1,4 @@
-/** The packed package in Deno and Bun, each way of loading. */
+/** The packed package in Deno and Bun, with each way of loading it. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -31,9 +31,9 @@ const project = await makeProject('deno-bun', {
   'blob-types.mjs': BLOB_TYPES,
 });
 
-// No permission is given, none can be asked for, and node_modules is as we made it.
+// Deno gets no permissions, cannot prompt for any, and uses node_modules as the test created it.
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
-// `createRequire` itself reads package.json files, with the package or without it.
+// `createRequire` needs to read package.json files, whichever package it loads.
 const denoReading = [...deno, '--allow-read'];
 
 const row = matrix('deno-bun');

@@ -8,7 +8,10 @@ import ts from 'typescript';
 
 import { inRoot, makeProject } from '../lib/projects/project.mjs';
 
-/** The loads, up to their argument that is a `Date` or options. See `ExpiryDate` for the others. */
+/**
+ * Loading calls, cut off before their `Date` or options argument. For other calls, see
+ * `ExpiryDate`.
+ */
 const CALLS = [
   "getOrSet('a', () => 1, ",
   "getOrSet('a', () => undefined, ",
@@ -59,7 +62,7 @@ function isDuration(type) {
   return parts.some(({ texts }) => texts?.at(-1) === 'ms');
 }
 
-/** Whether a name is an option that is a time, or that of a call that takes one. */
+/** Whether `name` is an option that holds a time, or a called function that takes a `Duration`. */
 function takesTime(name) {
   if (ts.isPropertyAssignment(name.parent)) {
     return /Seconds$/.test(name.text) || isDuration(checker.getContextualType(name));

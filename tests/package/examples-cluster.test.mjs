@@ -1,4 +1,4 @@
-/** examples/three-nodes with the packed package, in a project of its own: the transcript is true. */
+/** Runs examples/three-nodes with the packed package in a new project, and checks its output. */
 import assert from 'node:assert/strict';
 import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { longer } from '../lib/random.mjs';
 
 const EXAMPLE = 'examples/three-nodes';
 
-/** What the transcript has to say, in this order, whatever the times and ports. */
+/** Lines that the output must contain in this order. Times and ports may vary. */
 const STORY = [
   /== A cluster: three nodes, each a process of its own ==/,
   /set ada to {"visits":1} +true +held by a b c$/,
@@ -33,7 +33,7 @@ const STORY = [
   /Node c (?:cannot be reached|did not answer in time)/,
 ];
 
-/** Runs the example in a project outside of this one, where only what is put there is found. */
+/** Runs the example in a project outside the repository, with only tidecache and `packages`. */
 async function play(program, packages) {
   const project = await mkdtemp(path.join(tmpdir(), 'three-nodes-'));
   try {
@@ -53,7 +53,7 @@ async function play(program, packages) {
   }
 }
 
-/** Checks that the lines of the story stand in a text in their order. */
+/** Asserts that `text` contains the lines of `STORY` in order. */
 function checkStory(text) {
   const lines = text.split('\n');
   let from = 0;

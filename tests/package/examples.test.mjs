@@ -1,4 +1,4 @@
-/** The check of the documentation's examples, shown examples that must fail. */
+/** Tests the checker of the documentation's examples, including examples that it must reject. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -7,7 +7,7 @@ import { expectThrow, expectValue } from '../lib/manual/expect.mjs';
 
 const fence = '```';
 
-/** Runs an example that says what it gives. */
+/** Runs an example, and checks the results that its comments claim. */
 async function runs(code) {
   const body = withChecks(code, 'js');
   const names = ['expectValue', 'expectThrow'];

@@ -1,9 +1,10 @@
 /**
- * Which browsers are too old: what the package uses, and since when they have it.
+ * The minimum browser versions, derived from the JavaScript and WebAssembly features in use.
  *
- * esbuild has already turned newer syntax than ES2022 into older one, so the table of syntax begins
- * where ES2022's newcomers do. What is used behind a `typeof` or an option is not needed and does
- * not count. Versions: @mdn/browser-compat-data 8.1.9. Edge has Chrome's numbers.
+ * esbuild has already lowered all syntax that is newer than ES2022, so the newest syntax in the
+ * table is from ES2022. A feature that is only used behind a `typeof` check or an option is not
+ * required, and does not count. The versions are from @mdn/browser-compat-data 8.1.9. Edge has the
+ * same version numbers as Chrome.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -24,7 +25,7 @@ const isOf = (object, name) => (node) => isMethod(name)(node) && node.object.nam
 const isNew = (name) => (node) => node.type === 'NewExpression' && node.callee.name === name;
 const isAssignment = (node) => node.type === 'AssignmentExpression';
 
-/** The language and its library: since which Chrome, Firefox and Safari; how it is found. */
+/** JavaScript features: name, first Chrome, Firefox and Safari versions, and a syntax matcher. */
 const LANGUAGE = [
   ['static blocks in classes', [94, 93, 16.4], (node) => node.type === 'StaticBlock'],
   ['private methods', [84, 90, 15], (node) => node.type === 'MethodDefinition' && isPrivate(node)],
@@ -60,7 +61,7 @@ const LANGUAGE = [
   ['`string.isWellFormed`', [111, 119, 16.4], isMethod('isWellFormed')],
 ];
 
-/** WebAssembly beyond its first version, by binaryen's names for it. */
+/** WebAssembly features added after version 1.0, with their names in binaryen. */
 const WEBASSEMBLY = [
   ['bulk memory', [75, 79, 15.1], 'BulkMemory', 'BulkMemoryOpt'],
   ['sign extension', [69, 62, 14.1], 'SignExt'],
@@ -70,10 +71,10 @@ const WEBASSEMBLY = [
   ['multiple results', [86, 78, 13.1], 'Multivalue'],
 ];
 
-/** What the README may promise. */
+/** The minimum versions of Chrome, Firefox and Safari that the README may promise. */
 const PROMISED = [96, 93, 16.4];
 
-/** Returns the lines of LANGUAGE that a file makes use of. */
+/** Returns the rows of `LANGUAGE` that a file uses. */
 async function languageOf(file) {
   const used = new Set();
   walk(await parseFile(file), (node) => {
@@ -82,7 +83,7 @@ async function languageOf(file) {
   return LANGUAGE.filter((line) => used.has(line));
 }
 
-/** Returns the lines of WEBASSEMBLY without which the module is not valid. */
+/** Returns the rows of `WEBASSEMBLY` that the module needs to pass validation. */
 async function webAssemblyOf(file) {
   const { Features, readBinary } = await silentBinaryen();
   const module = readBinary(await readFile(file));
@@ -96,7 +97,7 @@ async function webAssemblyOf(file) {
   return WEBASSEMBLY.filter((line) => !isValidWith(all & ~bits(line)));
 }
 
-/** Loads binaryen, which otherwise prints every reason for which a module is not valid. */
+/** Loads binaryen with its error output muted. By default it prints every validation error. */
 async function silentBinaryen() {
   const { error } = console;
   console.error = () => undefined;

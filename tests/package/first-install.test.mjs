@@ -1,9 +1,9 @@
 /**
- * The way of somebody who has nothing but the papers: an empty folder, `npm install`, README's
- * examples in Node, a page by Vite, and a service worker that answers without a network.
+ * The first steps of a new user who has only the documentation: `npm install` in an empty folder,
+ * the README's examples in Node, a page built by Vite, and a service worker that works offline.
  *
- * What is typed is what README.md and docs/ say, read from there, so that a text that does not work
- * is found here and nowhere else. The folder is outside the repository: nothing else is in reach.
+ * The code is read from README.md and docs/, so these tests detect instructions that do not work.
+ * The folder is outside the repository, so no other package can be resolved.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
@@ -22,7 +22,7 @@ import { unrunExamples } from '../lib/manual/manual.mjs';
 import { inRoot, makeProject, run, tarball, write } from '../lib/projects/project.mjs';
 import { withLongTimeouts } from './lib/long-timeouts.mjs';
 
-/** So many of README's examples, from the first on, are typed in Node. */
+/** How many of the README's first examples are run in Node. */
 const FIRST = 5;
 
 const [readme, customWorker] = await Promise.all(
@@ -31,7 +31,7 @@ const [readme, customWorker] = await Promise.all(
   ),
 );
 const folder = await mkdtemp(path.join(tmpdir(), 'stranger-'));
-/** A project that also finds Workbox, for the workers of the manual. */
+/** A project that can also resolve Workbox, for the service workers in the manual. */
 const project = await makeProject('manual-workers');
 const browser = await startChromium();
 after(async () => {
@@ -39,14 +39,14 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** Returns the first example of a text that has `words` in it. */
+/** Returns the code of the first example in `text` that contains `words`. */
 function exampleWith(text, words) {
   const found = examplesOf(text).find(({ code }) => code.includes(words));
   assert.ok(found !== undefined, `no example with ${words}`);
   return found.code;
 }
 
-/** Builds `name` with what Vite does by itself, but for where the script goes. */
+/** Builds the app `name` with Vite's defaults, except for the output path of the script. */
 async function buildApp(name, input, file, empties) {
   const output = { entryFileNames: file };
   await build({
@@ -61,7 +61,7 @@ async function buildApp(name, input, file, empties) {
   return path.join(folder, name, 'dist');
 }
 
-/** Opens a page and fails on what it complains of. */
+/** Opens a page, runs `work`, and fails if the page has an uncaught error. */
 async function visit(url, work) {
   const context = await browser.newContext();
   const page = await context.newPage();
@@ -99,7 +99,7 @@ test("README's first examples give in Node what they say", async () => {
   assert.ok(examples.every(({ language, reason }) => language === 'js' && reason === undefined));
   for (const { code, line } of examples) {
     const name = `line-${line}.mjs`;
-    // As it stands, and then with what it says checked.
+    // Run the example unchanged, and then with assertions for the results that it claims.
     for (const text of [code, checks + withChecks(code, 'js')]) {
       await write(folder, { [name]: withLongTimeouts(text) });
       await run(process.execPath, [name], { cwd: folder });
@@ -118,7 +118,7 @@ test("README's first example runs in a page that Vite builds", async () => {
   await site.close();
 });
 
-// That of the guide is in tests/browser/http-vite.test.mjs.
+// tests/browser/http-vite.test.mjs tests the service worker of the guide.
 test('the custom worker that lists its files answers without a network', async () => {
   const tides = '/api/tides.json';
   const page = `import { register } from 'tidecache/register';
@@ -143,7 +143,7 @@ document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
   const site = await serve(dist, (name) => answers[name]);
   await visit(`${site.url}/`, async (shownPage) => {
     await shown(shownPage, 'high water and a map');
-    // The first visit is the network's: the worker takes the pages that are opened after it.
+    // The first visit uses the network. The worker only controls pages that are opened later.
     await shownPage.reload();
     await shown(shownPage, 'high water and a map');
     await site.close();
@@ -176,7 +176,7 @@ async function bundle(parts) {
   return outputFiles[0].text;
 }
 
-/** Opens a page of a site with these `files`, which a test may change. */
+/** Serves `files`, which a test may change later, and opens a page of that site. */
 async function openSite(t, files) {
   files['/'] = { body: '<p>tides', headers: { 'content-type': 'text/html' } };
   const site = await serve(project, (name) => files[name]);
@@ -190,7 +190,7 @@ async function openSite(t, files) {
   return page;
 }
 
-/** Registers the worker, and reloads the page once that is active. */
+/** Registers the service worker, and reloads the page once the worker is active. */
 async function install(page) {
   await page.evaluate(async () => void (await navigator.serviceWorker.register('/sw.js')));
   await untilInPage(

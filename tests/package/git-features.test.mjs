@@ -1,4 +1,4 @@
-/** The crate from git, with several sets of features, each of which compiles it anew. */
+/** Installs the crate from git with several feature sets, each of which recompiles it. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -27,7 +27,7 @@ test('cargo add takes the crate from git, and the example of the README runs', a
   assert.equal(printed, '1\n');
 });
 
-/** Programs for other places than a thread: the dependencies of each, and its source. */
+/** Sample programs for uses other than plain threads, each with its dependencies and source. */
 const PROGRAMS = {
   tasks: {
     add: [

@@ -1,4 +1,4 @@
-/** What an install from the repository starts with. `git-package.test.mjs` runs one. */
+/** The preconditions of an install from git. `git-package.test.mjs` runs a whole install. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';

@@ -1,4 +1,6 @@
-/** `cargo xtask hit-ratio`: both ways give the same hits, and what it cannot do it says. */
+/**
+ * `cargo xtask hit-ratio`: the crate and the package get the same hits, and errors are reported.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +13,7 @@ import { longer } from '../lib/random.mjs';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
 const POLICIES = ['fifo', 'lru', 'lfu', 'sieve', 's3-fifo', 'w-tinylfu', 'adaptive'];
 
-/** The replay: `TIDECACHE_HIT_RATIO`, or built here. */
+/** The path of the replay binary. It is built here unless `TIDECACHE_HIT_RATIO` names one. */
 const program = process.env.TIDECACHE_HIT_RATIO ?? build();
 
 function build() {
@@ -30,7 +32,7 @@ function run(...args) {
   return { status, stdout, stderr };
 }
 
-/** Returns a folder with these files. */
+/** Creates a folder with these files, and returns its path. */
 function folderOf(name, files) {
   const made = path.join(folder, name);
   mkdirSync(made);
@@ -40,7 +42,7 @@ function folderOf(name, files) {
   return made;
 }
 
-/** Keys of a small cache: some often, some once. */
+/** Generates `count` keys for a small cache: a mix of popular keys and keys that occur once. */
 function draw(count) {
   let state = 1;
   return Array.from({ length: count }, (_, at) => {

@@ -1,4 +1,4 @@
-/** `tidecache/http` and `tidecache/cluster` in each runtime, each by a script of its own. */
+/** `tidecache/http` and `tidecache/cluster` in each runtime, with a separate script for each. */
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
 

@@ -6,7 +6,7 @@ import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
 import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
-/** Stands alone: its text goes into each runtime. */
+/** Must be self-contained, because its source text is run in each runtime. */
 async function contract({ LRUCache }) {
   const left = [];
   const key = { an: 'object' };

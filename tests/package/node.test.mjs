@@ -1,4 +1,4 @@
-/** The packed package in Node: each line of it, each way of loading. */
+/** The packed package in each Node release line, with each way of loading it. */
 import assert from 'node:assert/strict';
 
 import { EXPECTED } from '../lib/projects/contract.mjs';
@@ -7,7 +7,7 @@ import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
 import { NODES } from '../lib/projects/runtimes.mjs';
 import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
-/** What a program has to do for the slim entry: find the module's file and read it. */
+/** With the slim entry, the application has to locate and read the WebAssembly file itself. */
 const bringModule = { from: 'tidecache/slim', source: 'bytes' };
 const reading = `import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -30,7 +30,7 @@ const project = await makeProject('node', {
 new Worker(new URL('./app.mjs', import.meta.url));\n`,
 });
 
-/** There is no `WebAssembly` then, as in Hermes. */
+/** Node arguments that remove the `WebAssembly` global, which Hermes lacks too. */
 const NO_WASM = ['--import', './no-wasm.mjs'];
 
 const WAYS = [
@@ -47,7 +47,7 @@ const WAYS = [
   },
 ];
 
-/** Node before 20.19 and 22.12 cannot `require` a module; this is how a newer one plays them. */
+/** Makes a newer Node act like those before 20.19 and 22.12, which cannot `require` ES modules. */
 const OLDER = '--no-experimental-require-module';
 
 const row = matrix('node');

@@ -16,7 +16,7 @@ const project = await makeProject('outlive', {
   'worker.js': workerScript(),
 });
 
-/** Runs a program in a folder of its own, where its files are, and returns what it prints. */
+/** Runs a program in a separate folder for its data files, and returns the JSON that it prints. */
 async function runIn(name, { program }, args) {
   const cwd = path.join(project, name);
   await mkdir(cwd, { recursive: true });
@@ -57,7 +57,7 @@ for (const { runtime, version, bundle } of BUNDLERS) {
   row({ runtime, version, by, isRepeat: runtime !== 'esbuild' }, async () => {
     const options = { project, entry: 'app.mjs', to: `by-${runtime}`, target: 'node' };
     const file = await bundle({ ...options, format: 'esm' });
-    // Where no package can be found.
+    // Run the bundle in a folder where no package resolves.
     const alone = await mkdtemp(path.join(tmpdir(), 'tidecache-'));
     try {
       await copyFile(file, path.join(alone, 'app.mjs'));

@@ -20,7 +20,7 @@ async function papers() {
   return ['README.md', 'packaging/README.md', ...papers.map((name) => `docs/${name}`)];
 }
 
-/** Runs what there is and ends with 1 if anything is wrong. */
+/** Runs the examples in `files`, and exits with code 1 if any of them fails. */
 async function main(files) {
   const project = await makeProject('readme');
   const complaints = [];
@@ -38,7 +38,7 @@ async function main(files) {
       const name = place.replaceAll(/[^A-Za-z0-9]+/g, '-');
       if (example.language === 'ts') {
         typed.push(`${name}.mts`);
-        // An example without an import is a module nevertheless.
+        // `export {}` makes the example a module even if it has no import.
         await write(project, { [`${name}.mts`]: `${example.code}\nexport {};\n` });
       }
       try {

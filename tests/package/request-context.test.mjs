@@ -1,4 +1,4 @@
-/** A cache that an `AsyncLocalStorage` leads to, in each runtime that has one. */
+/** A cache used within `AsyncLocalStorage` request contexts, in each runtime that has them. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** Request logs in the forms that people have: each gives the same requests. */
+/** Parsing of request logs: all common formats yield the same requests. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -17,7 +17,7 @@ const COMMON = (key, place) =>
 
 const AGENT = 'Mozilla/5.0 (X11; Linux; x86_64; rv:1) (KHTML, like Gecko)';
 
-/** By file name: what it holds, and what is taken for the key. */
+/** For each file name, its content and the description of the part that is used as the key. */
 const FORMS = {
   'plain.txt': [plain, 'the whole line'],
   'spreadsheet.txt': [
@@ -113,7 +113,7 @@ const FORMS = {
   ],
 };
 
-/** Yields a file as streams do, in pieces that end anywhere. */
+/** Yields `content` like a stream, in chunks with arbitrary boundaries. */
 async function* pieces(content, length = 997) {
   const bytes = Buffer.from(content);
   for (let at = 0; at < bytes.length; at += length) yield bytes.subarray(at, at + length);

@@ -22,7 +22,7 @@ const PLATFORMS = {
   worker: { lib: ['ES2022', 'WebWorker'], types: [] },
   node: { lib: ['ES2022'], types: ['node'] },
 };
-/** Users' code, one file for each face of the package. */
+/** The fixtures in types/: user code for the entry points of the package. */
 const FIXTURES = [
   'inference',
   'loading',
@@ -56,13 +56,13 @@ const LOADERS = {
 /** The loaders that each platform is used with. `cargo xtask soak seeds` checks all pairs. */
 const USUAL = { page: ['bundler', 'older decorators'], worker: ['bundler'], node: ['node'] };
 
-/** CommonJS as TypeScript has it; and a class of one kind is a class of the other. */
+/** A fixture with TypeScript's `import = require`. It also assigns one cache class to another. */
 const REQUIRED = `import tidecache = require('tidecache');
 const cache: tidecache.TTLCache<number> = new tidecache.TTLLRUCache<number>({ maxSize: 1 });
 export const value: Promise<number | undefined> = cache.get('a');
 `;
 
-/** Checks one combination; resolves with what the compiler complains of. */
+/** Type-checks one combination, and resolves with the compiler's errors. */
 async function check(project, { compiler, platform, loader }) {
   const { files, ...resolution } = LOADERS[loader];
   const all = ['same.d.ts', ...files];
@@ -138,7 +138,7 @@ function undocumented(program, file) {
   return missing;
 }
 
-/** Returns the members that a class, an interface or a constant has of itself. */
+/** Returns the own methods, properties and accessors of a class, an interface or a constant. */
 function membersOf(checker, symbol) {
   const own = [...(symbol.members?.values() ?? []), ...(symbol.exports?.values() ?? [])];
   const { valueDeclaration } = symbol;
@@ -149,7 +149,7 @@ function membersOf(checker, symbol) {
   return own.filter(({ flags }) => flags & kinds);
 }
 
-/** Runs everything, and ends with 1 if anything is wrong. */
+/** Runs all checks, and exits with code 1 if any of them fails. */
 async function main() {
   const copies = {};
   for (const name of [...FIXTURES, 'legacy']) {

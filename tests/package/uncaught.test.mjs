@@ -1,4 +1,4 @@
-/** What Node prints of an error that nobody catches: the error, not the code of the package. */
+/** For an uncaught error, Node must print the error and not the package's source code. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

@@ -1,4 +1,4 @@
-/** The packed package in workerd: by itself, bundled, and below Cloudflare's API (miniflare). */
+/** The packed package in workerd: unbundled, bundled, and in Cloudflare's miniflare. */
 import assert from 'node:assert/strict';
 import { copyFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -13,10 +13,12 @@ import { versionOf, WORKERD } from '../lib/projects/runtimes.mjs';
 import { fetchScript } from '../lib/projects/scripts.mjs';
 import { askWorkerd, TODAY } from '../lib/projects/workerd.mjs';
 
-/** Before the day from which on a worker has WeakRef. */
+/** A compatibility date at which workerd does not have `WeakRef` yet. */
 const WITHOUT_WEAK_REFS = '2025-01-01';
 
-/** A worker with one cache for all its requests; says how often it was asked, and what is left. */
+/**
+ * A worker that shares one cache between requests. It reports their count and a short-lived key.
+ */
 const LASTING = `
 import { TTLCache } from 'tidecache';
 const cache = new TTLCache({ defaultTtl: '1h', maxSize: 10 });
@@ -27,14 +29,14 @@ export default {
     const mayfly = await cache.get('mayfly', 'gone');
     const start = Date.now();
     if (count === 2) await cache.set('mayfly', 'alive', '20ms');
-    // The clock runs during a request too, so on a busy machine that life may be over already.
+    // The clock also advances during a request, so on a busy machine the TTL may have passed.
     const hasLived = (await cache.has('mayfly')) || (count === 2 && Date.now() - start >= 20);
     return Response.json([count, hasLived, mayfly]);
   },
 };
 `;
 
-/** A worker that fills its cache before there is any request, when workerd has no timers yet. */
+/** A worker that fills its cache before the first request, when workerd has no timers yet. */
 const EARLY = `
 import { TTLCache } from 'tidecache';
 const cache = new TTLCache({ maxSize: 100_000 });
@@ -51,7 +53,7 @@ const project = await makeProject('workerd', {
   'lasting.js': LASTING,
 });
 
-/** Bundles the worker as `wrangler` does: workerd's conditions, modules of WebAssembly left alone. */
+/** Bundles the worker like `wrangler`: with workerd's conditions, and `.wasm` files external. */
 async function bundled() {
   const folder = path.join(project, 'bundled');
   await build({
@@ -87,8 +89,8 @@ row({ runtime: 'workerd', version, by: '`import`, compatibility date 2025-01-01'
 
 row({ runtime: 'workerd', version, by: '`import`, one cache for all requests' }, async () => {
   const answers = await ask({ 'app.js': 'lasting.js', ...PACKAGE }, { requests: 3 });
-  // The timers of a request end with it: nothing that reads the time may wait for one, and the
-  // mayfly moves a timer that is another request's.
+  // A request's timers end with the request. So reading the time must not depend on a timer.
+  // Setting `mayfly` also reschedules a timer that belongs to another request.
   assert.deepEqual(answers, [
     [1, false, 'gone'],
     [2, true, 'gone'],
@@ -97,7 +99,7 @@ row({ runtime: 'workerd', version, by: '`import`, one cache for all requests' },
 });
 
 row({ runtime: 'workerd', version, by: '`import`, first use before any request' }, async () => {
-  // It is 1970 until the first request comes, so only what never dies is still there.
+  // The clock shows 1970 until the first request, so only entries without expiry survive.
   assert.deepEqual(await ask({ 'app.js': 'early.js', ...PACKAGE }), ['kept']);
 });
 
@@ -115,7 +117,7 @@ row({ runtime: 'miniflare', version: cloudflare, by: '`import`, bundled by esbui
     compatibilityDate: TODAY,
     modules: true,
     modulesRoot: folder,
-    // What wrangler sets for everybody.
+    // wrangler sets this rule by default.
     modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
     scriptPath: path.join(folder, 'app.js'),
   });

@@ -1,12 +1,13 @@
 /**
- * What every runtime does with `tidecache/cluster`, as contract.mjs for the local caches: three
- * nodes in one program, asked through their `fetch`, which every runtime has.
+ * A smoke test of `tidecache/cluster` that every runtime runs, like contract.mjs for the local
+ * caches. It starts three nodes in one process and calls them through their `fetch` method, which
+ * works in every runtime.
  *
- * The function stands alone, for the same reason.
+ * The function must be self-contained, because its source text is run in each runtime.
  */
 import { CLUSTER_NAMES } from '../../lib/projects/contract.mjs';
 
-/** Uses a little of everything and returns what came of it, as JSON can hold it. */
+/** Exercises each main feature, and returns the results in a JSON-serializable form. */
 export async function clusterContract(tidecache) {
   const { CacheConnectionError, CacheError, CacheNode, DistributedCache } = tidecache;
   const result = { names: Object.keys(tidecache).sort() };
@@ -76,7 +77,7 @@ export async function clusterContract(tidecache) {
   return result;
 }
 
-/** What {@link clusterContract} returns everywhere. */
+/** The expected result of {@link clusterContract} in every runtime. */
 export const CLUSTER_EXPECTED = {
   names: CLUSTER_NAMES,
   values: ['default', ['1', 'null', 'undefined', '0'], 'Float64Array', [1.5, -2]],
@@ -100,7 +101,7 @@ const list = CLUSTER_NAMES.join(', ');
 const call = `${clusterContract}\nconst run = () => clusterContract({ ${list} });\n`;
 const print = 'run().then((result) => console.log(JSON.stringify(result)));\n';
 
-/** The contract as a module, as CommonJS, and as a worker of workerd. */
+/** Scripts that run the contract as an ES module, as CommonJS, and as a workerd worker. */
 export const CLUSTER_SCRIPTS = {
   module: `import { ${list} } from 'tidecache/cluster';\n${call}${print}`,
   common: `const { ${list} } = require('tidecache/cluster');\n${call}${print}`,

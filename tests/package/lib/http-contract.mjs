@@ -1,7 +1,7 @@
-/** A little of `tidecache/http`, as every runtime runs it; it stands alone, as `contract` does. */
+/** A smoke test of `tidecache/http` for every runtime. Like `contract`, it is self-contained. */
 import { HTTP_NAMES } from '../../lib/projects/contract.mjs';
 
-/** Uses a little of everything and returns what came of it; the network is a function. */
+/** Exercises each main feature against a mock `fetch`, and returns the results. */
 export async function httpContract(tidecache) {
   const { CacheFirst, CachePolicy, createCache, HttpSemantics, route } = tidecache;
   const result = { names: Object.keys(tidecache).sort() };
@@ -54,7 +54,7 @@ export async function httpContract(tidecache) {
   return result;
 }
 
-/** What {@link httpContract} returns everywhere. */
+/** The expected result of {@link httpContract} in every runtime. */
 export const HTTP_EXPECTED = {
   names: HTTP_NAMES,
   first: [
@@ -83,7 +83,7 @@ const list = HTTP_NAMES.join(', ');
 const call = `${httpContract}\nconst run = () => httpContract({ ${list} });\n`;
 const print = 'run().then((result) => console.log(JSON.stringify(result)));\n';
 
-/** The contract as a module, as CommonJS, and as a worker of workerd. */
+/** Scripts that run the contract as an ES module, as CommonJS, and as a workerd worker. */
 export const HTTP_SCRIPTS = {
   module: `import { ${list} } from 'tidecache/http';\n${call}${print}`,
   common: `const { ${list} } = require('tidecache/http');\n${call}${print}`,

@@ -14,7 +14,7 @@ export async function packageNamedBy(page) {
   return command.replace('npm install /PATH/OF/THE/CLONE/', '');
 }
 
-/** Resolves with an empty project outside the repository, which goes when the test ends. */
+/** Creates an empty project outside the repository. It is removed when the test ends. */
 async function emptyProject(t) {
   const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-install-'));
   t.after(() => rm(folder, { recursive: true, force: true }));
@@ -22,7 +22,7 @@ async function emptyProject(t) {
   return folder;
 }
 
-/** Runs the README's first example in `app` by `runner`, a command, and checks its results. */
+/** Runs the README's first example in `app` with the given command, and checks its results. */
 async function runFirstExample(app, [program, ...words], env) {
   const [{ code }] = examplesOf(await readFile(inRoot('README.md'), 'utf8'));
   const lib = new URL('../../lib/manual/expect.mjs', import.meta.url);
@@ -31,10 +31,12 @@ async function runFirstExample(app, [program, ...words], env) {
   assert.equal(await run(program, [...words, 'first.mjs'], { cwd: app, env }), 'ran\n');
 }
 
-/** Gives the README's package to the command `add`, and runs the first example by `runner`. */
+/**
+ * Installs the README's package with the given command, and runs the first example with `runner`.
+ */
 export async function installWithoutRust(t, [program, ...words], runner) {
   const app = await emptyProject(t);
-  // Node may lie in one folder with Rust.
+  // Node may be installed in the same folder as Rust.
   await symlink(process.execPath, path.join(app, 'node'));
   const hasRust = (folder) => ['cargo', 'rustup'].some((it) => existsSync(path.join(folder, it)));
   const folders = process.env.PATH.split(path.delimiter).filter((folder) => !hasRust(folder));

@@ -1,4 +1,4 @@
-/** Keeps the default timeout of a second out of the examples that the tests run. */
+/** Replaces the default timeout of one second with a long one in the examples that tests run. */
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 const DEFAULTS = {

@@ -1,14 +1,14 @@
-/** Reads JavaScript with a parser, because a string or a comment may hold any word. */
+/** Parses JavaScript, because a text search would also match strings and comments. */
 import { readFile } from 'node:fs/promises';
 
 import { parseAst } from 'rollup/parseAst';
 
-/** Returns the syntax tree (ESTree) of a module; of a script too, which has no more than it. */
+/** Returns the syntax tree (ESTree) of a module, or of a script that is also valid as a module. */
 export async function parseFile(file) {
   return parseAst(await readFile(file, 'utf8'));
 }
 
-/** Calls `visit(node, functions)` for each node; `functions` is how many it stands in. */
+/** Calls `visit(node, functions)` for each node. `functions` counts its enclosing functions. */
 export function walk(node, visit, functions = 0) {
   if (Array.isArray(node)) {
     for (const one of node) walk(one, visit, functions);

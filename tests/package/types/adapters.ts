@@ -1,4 +1,6 @@
-/** The adapters over both kinds of caches; for the frameworks' own types see tests/adapters. */
+/**
+ * Type tests of the adapters with both kinds of cache. tests/adapters has the frameworks' types.
+ */
 import { TTLCache } from 'tidecache';
 import { apolloCache } from 'tidecache/apollo';
 import { DistributedCache } from 'tidecache/cluster';
@@ -24,5 +26,5 @@ export const middleware = responseCache({ fetch: () => new Response() }, http);
 export const plugin: typeof fastifyCache = fastifyCache;
 export const routes = [routeCache(local), routeCache(cluster.namespace('pages'), { ttl: '1m' })];
 
-// @ts-expect-error: numbers are no texts
+// @ts-expect-error: the cache must hold strings, not numbers
 apolloCache(new TTLCache<number>());

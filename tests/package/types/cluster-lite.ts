@@ -31,5 +31,5 @@ export const closed = (it: unknown) => it instanceof DistributedCache && it.clos
 // @ts-expect-error nodes need the full entry
 void new DistributedCache({ nodes });
 const both = { engine, nodes };
-// @ts-expect-error also beside an engine
+// @ts-expect-error nodes need the full entry even if there is an engine too
 void new DistributedCache(both);

@@ -1,6 +1,6 @@
 /**
- * What users' code of the distributed cache must infer, and what must not compile. Never run:
- * tests/package/types.mjs copies it beside inference.ts and type-checks both.
+ * Type tests of the distributed cache: inferred types, and code that must not compile. This file is
+ * never run. tests/package/types.mjs copies it next to inference.ts and type-checks both.
  */
 import { CacheKeyError as LocalKeyError, TTLCache, withCache, type CommonCache } from 'tidecache';
 import {
@@ -58,7 +58,7 @@ export function readsAreTyped(users: DistributedCache<User>): void {
   is<DistributedStats>()(users.getStats());
   // @ts-expect-error no such consistency
   void users.get('ada', null, { consistency: 'most' });
-  // @ts-expect-error statistics are a snapshot
+  // @ts-expect-error statistics are a read-only snapshot
   users.getStats().hits = 0;
 }
 
@@ -72,11 +72,11 @@ export function writesAreTyped(users: DistributedCache<User>): void {
   is<Promise<number>>()(users.deleteMany(new Set(['ada'])));
   is<Promise<boolean>>()(users.touch('ada', '5m'));
   is<Promise<void>>()(users.clear());
-  // @ts-expect-error a cache stores no undefined
+  // @ts-expect-error undefined cannot be stored
   void users.set('ada', undefined);
-  // Engines compare; plain nodes say when they are called that they do not.
+  // Conditional writes need an engine. With plain nodes, they compile but fail at run time.
   is<Promise<boolean>>()(users.set('ada', { name: 'Ada' }, { ifAbsent: true }));
-  // @ts-expect-error neither has sliding TTLs
+  // @ts-expect-error neither engines nor nodes have sliding TTLs
   void users.set('ada', { name: 'Ada' }, { sliding: true });
 }
 
@@ -88,9 +88,9 @@ export async function enginesAreTyped(connection: NatsConnection): Promise<void>
   const held = await users.getEntry('ada');
   if (held) is<Promise<boolean>>()(users.compareAndSet('ada', held.version, { name: 'Ada' }));
   natsEngine({ connection, bucket: 'users' });
-  // @ts-expect-error either addresses or a connection
+  // @ts-expect-error either servers or a connection is required
   natsEngine({ bucket: 'users' });
-  // @ts-expect-error what is no engine
+  // @ts-expect-error a string is not an engine
   void new DistributedCache<User>({ engine: 'nats' });
 }
 
@@ -98,24 +98,24 @@ export function redisIsTyped(client: object): void {
   const options: RedisOptions = { client, prefix: 'users:' };
   is<Engine>()(redisEngine(options));
   redisEngine({ client });
-  // @ts-expect-error an address is no client
+  // @ts-expect-error client must be a client object, not a URL
   redisEngine({ client: 'redis://cache.test' });
   redisEngine({ url: 'wss://cache.test', token: async () => 'secret', prefix: 'users:' });
-  // @ts-expect-error either a client or the address of a gateway
+  // @ts-expect-error either a client or the URL of a gateway is required
   redisEngine({ prefix: 'users:' });
 }
 
 export function redisNodesAreTyped(client: object): void {
   const options: RedisNodeOptions = { client, id: 'a', zone: 'x', weight: 2, maxTtl: '1h' };
   void new DistributedCache<User>({ nodes: [redisNode(options), redisNode({ client })] });
-  // @ts-expect-error an address is no client
+  // @ts-expect-error client must be a client object, not a URL
   redisNode({ client: 'redis://cache.test' });
 }
 
 export function sqlEnginesAreTyped(pool: PostgresPool, database: SqliteDatabase): void {
   void new DistributedCache<User>({ engine: postgresEngine({ pool, table: 'users' }) });
   void new DistributedCache<User>({ engine: sqliteEngine({ path: 'a.db', open: () => database }) });
-  // @ts-expect-error an address is no pool
+  // @ts-expect-error pool must be a pool object, not a URL
   postgresEngine({ pool: 'postgres://db.test' });
   // @ts-expect-error the path is required
   sqliteEngine({ maxSize: 10 });
@@ -130,7 +130,7 @@ export function driversAreTyped(rows: Map<string, DriverRow>): void {
   };
   void new DistributedCache<User>({ engine: customEngine(driver) });
   void checkDriver(() => ({ ...driver, cut() {} }), { disconnect: (own) => own.cut() });
-  // @ts-expect-error set resolves with the version
+  // @ts-expect-error set must resolve with the version
   customEngine({ ...driver, set: async () => true });
 }
 
@@ -155,7 +155,7 @@ export function loadsAreTyped(users: DistributedCache<User>): void {
   is<Promise<User | undefined>>()(any.get<User>('ada'));
   // @ts-expect-error the cache holds users
   void users.getOrSet('ada', () => 7);
-  // @ts-expect-error nodes keep no errors
+  // @ts-expect-error nodes do not cache errors
   void users.getOrSet('ada', loader, { cacheErrors: '1m' });
 }
 
@@ -192,9 +192,9 @@ export function nodesAreAddresses(transport: Transport): void {
   new DistributedCache({ nodes: [['localhost', 5000]] });
   // @ts-expect-error no such option
   new DistributedCache({ nodes: [['localhost', 5000]], quorum: 2 });
-  // @ts-expect-error no nodes
+  // @ts-expect-error the nodes are missing
   new DistributedCache({});
-  // @ts-expect-error a port is a number
+  // @ts-expect-error a port must be a number
   new DistributedCache({ nodes: [['localhost', '5000']] });
 }
 
@@ -213,7 +213,7 @@ export async function everythingThatEndsCanBeUsing(): Promise<void> {
 
 export async function versionsAreOpaque(users: DistributedCache<User>): Promise<void> {
   const version: Version | undefined = (await users.getEntry('ada'))?.version;
-  // @ts-expect-error nobody makes a version
+  // @ts-expect-error Version is opaque, so user code cannot create one
   const made: Version = 'a';
   void [version, made];
 }
@@ -245,7 +245,7 @@ export async function takesEither(
       }),
     );
     is<User>()(await withCache(cache, find, { keyPrefix: 'user' })(7));
-    // @ts-expect-error only local caches have it
+    // @ts-expect-error only local caches have sliding TTLs
     void cache.set('7', { name: 'Ada' }, { sliding: true });
   }
   is<User>()(await withCache(shared, find, { keyPrefix: 'user' })(7));

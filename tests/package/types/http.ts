@@ -1,4 +1,4 @@
-/** Users' code for `tidecache/http`, and what the compiler must refuse. */
+/** Type tests of `tidecache/http`: user code that must compile, and code that must not. */
 
 import {
   CacheFirst,
@@ -57,9 +57,9 @@ export const policy: typeof CachePolicy = CachePolicy;
 createCache({ maxBytes: '50MiB' });
 // @ts-expect-error: there is no such option.
 createCache({ maxByte: 1 });
-// @ts-expect-error: only HttpSemantics has windows.
+// @ts-expect-error: only HttpSemantics has stale windows.
 new CacheFirst({ staleIfError: '1h' });
-// @ts-expect-error: a strategy, not its class.
+// @ts-expect-error: a route needs an instance of a strategy, not its class.
 route('/a', CacheFirst);
-// @ts-expect-error: statistics are a snapshot.
+// @ts-expect-error: statistics are a read-only snapshot.
 stats.hits = 1;

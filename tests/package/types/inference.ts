@@ -1,6 +1,7 @@
 /**
- * What users' code must infer, and what must not compile. Never run: tests/package/types.mjs copies
- * it into a project as a module, as CommonJS and as a bundler's input, and type-checks it there.
+ * Type tests of the local cache: inferred types, and code that must not compile. This file is never
+ * run. tests/package/types.mjs type-checks it as an ES module, as CommonJS and as a bundler's
+ * input.
  */
 import {
   cached,
@@ -63,11 +64,11 @@ export function readsAreTyped(users: TTLCache<User>): void {
   is<SyncCache<User>>()(users.sync);
   is<CacheStats>()(users.getStats());
   is<number>()(duration('1.5h'));
-  // @ts-expect-error `is` itself can fail
+  // @ts-expect-error shows that `is` rejects a type that is not exactly the same
   is<number | undefined>()(duration('1.5h'));
   // @ts-expect-error keys are strings
   void users.get(1);
-  // @ts-expect-error a miss is not forgotten
+  // @ts-expect-error the result is undefined on a miss
   void users.get('ada').then((user) => user.name);
 }
 
@@ -88,11 +89,11 @@ export function writesAreChecked(users: TTLCache<User>): void {
   is<Promise<number>>()(users.deleteMany(['ada']));
   // @ts-expect-error not a user
   void users.set('ada', { title: 'Countess' });
-  // @ts-expect-error a cache stores no undefined
+  // @ts-expect-error undefined cannot be stored
   void users.set('ada', undefined);
   // @ts-expect-error no such option
   void users.set('ada', { name: 'Ada' }, { tll: '5m' });
-  // @ts-expect-error statistics are a snapshot
+  // @ts-expect-error statistics are a read-only snapshot
   users.getStats().hits = 0;
 }
 
@@ -100,9 +101,9 @@ export function durationsAreNumbersWithAUnit(): void {
   const good: Duration[] = [500, Infinity, '500ms', '30s', '5m', '2h', '7d', '1.5h'];
   // @ts-expect-error the units are ms, s, m, h and d
   const long: Duration = '5 minutes';
-  // @ts-expect-error a number in a string has a unit
+  // @ts-expect-error a duration string needs a unit
   const bare: Duration = '500';
-  // @ts-expect-error what comes from outside goes through duration()
+  // @ts-expect-error an arbitrary string must be parsed with duration()
   const outside: Duration = String(good);
   const inside: Duration = duration(String(good));
   void [long, bare, outside, inside];
@@ -123,7 +124,7 @@ export function policiesAreConstantsAndNames(): void {
   new TTLCache({ evictionPolicy: 'adaptive', maxSize: 10 });
   // @ts-expect-error no such policy
   new TTLCache({ evictionPolicy: 'mru' });
-  // @ts-expect-error constants are constant
+  // @ts-expect-error the constants are read-only
   EvictionPolicy.LRU = 'lru';
 }
 
@@ -158,11 +159,11 @@ export function sizedCachesNeedALimit(): void {
   new TTLLRUCache<User>(sized);
   new TTLLFUCache<User>({ maxWeight: 10, weigh: () => 1 });
   is<TTLFIFOCache<User>>()(new TTLFIFOCache<User>({ maxSize: 10, defaultTtl: '5m' }));
-  // @ts-expect-error no options
+  // @ts-expect-error the options are required
   new TTLLRUCache<User>();
-  // @ts-expect-error no limit
+  // @ts-expect-error maxSize or maxWeight is required
   new TTLLFUCache<User>({ defaultTtl: '5m' });
-  // @ts-expect-error the policy is in the name
+  // @ts-expect-error the class already determines the policy
   new TTLFIFOCache<User>({ maxSize: 10, evictionPolicy: 'lru' });
 }
 
@@ -193,14 +194,14 @@ export class Watching<V> extends TTLCache<V> {
 }
 
 export class Wrong extends TTLCache<User> {
-  // @ts-expect-error a hook gives back what the cache holds
+  // @ts-expect-error a hook must return the cache's value type
   protected override preSet(): number {
     return 1;
   }
 }
 
 export function hooksAreNotForCallers(users: TTLCache<User>): void {
-  // @ts-expect-error protected
+  // @ts-expect-error preSet is protected
   void users.preSet('ada', { name: 'Ada' });
 }
 
@@ -219,7 +220,7 @@ export async function wrappingKeepsTheSignature(cache: TTLCache, users: TTLCache
   void find('7');
   // @ts-expect-error the cache holds users
   withCache(users, (id: number) => db.name(id));
-  // @ts-expect-error a wrap has no such option
+  // @ts-expect-error withCache has no such option
   withCache(cache, (id: number) => db.name(id), { maxSize: 1 });
 }
 
@@ -272,7 +273,7 @@ export async function versionsAreOpaque(users: TTLCache<User>): Promise<void> {
   const ifVersion: Version | undefined = entry?.version;
   const options: SetOptions = { ttl: '1m', ...(ifVersion === undefined ? {} : { ifVersion }) };
   await users.set('ada', { name: 'Ada' }, options);
-  // @ts-expect-error nobody makes a version
+  // @ts-expect-error Version is opaque, so user code cannot create one
   const made: Version = 7;
   void made;
 }
@@ -323,9 +324,9 @@ export function loadsAreTyped(users: TTLCache<User>, counts: TTLCache<number>): 
   void users.getOrSet('ada', () => 7);
   // @ts-expect-error no such option
   void users.getOrSet('ada', loader, { retries: 3 });
-  // @ts-expect-error only numbers are incremented
+  // @ts-expect-error increment needs a cache of numbers
   void users.increment('n');
-  // @ts-expect-error a version is no number
+  // @ts-expect-error a number is not a Version
   void users.compareAndSet('ada', 7, { name: 'Ada' });
 }
 
@@ -380,13 +381,15 @@ export function tagsAreTypedFromTheFunction(cache: TTLCache<User>): void {
   }
   // @ts-expect-error a list is needed
   withCache(cache, find, { tags: (id) => `user:${id}` });
-  // @ts-expect-error it has to be synchronous
+  // @ts-expect-error the tags function must be synchronous
   withCache(cache, find, { tags: async () => ['users'] });
   // @ts-expect-error the id is a number
   withCache(cache, find, { tags: (id: string) => [id] });
 }
 
-/** `WrapOptions` has fixed tags, so its values stay options of a load. */
+/**
+ * The `tags` of `WrapOptions` are a fixed list, so such an object is also valid as load options.
+ */
 export function wrapOptionsLoad(how: WrapOptions<[number], User>): Promise<User> {
   is<readonly string[] | undefined>()(how.tags);
   return withCache(shared, db.user, how)(7);

@@ -1,6 +1,6 @@
 /**
- * `cached` as a decorator of TypeScript's older kind: types.mjs checks it with the option
- * `experimentalDecorators`. Never run.
+ * Type tests of `cached` as a legacy TypeScript decorator. types.mjs checks this file with
+ * `experimentalDecorators`. It is never run.
  */
 import { cached, TTLCache } from 'tidecache';
 

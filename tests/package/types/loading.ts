@@ -1,6 +1,7 @@
 /**
- * What a load and a read give where the cache's type does not say all, how long an entry lives, and
- * subclasses that override such methods. Never run: tests/package/types.mjs type-checks it.
+ * Type tests of loads and reads whose result type is not just the cache's value type, of TTLs, and
+ * of subclasses that override these methods. tests/package/types.mjs checks this file. It is never
+ * run.
  */
 import { TTLCache, withCache } from 'tidecache';
 import type { Duration, Key, Loader, LoadOptions, SetOptions, Status } from 'tidecache';
@@ -40,9 +41,9 @@ export function loadersSayWhatTheyFind(
   is<ReturnType<typeof users.getOrSet>>()(Promise.resolve({ name: 'Ada' } as User));
   const wide: TTLCache = users;
   void wide;
-  // @ts-expect-error neither a user nor nothing
+  // @ts-expect-error null is neither a User nor undefined
   void users.getOrSet('ada', () => null);
-  // @ts-expect-error no user is a number
+  // @ts-expect-error the type argument does not match the cache's value type
   void users.get<number>('ada');
 }
 
@@ -50,7 +51,7 @@ export async function loadInGeneral<T>(cache: TTLCache<T>, load: () => Promise<T
   return cache.getOrSet('a', load);
 }
 
-/** Subclasses that were written before there were several signatures. */
+/** Subclasses that were written before these methods had more overloads must still compile. */
 export class Logged<V> extends TTLCache<V> {
   override get(key: Key): Promise<V | undefined>;
   override get<D>(key: Key, defaultValue: D): Promise<V | D>;
@@ -84,6 +85,6 @@ export async function lifeComesInManyForms(users: TTLCache<User>, token: { exp: 
     ttl: (given) => given.expires_in * 1000,
   });
   is<Promise<{ expires_in: number }>>()(ask());
-  // @ts-expect-error a TTL is a duration
+  // @ts-expect-error a ttl function must return a duration
   withCache(users, (id: number) => db.user(id), { ttl: () => true });
 }

@@ -1,4 +1,4 @@
-/** `LRUCache` as users of lru-cache write it. */
+/** Type tests of `LRUCache`, with code as users of lru-cache write it. */
 import { LRUCache, type Fetcher, type LRUEntry, type LRUOptions } from 'tidecache/lru';
 import type { GetOptions, HasOptions, PeekOptions, SetOptions } from 'tidecache/lru';
 
@@ -27,12 +27,12 @@ export const memoized: number = new LRUCache({
   memoMethod: (text: string) => text.length,
 }).memo('a');
 
-// @ts-expect-error: a number is no string
+// @ts-expect-error: the keys are strings
 loading.get(1);
 // @ts-expect-error: there is no such policy
 export const wrong = new LRUCache({ max: 1, evictionPolicy: 'mru' });
 
-// One object may have the options of several calls.
+// One object can hold the options of several methods.
 interface Shared extends GetOptions, HasOptions, PeekOptions, SetOptions<string, User> {}
 export const reading = (shared: Shared): GetOptions & HasOptions & PeekOptions => shared;
 

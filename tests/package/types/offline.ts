@@ -1,4 +1,4 @@
-/** The plugin and the helper for pages, whose types need neither Vite's nor those of a page. */
+/** Type tests of the Vite plugin and the register helper, which need neither Vite nor DOM types. */
 import { register, watchUpdates, type Registration } from 'tidecache/register';
 import { serviceWorker } from 'tidecache/vite';
 
@@ -7,7 +7,7 @@ export const plugins: { name: string }[] = [
   serviceWorker({ appShell: { url: '/index.html', except: ['/auth/*', /admin/] }, remove: false }),
   serviceWorker({ include: '**/*.js', exclude: ['a/**', /\.mp4$/], maxFileBytes: '5MB' }),
 ];
-// @ts-expect-error: a size has a known unit.
+// @ts-expect-error: there is no such unit.
 serviceWorker({ maxFileBytes: '5 megs' });
 
 watchUpdates((apply) => Math.random() > 0.5 && apply());

@@ -1,4 +1,4 @@
-/** Users' code for `tidecache/persist` and `tidecache/channel`, and what the compiler refuses. */
+/** Type tests of `tidecache/persist` and `tidecache/channel`, with code that must not compile. */
 import { TTLCache } from 'tidecache';
 import { broadcast, joinBy, type CacheChannel } from 'tidecache/channel';
 import { dump, file, indexedDb, load, persistIn, type PersistentStore } from 'tidecache/persist';
@@ -27,11 +27,11 @@ export const others = [
 export const bytes: Promise<Uint8Array> = dump(cache);
 export const count: Promise<number> = load(cache, new Uint8Array());
 
-// @ts-expect-error: a snapshot is bytes
+// @ts-expect-error: a snapshot must be bytes
 void load(cache, 'text');
-// @ts-expect-error: a store reads and writes
+// @ts-expect-error: a store needs both read and write
 persistIn({ read: store.read });
 // @ts-expect-error: there is no such option
 broadcast('name', { warmth: true });
-// @ts-expect-error: a store of bytes has to go through persistIn
+// @ts-expect-error: a byte store must be wrapped with persistIn
 void new TTLCache({ persist: store });

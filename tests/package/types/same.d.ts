@@ -1,4 +1,4 @@
-/** What the files of this folder ask of the compiler; global, since each has three forms. */
+/** Type assertions for this folder. They are global, as each file is checked in three formats. */
 
 /** True if the two types are the same, not only assignable. */
 type Same<A, B> =

@@ -1,4 +1,4 @@
-/** What applications write. tests/package/editor.test.mjs hovers each name of the package in it. */
+/** Typical application code. tests/package/editor.test.mjs checks the hovers of our names in it. */
 import { TTLCache, withCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
 import { routeCache } from 'tidecache/express';

@@ -1,4 +1,4 @@
-/** `UndiciStore` where undici's interface is wanted; undici's own types need Node's. */
+/** `UndiciStore` must fit undici's interface, which is restated here as its types need Node's. */
 import { UndiciStore } from 'tidecache/http';
 
 interface Chunk {
@@ -37,5 +37,5 @@ const plain = new UndiciStore();
 export const assigned: CacheStore = plain;
 export const bytes: number = plain.size;
 
-// @ts-expect-error: there is no such option; undici's own store calls it so.
+// @ts-expect-error: only undici's own store has an option of this name.
 new UndiciStore({ maxSize: 1 });
