@@ -1,4 +1,4 @@
-/** The packed package in Chromium: every kind of scope, every bundler. */
+/** The packed package in Chromium, in every kind of global scope and with every bundler. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -22,7 +22,7 @@ after(async () => {
   await server.close();
 });
 
-/** Opens `url` in a browser of its own, and returns its outcome once there is one. */
+/** Opens `url` in a new browser context, and waits for the outcome that the page reports. */
 async function visit(url) {
   const context = await browser.newContext();
   try {
@@ -134,7 +134,7 @@ test('the first use compiles the module in a few milliseconds', async (context) 
   await page.evaluate(async (from) => {
     globalThis.tidecache = await import(from);
   }, `${PACKAGE}/index.js`);
-  // The time that the page's thread computes, which other programs do not lengthen.
+  // Measure the CPU time of the page's thread, which other processes do not affect.
   const session = await page.context().newCDPSession(page);
   await session.send('Performance.enable', { timeDomain: 'threadTicks' });
   const computedMs = async () => {

@@ -1,6 +1,6 @@
 /**
- * examples/three-workers in Chromium: as `cargo xtask demo` serves it, and with the packed package
- * in a project of its own, built by Vite.
+ * Runs examples/three-workers in Chromium, both as `cargo xtask demo` serves it and as Vite builds
+ * it with the packed package in a separate project.
  */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
@@ -28,7 +28,7 @@ after(async () => {
 });
 
 /**
- * Opens the page, runs `work`, and fails on anything said in the console or asked of others.
+ * Opens the page and runs `work`. Fails on any console message or request to another origin.
  * `scripts` replaces scripts by their URLs.
  */
 async function visit(url, work, { scripts = {}, ...options } = {}) {
@@ -57,14 +57,14 @@ async function visit(url, work, { scripts = {}, ...options } = {}) {
 const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
 const number = async (page, id) => Number((await page.textContent(`#${id}`)).replaceAll(',', ''));
 
-/** Waits until the newest line of the log is like this. */
+/** Waits until the newest line of the page's log matches `pattern`. */
 const logged = (page, pattern) =>
   page.waitForFunction(
     (source) => new RegExp(source).test(document.querySelector('#log li')?.textContent ?? ''),
     pattern.source,
   );
 
-/** Resolves with whether this is said of what a node holds. */
+/** Resolves with whether the card of node `id` shows `text` as its stored value. */
 const holds = (page, id, text) =>
   page.evaluate(
     ([id, text]) => {
@@ -86,7 +86,7 @@ const writeTo = (page, id) =>
     return holds(page, id, 'Holds "moin"');
   });
 
-/** Ends one node under load and replaces it, which no call may notice. */
+/** Terminates one node under load and replaces it. No call may fail. */
 async function loseOneNode(page) {
   await logged(page, /two of three can be reached/);
   await page.getByLabel('Value').fill('moin');
@@ -97,7 +97,7 @@ async function loseOneNode(page) {
   for (const survivor of ['a', 'b']) await writeTo(page, survivor);
 
   await press(page, 'Start');
-  // A thousand is written 1,000, which Number() does not read.
+  // Match a digit, because `Number()` cannot parse a count such as 1,000.
   await page.waitForFunction(() => /[1-9]/.test(document.querySelector('#done').textContent));
   await press(page, 'Terminate c');
   await until('c has ended', () => holds(page, 'c', 'Its worker has ended'));

@@ -40,7 +40,7 @@ const site = await serve(path.join(project, 'dist'));
 const browser = await startChromium();
 after(() => Promise.all([browser.close(), site.close()]));
 
-/** Returns the example that needs `what`, with timeouts that no load on the machine reaches. */
+/** Returns the example that needs `what`, with timeouts that are long enough for a busy machine. */
 function example(what) {
   return examples
     .find(({ reason }) => reason === `needs ${what}`)

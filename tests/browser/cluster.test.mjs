@@ -26,7 +26,7 @@ const server = await serve(project);
 const stranger = await serve(project);
 const browser = await startChromium();
 
-/** Three nodes that want a token and know one site; clients of Node's, as other clients. */
+/** Three nodes that require a token and allow one origin. `others` collects the clients in Node. */
 const nodes = ['a', 'b', 'c'].map(
   (id) =>
     new CacheNode({ id, tokens: [TOKEN], origins: [server.url], maxTimeout: LONG_TIMEOUT_MS }),
@@ -54,7 +54,7 @@ async function withPage(work, site = server) {
   }
 }
 
-/** Makes a client in a page, which stays there as `cache`. */
+/** Creates a client in the page, as the global `cache`. */
 function makeClient(page, options, near = false) {
   return page.evaluate(
     async ([from, options, near]) => {
@@ -67,7 +67,7 @@ function makeClient(page, options, near = false) {
   );
 }
 
-/** Calls a method of the page's client; returns what comes of it, or what an error says. */
+/** Calls a method of the page's client, and returns its result or the details of its error. */
 function call(page, method, ...args) {
   return page.evaluate(
     async ([from, method, args]) => {
@@ -192,7 +192,7 @@ for (const [what, protocol] of [
 
   test(`a page of another origin is refused, by ${what}, whatever its token`, () =>
     withPage(async (page) => {
-      // Such calls may end by their timeout.
+      // These calls may time out, so the timeout is short.
       await makeClient(page, { nodes: addresses, token: TOKEN, timeout: 500 });
       await until('a link is known to be refused', async () => {
         return (await call(page, 'get', 'k')).states.includes('open');
@@ -200,7 +200,7 @@ for (const [what, protocol] of [
       for (const [method, ...args] of [['get', 'k'], ['set', 'k', 1], ['connect']]) {
         const { code, codes, states } = await call(page, method, ...args);
         assert.equal(code, 'ERR_CACHE_QUORUM', method);
-        // A browser says nothing more of it than that there is no link, and at times not yet.
+        // A browser only reports that the connection failed, and sometimes not before the timeout.
         const isNoLink = (state) => ['open', 'timeout'].includes(state);
         assert.ok(states.every(isNoLink), `${method}: ${states}`);
         assert.deepEqual(new Set(codes), new Set(['ERR_CACHE_CONNECTION']), method);
@@ -219,7 +219,7 @@ test('a near copy is dropped when another client writes, deletes and clears', ()
       (await call(page, 'get', 'near', 'none', { consistency: 'one' })).value;
     const nearHits = async () => (await call(page, 'getStats')).value.nearHits;
     const reads = (value) => until(`it reads ${value}`, async () => (await read()) === value);
-    /** Reads until the value is there, and then until it comes from the copy. */
+    /** Reads until the result is `value`, and then until a read hits the near cache. */
     const settle = async (value) => {
       await reads(value);
       for (const before = await nearHits(); (await nearHits()) === before;) {

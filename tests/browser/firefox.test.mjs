@@ -17,7 +17,7 @@ after(async () => {
   await server.close();
 });
 
-/** Opens `where` and returns its outcome once there is one. */
+/** Opens the path `where`, and waits for the outcome that the page reports. */
 async function visit(where) {
   const page = await browser.newPage();
   try {

@@ -1,4 +1,4 @@
-/** Responses at once, or without a pause, through a worker with `tidecache/http` in Chromium. */
+/** Bursts and steady streams of responses through a `tidecache/http` worker in Chromium. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
@@ -14,8 +14,8 @@ after(async () => {
 });
 
 /**
- * Counts the transactions that add to the journal, and tells who asks for it. The maintenance adds
- * nothing. It has a timer of its own, so it may run during any burst.
+ * Worker code that counts the transactions that append to the journal, and reports the count on
+ * request. Maintenance appends nothing. It has its own timer, so it may run during any burst.
  */
 site.before = `
 const { add } = IDBObjectStore.prototype;

@@ -1,6 +1,6 @@
 /**
- * `tidecache/http` where the browser and its users change things below it: databases are closed,
- * caches are deleted by hand, and another user signs in by a cookie.
+ * `tidecache/http` under outside changes: the browser closes databases, caches are deleted
+ * manually, and another user signs in with a cookie.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -15,7 +15,7 @@ after(async () => {
   await site.close();
 });
 
-/** Runs `work` with a page of a profile of its own, and a cache in it that `get` asks. */
+/** Runs `work` with a page in a new profile. The page has a cache, which `get` fetches through. */
 async function visit(work) {
   Object.assign(site, { isDown: false, answer: undefined });
   const context = await browser.newContext();
@@ -36,7 +36,7 @@ async function visit(work) {
       globalThis.errors = [];
       const on = ({ type, reason }) => type === 'error' && globalThis.errors.push(reason);
       const cache = globalThis.http.createCache({ name: 'page', on });
-      // Past the site's worker.
+      // `/direct` bypasses the site's service worker.
       const fetched = cache.fetch((request) => fetch(`/direct?${new URL(request.url).pathname}`));
       globalThis.get = async (path) => {
         const response = await fetched(new URL(path, location.href));
@@ -53,7 +53,7 @@ async function visit(work) {
 
 const get = (page, path) => page.evaluate((path) => globalThis.get(path), path);
 
-/** Answers what pages ask for past the worker: what must be validated each time. */
+/** Handles `/direct`, which bypasses the worker, with a response that always needs revalidation. */
 const validated = (request, response, pathname) => {
   if (pathname !== '/direct') return false;
   const headers = { 'cache-control': 'no-cache', etag: '"1"' };
@@ -70,7 +70,7 @@ test('a database that the browser has closed is opened again', () =>
     assert.match(await get(page, '/a'), /^body .* 1$/);
     assert.match(await get(page, '/b'), /^body .* 2$/);
     assert.deepEqual(await page.evaluate(() => globalThis.errors), []);
-    // Both are written: whoever starts now finds them.
+    // Both responses were persisted, so a new cache finds them.
     const found = await page.evaluate(async () => {
       const { CacheOnly, createCache } = globalThis.http;
       const fetched = createCache({ name: 'page' }).fetch(fetch, new CacheOnly());

@@ -39,7 +39,7 @@ const BROWSERS = {
       await session.detach();
     },
   },
-  // It has no command to stop a worker, so it stops each one that is idle.
+  // Firefox has no command to stop a worker, so a short idle timeout stops them instead.
   Firefox: {
     start: () => startFirefox({ 'dom.serviceWorkers.idle_timeout': 50 }),
     newProfile: (browser) => browser.createBrowserContext(),
@@ -68,7 +68,9 @@ async function readTab() {
   return { files, worker: isSame ? worker : undefined };
 }
 
-/** Runs in the observer. Returns the versions of the workers; `undefined` if one has gone. */
+/**
+ * Runs in the observer page. Returns the version of each worker, or `undefined` for one that ended.
+ */
 async function readWorkers(scope) {
   const registration = await navigator.serviceWorker.getRegistration(scope);
   const found = {};
@@ -99,11 +101,11 @@ async function readPrecached() {
   return texts;
 }
 
-/** One user, with one host. The methods that `sequence` draws are its steps. */
+/** Simulates one user of one host. `sequence` picks random methods of this class as its steps. */
 class Visit {
   log = [];
   #tabs = [];
-  /** Versions whose worker has lost files, as long as it is there. */
+  /** The versions whose worker has lost cached files and still exists. */
   #damaged = new Set();
   #deployed;
   #isLast = false;
@@ -141,7 +143,10 @@ class Visit {
     this.log.push(`${this.log.pop()}(${what})`);
   }
 
-  /** Puts a version on the host, but for the files that `isLate`. An older one is a rollback. */
+  /**
+   * Deploys a version, except for the files for which `isLate` is true. An older version is a
+   * rollback.
+   */
   #put(version, isLate = () => false) {
     const { builds, host } = this;
     const late = [...builds[version].keys()].filter((name) => name !== 'sw.js' && isLate(name));
@@ -169,14 +174,14 @@ class Visit {
     await this.update();
   }
 
-  /** A CDN still has an old file under a name without a hash. */
+  /** Deploys while a CDN still serves the old content of a file without a hash in its name. */
   async deployLagging() {
     const late = this.chance.pick(['index.html', 'data.json']);
     this.#put(this.#other(), (name) => name === late);
     await this.update();
   }
 
-  /** Something else happens while the new version waits for a file. */
+  /** Deploys, and runs another step while the installation waits for a slow file. */
   async deploySlowly() {
     const { host } = this;
     let release;
@@ -186,7 +191,7 @@ class Visit {
     const asked = new Promise((resolve) => {
       host.hold = (name) => name === slow && (resolve(), released);
     });
-    // In Firefox `update` lasts as long as the installation.
+    // In Firefox, `update` only resolves when the installation has ended.
     const isOver = async () => !(await this.#states()).installing;
     const ended = this.update().then(() => until('the installation has ended', isOver));
     await Promise.race([asked, ended]);
@@ -220,7 +225,9 @@ class Visit {
     if (tab !== undefined) await this.#load(tab, () => tab.page.reload());
   }
 
-  /** Loads a page. Only without a whole version may that fail; the tab is closed then. */
+  /**
+   * Loads a page. That may only fail offline without an intact version, and then closes the tab.
+   */
   async #load(tab, go) {
     const isPromised = (await this.#states()).active && this.#damaged.size === 0;
     try {
@@ -237,7 +244,7 @@ class Visit {
     }
   }
 
-  /** Whether the page at the address of a tab is always the precached one. */
+  /** Whether the tab's URL is always served from the precache. */
   #isPrecached({ address }) {
     return this.worker === 'generated' || address === BASE;
   }
@@ -246,7 +253,7 @@ class Visit {
     for (const tab of this.#tabs) await this.#check(tab);
   }
 
-  /** Returns the versions of the files that a tab gets, and checks the first rule. */
+  /** Returns the versions of the files that a tab gets, and checks rule 1. */
   async #check(tab) {
     const { files, worker } = await this.#inTab(tab, 'the tab has loaded', readTab);
     const isDamaged = tab.isDamaged || this.#damaged.has(worker);
@@ -260,7 +267,7 @@ class Visit {
     return files;
   }
 
-  /** Waits until `read` gives something in a tab, which may be reloading. */
+  /** Waits until `read` returns a result in the tab, which may be reloading. */
   #inTab({ page }, what, read) {
     const isReloading = (error) => /context|navigat|realm|frame/i.test(error.message);
     return until(what, () =>
@@ -268,7 +275,7 @@ class Visit {
     );
   }
 
-  /** A tab accepts the version that waits. With `stays` its user first cancels the reload. */
+  /** A tab accepts the waiting version. With `stays`, its user cancels the reload at first. */
   async accept(stays = false) {
     const { active, waiting } = await this.#states();
     const asked = [];
@@ -307,7 +314,7 @@ class Visit {
     this.host.isDown = true;
   }
 
-  /** The caches go, and the workers stay. */
+  /** Deletes all caches, but leaves the workers registered. */
   async deleteCaches() {
     await this.observer.evaluate(async () => {
       for (const name of await caches.keys()) await caches.delete(name);
@@ -316,7 +323,9 @@ class Visit {
     for (const tab of this.#tabs) tab.isDamaged = true;
   }
 
-  /** What a button "repair the app" does. */
+  /**
+   * Acts like a "repair the app" button: unregisters the worker, deletes the caches and reopens.
+   */
   async reset() {
     await this.observer.evaluate(async (scope) => {
       await (await navigator.serviceWorker.getRegistration(scope))?.unregister();
@@ -326,7 +335,7 @@ class Visit {
     await this.open(BASE);
   }
 
-  /** The network is back and the deployment whole: the third rule. */
+  /** Restores the network, completes the deployment, and checks rule 3. */
   async recover() {
     this.host.isDown = false;
     this.#put(this.#deployed);
@@ -341,7 +350,7 @@ class Visit {
     assert.ok(works(files), `after two reloads the tab has ${files.join(', ')}`);
   }
 
-  /** The fourth rule, with a version of which there is no worker. */
+  /** Deploys a version that no current worker has, and checks rule 4. */
   async finish() {
     await this.update();
     await this.#settle();
@@ -349,7 +358,7 @@ class Visit {
     const last = VERSIONS.find((version) => !held.includes(version));
     this.#put(last);
     await until(`${last} is installed`, async () => {
-      // A first installation that has failed leaves no registration to update.
+      // If the first installation failed, there is no registration to update.
       await ((await this.#states()).active ? this.update() : this.reload());
       await this.#settle();
       return Object.values(await this.#workers()).includes(last);
@@ -380,7 +389,7 @@ class Visit {
     return until('the workers have answered', () => this.observer.evaluate(readWorkers, BASE));
   }
 
-  /** Waits until no worker installs or activates. */
+  /** Waits until no worker is installing or activating. */
   async #settle() {
     await until('the workers are at rest', async () => {
       const { installing, waiting, active } = await this.#states();

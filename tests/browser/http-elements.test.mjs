@@ -1,4 +1,4 @@
-/** What a page's own elements ask of `tidecache/http` in Chromium: images, films, forms. */
+/** Requests from HTML elements through `tidecache/http` in Chromium: images, videos and forms. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -13,7 +13,10 @@ after(async () => {
   await site.close();
 });
 
-/** Runs `work` with a page whose worker is in place; `answer` is the origin's for some paths. */
+/**
+ * Runs `work` with a page whose worker is active. `answer` gives the origin's response for some
+ * paths.
+ */
 async function visit(answer, work) {
   site.answer = (request, response, pathname) => {
     const made = answer(request, pathname);
@@ -30,7 +33,7 @@ async function visit(answer, work) {
   await page.context().close();
 }
 
-/** Resolves when the worker has stored what it is to store. */
+/** Resolves when the worker has finished its pending writes. */
 const settled = (page) => page.evaluate(() => globalThis.ask('stats'));
 
 test('an image is validated by its tag, and not fetched again', async () => {
@@ -46,7 +49,7 @@ test('an image is validated by its tag, and not fetched again', async () => {
   };
   await visit(answer, async (page) => {
     for (let visits = 0; visits < 2; visits++) {
-      // What the page holds itself is not asked for.
+      // Reload, because a page does not request an image that it already has in memory.
       await page.reload();
       const width = await page.evaluate(async () => {
         const image = new Image();

@@ -21,7 +21,9 @@ async function serveExample(port) {
 const browser = await startChromium();
 after(() => browser.close());
 
-/** Opens the page in a profile of its own, runs `work`, and fails on what the page complains of. */
+/**
+ * Opens the page in a new profile and runs `work`. Fails on page errors and cross-origin requests.
+ */
 async function visit(url, work, options = {}) {
   const context = await browser.newContext(options);
   const page = await context.newPage();

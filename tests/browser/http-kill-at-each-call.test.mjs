@@ -1,8 +1,7 @@
 /**
- * A worker of `tidecache/http` that is killed at each of its calls to Cache Storage and IndexedDB
- * while it stores, replaces, updates, evicts and purges. Not by chance: the call with a number never
- * answers, the browser ends the worker there, and the one that starts next serves the old or the
- * new.
+ * Kills a `tidecache/http` worker at each of its calls to Cache Storage and IndexedDB while it
+ * stores, replaces, updates, evicts and purges. The kill is deterministic: the nth call hangs, and
+ * the browser then stops the worker. The next worker must serve the old or the new response.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -76,7 +75,7 @@ globalThis.ask = (what) => {
 
 const bodyOf = (name, version) => `${name}${version}`.padEnd(3_000, `${version}`);
 
-/** From the state before each step to the one after it: the versions of body and head. */
+/** Each step with the cache's contents before and after it, as the versions of body and headers. */
 const STEPS = [
   { does: 'stores', get: ['a', 1], before: {}, after: { a: 'a1 1' } },
   {
@@ -91,7 +90,7 @@ const STEPS = [
     before: { a: 'a1 1', b: 'b1 1' },
     after: { a: 'a1 1', b: 'b1 304' },
   },
-  // Which one goes is the policy's; after a death it may be another.
+  // The eviction policy picks the victim, and may pick another one after a kill.
   {
     does: 'evicts',
     get: ['c', 1],
@@ -126,7 +125,7 @@ after(async () => {
   await server.close();
 });
 
-/** Resolves with what the worker has, asked of it and nobody else. */
+/** Resolves with the responses that the worker has cached, without using the network. */
 const look = (page) =>
   page.evaluate(async () => {
     const held = {};
@@ -140,7 +139,7 @@ const look = (page) =>
     return held;
   });
 
-/** Fetches as the step says, which may never end. */
+/** Sends the step's message or request. The promise may never settle. */
 function act(page, { get, message }) {
   if (message !== undefined) return page.evaluate((message) => globalThis.ask(message), message);
   const [name, answered, cache = 'default'] = get;
@@ -154,7 +153,7 @@ function act(page, { get, message }) {
   );
 }
 
-/** Clears the cache and fills it with what a step starts from. */
+/** Clears the cache and fills it with the initial state of a step. */
 async function prepare(page, before) {
   version = 1;
   await page.evaluate(async (names) => {
@@ -193,7 +192,7 @@ for (const step of STEPS) {
       }
     }
     assert.ok(fatal > 1, `it made ${fatal - 1} calls`);
-    // The calls that look must not stop.
+    // Move the barrier out of reach, so that the calls of `look` do not hang.
     await page.evaluate(() => globalThis.ask({ arm: 1e9 }));
     const held = await look(page);
     for (const name of step.mayLack ?? []) delete held[name];

@@ -1,6 +1,7 @@
 /**
- * A worker that is killed at random moments, `KILLS` times, while it fetches, stores, replaces and
- * evicts. What is served afterwards is always whole, of its own URL, and never older than it says.
+ * Kills a service worker `KILLS` times at random while it fetches, stores, replaces and evicts.
+ * Every response that is served afterwards must be intact, belong to its URL, and be within its
+ * lifetime.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -23,13 +24,15 @@ after(async () => {
   await site.close();
 });
 
-/** A body that says what it is, when it was made, and by its hash that it is whole. */
+/** Returns a body with its path, its creation time, and a hash that shows whether it is intact. */
 function makeBody(path, chance) {
   const text = `${path} ${Date.now()} ${'.'.repeat(chance.below(30_000))}`;
   return `${createHash('sha256').update(text).digest('hex')} ${text}`;
 }
 
-/** Fetches URLs until `until`; returns what was wrong, and how much was right. */
+/**
+ * Fetches random URLs up to the time `until`. Returns the wrong responses, and counts of the rest.
+ */
 async function hammer([until, urls, life, seed]) {
   const outcome = { wrong: [], right: 0, hits: 0, failed: 0 };
   let state = seed;
@@ -49,7 +52,7 @@ async function hammer([until, urls, life, seed]) {
         const age = asked - Number(words[1]);
         if (found !== hash || words[0] !== path)
           outcome.wrong.push(`${path}: ${body.slice(0, 90)}`);
-        // A second for the origin's Date, which has no parts of one.
+        // Allow one more second, because the origin's Date header has whole seconds.
         else if (path.startsWith('/data') && age > life + 1_000) {
           outcome.wrong.push(`${path}: ${age} ms old`);
         } else outcome.right += 1;
@@ -77,8 +80,8 @@ test(`${KILLS} kills leave nothing corrupt and nothing older than it says`, asyn
   await page.goto(site.url);
   await page.evaluate(() => globalThis.started);
   const sum = { right: 0, hits: 0, failed: 0 };
-  // On a busy machine a worker that lives for a tenth of a second stores nothing to be found: they
-  // live longer there, and it goes on until enough was found.
+  // On a busy machine, a worker that lives for 100 ms stores nothing. So `pace` lets workers live
+  // longer there, and the loop continues until there are enough hits.
   let pace = 1;
   for (let kills = 0; kills < KILLS || sum.hits <= KILLS / 2 || sum.right <= KILLS;) {
     assert.ok(kills < 10 * KILLS + 100, `too little is served: ${JSON.stringify(sum)}`);
@@ -96,7 +99,7 @@ test(`${KILLS} kills leave nothing corrupt and nothing older than it says`, asyn
     for (const name of Object.keys(sum)) sum[name] += outcome[name];
     if (outcome.hits < batch) pace = Math.min(2 * pace, 32);
   }
-  // What is stored now is whole as well: read once more, by a worker that has just started.
+  // Check that the final contents are intact too, by reading them with a newly started worker.
   await client.send('ServiceWorker.stopAllWorkers');
   const last = await page.evaluate(hammer, [Date.now() + 1_000, URLS, LIFE_MS, seed]);
   assert.deepEqual(last.wrong, []);

@@ -1,4 +1,4 @@
-/** Pages behave under a worker as they do without one, and have their files without a network. */
+/** Pages behave the same with a service worker as without one, and get their files offline. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
@@ -23,7 +23,9 @@ async function bundle(contents, file = 'http-browser.js') {
   return outputFiles[0].text;
 }
 
-/** Starts an origin with `files`, where `{ to }` is a redirect. It lets browsers store nothing. */
+/**
+ * Starts an origin with `files`, where `{ to }` is a redirect. Browsers cannot cache its files.
+ */
 const serve = (t, files) =>
   startOrigin(t, (_, response, { pathname }) => {
     const file = files[pathname];
@@ -33,7 +35,7 @@ const serve = (t, files) =>
     else reply(response, headers, file ?? 'not found', file === undefined ? 404 : 200);
   });
 
-/** Opens a site under a worker whose handler has `options`, which precaches `listed`. */
+/** Opens a site with a service worker that precaches `listed` and passes `options` to `handler`. */
 async function visit(t, files, options, listed = [], { imports = '', file } = {}) {
   const source = `${imports}
     import { CacheFirst, createCache, NetworkFirst, NetworkOnly, route } from 'tidecache/http';
@@ -198,7 +200,7 @@ for (const [what, sandbox, before] of [
           await (await get(url, { method })).text();
           await cache.settled();
         }
-        // The quota is divided a tenth of a second after the start.
+        // The cache divides the storage quota 100 ms after it starts.
         await new Promise((resolve) => setTimeout(resolve, 150));
         const purged = await cache.purge({ url });
         await cache.close();

@@ -1,4 +1,6 @@
-/** The precache of a service worker: versions, neighbours, wrong content, earlier releases. */
+/**
+ * Service worker precaching: versions, other apps on the origin, wrong content, earlier releases.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, test } from 'node:test';
@@ -14,7 +16,9 @@ import { until } from '../lib/wait.mjs';
 const browser = await startChromium();
 after(() => browser.close());
 
-/** Returns a worker for the constant `LIST`. A page calls its cache by `/call?METHOD`. */
+/**
+ * Bundles a worker that precaches the constant `LIST`. `/call?METHOD` calls a method of its cache.
+ */
 async function bundle(file) {
   const contents = `import { createCache, NetworkFirst, route } from ${JSON.stringify(file)};
     const cache = createCache({ name: 'app' });
@@ -46,7 +50,7 @@ const version = (number, base = '/') => ({
   [`${base}data.json`]: `${number}`,
 });
 
-/** Starts a host and a visitor. What is in `site.wrong` is sent in place of a file. */
+/** Starts a host and opens a page. The entries of `site.wrong` replace the responses for files. */
 async function visit(t) {
   const site = { files: {}, wrong: {}, headers: {} };
   const origin = await startOrigin(t, async (request, response, { pathname, search }) => {
@@ -66,8 +70,8 @@ async function visit(t) {
   await page.goto(`${origin.url}/blank`);
   const scripts = {};
   /**
-   * Replaces the files below `base` and the worker; resolves with the state that it reaches. Each
-   * worker has a URL of its own, so that the browser's own checks for updates find nothing.
+   * Replaces the files under `base` and the worker, and resolves with the state that the worker
+   * reaches. Each worker has a new URL, so that the browser's own update checks find nothing.
    */
   const deploy = (files, { base = '/', worker = TODAY, entry = withDigest } = {}) => {
     const list = Object.entries(files).map(([url, text]) => entry(url, text));

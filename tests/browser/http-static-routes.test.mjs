@@ -33,7 +33,7 @@ test('a site with more folders than a browser takes rules works offline', async 
   const host = await openSite(t, tab, project, names, { hashed: 'f*/*' });
   host.isDown = true;
   assert.deepEqual(new Set(await statusesOf(tab, names)), new Set([200]));
-  // With so many names the worker gets every GET, so a POST shows the network rule.
+  // With this many names, every GET goes to the worker, so a POST is used to test the network rule.
   await passedOn(tab);
   await statusesOf(tab, [['/api/a', { method: 'POST' }]]);
   assert.deepEqual(await passedOn(tab), []);

@@ -15,7 +15,7 @@ after(async () => {
   await site.close();
 });
 
-/** Runs `work` with a page of a profile of its own, its worker in place, and the origin anew. */
+/** Resets the origin, and runs `work` with a page in a new profile whose worker is active. */
 async function visit(work) {
   Object.assign(site, { version: '1', before: '', isDown: false, answer: undefined });
   const context = await browser.newContext();
@@ -35,7 +35,7 @@ async function open(page) {
   await page.evaluate(() => globalThis.started);
 }
 
-/** Fetches in the page; resolves with what came. */
+/** Fetches in the page, and resolves with the status, type, body and `Cache-Status` header. */
 const get = (page, url, init = {}) =>
   page.evaluate(
     async ([url, init]) => {
@@ -48,7 +48,7 @@ const get = (page, url, init = {}) =>
   );
 const ask = (page) => page.evaluate(() => globalThis.ask('stats'));
 
-/** Ends the worker at once, as a browser does that wants its memory. */
+/** Stops the service workers immediately, as a browser does to free memory. */
 async function killWorkers(page) {
   const client = await page.context().newCDPSession(page);
   await client.send('ServiceWorker.enable');
@@ -135,7 +135,7 @@ test('two pages that cache by themselves share one request by a lock', () =>
     const other = await context.newPage();
     site.answer = async (_, response, pathname) => {
       if (pathname !== '/direct/a') return false;
-      // The answer comes when the other page waits for the lock.
+      // Respond only once the other page is waiting for the lock.
       await untilInPage(page, async () => (await navigator.locks.query()).pending.length > 0);
       response.writeHead(200, { 'cache-control': 'max-age=3600' });
       response.end('direct');
@@ -147,7 +147,7 @@ test('two pages that cache by themselves share one request by a lock', () =>
       const response = await cache.fetch(fetch)('/direct/a');
       return response.text();
     };
-    // Without a worker, which would have a cache of its own.
+    // Unregister the service worker, which would add its own cache.
     await page.evaluate(async () => (await navigator.serviceWorker.getRegistration()).unregister());
     await Promise.all([page, other].map((one) => one.goto(`${site.url}/blank.html`)));
     site.asked.length = 0;
@@ -206,12 +206,13 @@ test('a part is cut from the stored body, as a video asks for it', () =>
     assert.deepEqual(site.asked, ['/first/video']);
   }));
 
-/** Sound of 8,000 bytes a second; a `<video>` plays it, and finds any moment by its place. */
+/** Returns a WAV file of 8,000 bytes per second. A `<video>` can seek in it by byte offset. */
 function makeFilm(seconds) {
   const film = Buffer.alloc(44 + 8_000 * seconds, 128);
   film.write('RIFF____WAVEfmt ', 'latin1');
   film.writeUInt32LE(film.length - 8, 4);
-  // The length of what follows; PCM, one channel; bytes a second, twice; one byte of 8 bits each.
+  // The fmt chunk: its length; PCM, mono; sample rate; byte rate; 1 byte per frame, 8 bits per
+  // sample.
   film.writeUInt32LE(16, 16);
   film.writeUInt32LE(0x10001, 20);
   film.writeUInt32LE(8_000, 24);
@@ -260,7 +261,7 @@ test('a <video> can seek offline, using ranges of the stored response', () =>
       return { duration: video.duration, moments };
     });
     assert.deepEqual(seen, { duration: 2_000, moments: [1_900, 5, 1_000] });
-    // The beginning, the end, and the middle: each asked for by its own range.
+    // The start, the end and the middle were each fetched with a separate range request.
     assert.deepEqual([...new Set(parts.map(String))], ['206,0', '206,2', '206,1']);
     assert.deepEqual(site.asked, ['/first/film']);
   }));
@@ -269,7 +270,7 @@ test('opaque responses are stored only if their route sets a limit for them', ()
   visit(async (page) => {
     site.answer = (_, response, pathname) => {
       if (pathname !== '/refused') return false;
-      // Nor shall the browser's own cache keep it.
+      // Keep the response out of the browser's HTTP cache too.
       response.writeHead(200, { 'cache-control': 'no-store' });
       response.end();
       return true;
@@ -358,7 +359,7 @@ test('a purge finds what another tab has stored since, hundreds of responses', (
       );
     };
     assert.equal(await page.evaluate(store, 1), 1);
-    // So many that the journal is made a snapshot on the way.
+    // Store enough entries to make the cache compact its journal into a snapshot.
     assert.equal(await other.evaluate(store, 300), 300);
     assert.equal(await page.evaluate(() => globalThis.cache.purge({ prefix: '/data/' })), 301);
   }));

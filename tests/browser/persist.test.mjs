@@ -24,7 +24,7 @@ addEventListener('message', async ({ data: [method, ...args] }) => {
   postMessage((await cache[method](...args)) ?? null);
 });
 `;
-/** Counts up in a cache that is kept, until the page is killed. */
+/** A script that increments a counter in a persistent cache until the page is killed. */
 const COUNT = `${SETUP}
 const errors = [];
 const cache = new TTLCache({ persist: indexedDb('kills', { delay: 5 }) });
@@ -32,12 +32,12 @@ cache.on('error', ({ error }) => errors.push(String(error)));
 const start = (await cache.get('count')) ?? 0;
 const parts = [(await cache.get('first'))?.count ?? 0, (await cache.get('second'))?.count ?? 0];
 globalThis.begun = { start, parts, errors };
-/** Resolves with how far the database has come, once it has been written so many times more. */
+/** Waits until the stored count has risen this many times, and resolves with that count. */
 globalThis.written = async (times) => {
   let last = start;
   for (let left = times; left > 0; ) {
     await new Promise((resolve) => setTimeout(resolve, 10));
-    // It changes nothing, so it writes nothing.
+    // This cache only reads, so it does not write to the database.
     const found = new TTLCache({ persist: indexedDb('kills') });
     const count = (await found.get('count')) ?? 0;
     await found.close();
@@ -75,7 +75,7 @@ after(async () => {
   await site.close();
 });
 
-/** Opens a page of the site and waits until its script has run so far. */
+/** Opens a page of the site, and waits until its script has defined the global `name`. */
 async function open(context, path, name) {
   const tab = await context.newPage();
   await tab.goto(site.url + path);
@@ -89,7 +89,7 @@ test('a cache outlives its page, also without being closed', async () => {
   await first.evaluate(async () => {
     globalThis.cache = new TTLCache({ persist: indexedDb('pages', { delay: '1h' }) });
     await cache.set('k', new Map([['a', 1n]]));
-    // What a page does when it is left: the write has begun when the listeners have run.
+    // Simulate leaving the page. The write has started once the listeners have run.
     dispatchEvent(new Event('pagehide'));
   });
   await untilInPage(first, () => new TTLCache({ persist: indexedDb('pages') }).has('k'));
@@ -116,7 +116,7 @@ test(`after ${KILLS} kills of the renderer the state is whole, with all that was
     const [first, second] = parts;
     assert.ok(first >= second && second >= start && first <= start + 1, where);
     assert.ok(start >= last, where);
-    // What was written is there after the kill, however soon that comes.
+    // The count that was stored must survive the kill, however soon the kill follows.
     last = await tab.evaluate((times) => written(times), (kill + 1) % 4);
     await letTimePass(chance.below(150));
     const client = await context.newCDPSession(tab);

@@ -1,4 +1,6 @@
-/** What the package says in Chromium when it cannot have its module, and that it recovers. */
+/**
+ * The errors in Chromium when the WebAssembly module cannot be loaded, and the recovery from them.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
@@ -110,7 +112,7 @@ test('the slim entry explains a missing or wrong module, and accepts the right o
   assert.match(nothing[2], /init\(source\)/);
   assert.match(missing[2], /missing\.wasm cannot be loaded: status 404/);
   assert.match(unreachable[2], /unreachable\.wasm cannot be loaded/);
-  // Once there is a module, another init does nothing, whatever it is given.
+  // Once the module is loaded, `init` does nothing, whatever its argument.
   assert.deepEqual(good, ['done', 'done', 1]);
 });
 

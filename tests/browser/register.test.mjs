@@ -1,4 +1,4 @@
-/** `tidecache/register` in tabs of Chromium, with a worker that only says its version. */
+/** `tidecache/register` in Chromium tabs, with a service worker that only reports its version. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, describe, test } from 'node:test';
@@ -63,7 +63,7 @@ async function startSite(t, more = '') {
       await waitIn(tab, () => globalThis.registration.active?.state === 'activated');
       return tab;
     },
-    /** Deploys the next version. A check that is under way may still find the last one. */
+    /** Deploys the next version. An update check in progress may still find the previous one. */
     async deploy(tab) {
       version += 1;
       await tab.evaluate(async () => {
@@ -76,7 +76,7 @@ async function startSite(t, more = '') {
   };
 }
 
-/** Checks that each tab has reloaded once, to `version`, and is not asked again. */
+/** Asserts that each tab has reloaded once, shows `version`, and gets no further update prompt. */
 async function assertReloadedOnce(tabs, version) {
   for (const tab of tabs) {
     await shows(tab, version);
@@ -85,7 +85,7 @@ async function assertReloadedOnce(tabs, version) {
   }
 }
 
-/** The tests with tabs. They mostly wait for the browser, so they run at the same time. */
+/** The tests that use tabs. They mostly wait for the browser, so they run concurrently. */
 const rules = new Map();
 const rule = (name, check) => rules.set(name, check);
 

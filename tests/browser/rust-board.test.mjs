@@ -1,4 +1,7 @@
-/** examples/board in Chromium, as `cargo xtask demo --board` serves it. Its step compiles it. */
+/**
+ * examples/board in Chromium, as `cargo xtask demo --board` serves it. The test's xtask step builds
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,7 +36,7 @@ page.on('pageerror', (error) => thrown.push(String(error)));
 await page.addInitScript(recordFailedSockets);
 await page.goto(/http:\/\/\S+/.exec(line)[0]);
 
-/** Waits until all three programs show this. */
+/** Waits until the frames of all three programs show `text`. */
 const allShow = (text) =>
   Promise.all(Object.keys(AUTHORS).map((name) => page.frame(name).getByText(text).waitFor()));
 
@@ -75,7 +78,7 @@ async function writeInTurn(when, hasPaused) {
   }
 }
 
-/** Presses the button of a node, and waits until it offers the opposite. */
+/** Clicks the button `name` of a node, and waits until the button `opposite` appears. */
 async function press(name, opposite) {
   await page.getByRole('button', { name }).click();
   await page.getByRole('button', { name: opposite }).waitFor();

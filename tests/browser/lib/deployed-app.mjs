@@ -8,12 +8,12 @@ import { build } from 'vite';
 
 import { inRoot, makeProject, write } from '../../lib/projects/project.mjs';
 
-/** Where the app is. A page outside of it can look at the worker without being its client. */
+/** The app's base path. A page outside it can inspect the worker without being its client. */
 export const BASE = '/app/';
-/** Each file that changes holds the name of its version. */
+/** Each file that differs between versions contains the name of its version. */
 export const VERSIONS = ['version-1', 'version-2', 'version-3'];
 
-/** What stands for the version of a file that the worker has stored with a doubt. */
+/** Replaces the version of a file that the worker has marked with the header `tidecache-doubt`. */
 export const DOUBT = 'doubt';
 
 const TYPES = {
@@ -53,8 +53,8 @@ globalThis.app = {
 });
 
 /**
- * Builds all versions with the worker that is `'generated'`, or with that of the `'guide'`. Returns
- * for each version its files by their names.
+ * Builds all versions, with the `'generated'` worker or the worker of the `'guide'`. Returns the
+ * files of each version by name.
  */
 export async function buildVersions(worker) {
   const root = await makeProject(`deployments-${worker}`);
@@ -83,8 +83,11 @@ export async function buildVersions(worker) {
 }
 
 /**
- * Starts a host for `host.files`. Its `habits`: it sends `vary`; it `fallsBack` on the page for all
- * that is missing; it `rewrites` pages; browsers may keep assets for `maxAge` seconds.
+ * Starts a host that serves `host.files`. The fields of `habits` are:
+ * - `vary`: it sends a `Vary` header.
+ * - `fallsBack`: it serves index.html for every missing file.
+ * - `rewrites`: it modifies pages.
+ * - `maxAge`: browsers may cache assets for this many seconds.
  */
 export async function startHost(habits) {
   const host = { files: new Map(), isDown: false, hold: undefined };

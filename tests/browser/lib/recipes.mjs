@@ -93,8 +93,9 @@ addEventListener('pageshow', ({ persisted }) => (self.isRestored = persisted));
 if (location.pathname === '/') add('/api/me');`;
 
 /**
- * A tab gets the focus at any time, which would repeat a failed load or a sign-out. And it counts
- * as visible, like a window of its own, which would cost much more; except with `?hideable`.
+ * A tab can get the focus at any time, which would repeat a failed load or a sign-out, so this
+ * script prevents that. Except with `?hideable`, it also makes the tab count as visible, as if it
+ * had its own window. Real windows would cost much more.
  */
 const STEADY_TAB = `<script>
 if (location.search !== '?hideable') Object.defineProperty(document, 'hidden', { value: false });
@@ -109,10 +110,10 @@ export async function makeApp(name) {
     assert.equal(examples.length, 1, place);
     files[file] = examples[0].code;
   }
-  // The one other block is the hook of tests/adapters/react.test.mjs.
+  // The only other code block is the hook that tests/adapters/react.test.mjs tests.
   const blocks = await Promise.all([CACHE, SESSIONS].map(unrunExamples));
   assert.equal(blocks.flat().length, FILES.length + 1);
-  // The tests count requests, so no TTL may end by itself.
+  // The tests count requests, so no entry may expire during a test.
   files['cache.ts'] = files['cache.ts'].replace("defaultTtl: '1m'", "defaultTtl: '1d'");
   const manifest = JSON.stringify({ type: 'module' });
   const project = await makeProject(name, {
@@ -128,7 +129,7 @@ export async function makeApp(name) {
   return project;
 }
 
-/** Resolves with the compiler's complaint about the guide's files, if it has one. */
+/** Type-checks the guide's files, and resolves with the compiler's errors, if any. */
 export const checkTypes = (project) => typeCheck(project, [...FILES, 'types.ts'], ['DOM']);
 
 /** Sends a status without a body. With `'lost'`, the connection breaks instead. */
@@ -299,7 +300,7 @@ async function noLoops({ open }) {
   });
   await shows(tab, 'nothing, failed', 'failing');
   for (const key of ['first', 'second']) await shows(tab, key, key);
-  // A loop would go on during this write.
+  // If there were an endless loop, it would continue during this write.
   await tab.evaluate(() => cache.flush());
   const loads = await tab.evaluate(() => loads.sort());
   assert.deepEqual(loads, ['failing', 'first', 'second', 'unstored']);

@@ -65,8 +65,8 @@ export class Model {
   }
 
   /**
-   * Notes a removal whose message has come after the `set` of this step, and has removed it:
-   * "The same entries are removed" when it arrives.
+   * Records a removal whose message arrived after the `set` of this step, and so removed its value.
+   * The manual says: "The same entries are removed" when the message arrives.
    */
   noteLateMessage(call, step) {
     // A `delete` or an `expire` that is older than the last `set` of its key is ignored.
