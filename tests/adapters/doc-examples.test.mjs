@@ -1,6 +1,7 @@
 /**
- * The examples in doc comments, which editors show, run with the packed package and the real
- * libraries, and give what they say. All are type-checked, also those that cannot run.
+ * Runs the examples in doc comments, which editors show, with the packed package and the real
+ * libraries, and checks the results that they claim. All are type-checked, even those that cannot
+ * run.
  */
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
@@ -26,7 +27,7 @@ Socket.prototype.connect = () => {
 const errors = {};
 for (const name of process.argv.slice(2)) {
   const file = \`./\${name}.mjs\`;
-  // The timeout of a cluster must not pass on a busy machine.
+  // A busy machine must not make a cluster call time out.
   const hasTimeout = readFileSync(file, 'utf8').includes('new DistributedCache');
   const running = hasTimeout ? inVirtualTime(() => import(file)) : import(file);
   errors[name] = await running.then(() => null, String);

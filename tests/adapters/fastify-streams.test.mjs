@@ -51,8 +51,8 @@ const FAILING = {
 };
 
 /**
- * Starts an app with `responseCache`, `routeCache` or neither. Resolves with a function that sends
- * a request, and takes what the handler does for it.
+ * Starts an app with `responseCache`, `routeCache` or neither. Resolves with a function that takes
+ * the handler's behaviour and sends one request.
  */
 async function start(t, version, kind, onSend = []) {
   const app = need(version)({ forceCloseConnections: true });

@@ -1,4 +1,4 @@
-/** A garbage collection takes no body and no abort from an app that uses our middleware. */
+/** With our middleware, garbage collection neither cancels a body nor loses an abort signal. */
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import test from 'node:test';

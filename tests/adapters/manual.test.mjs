@@ -10,7 +10,7 @@ import { PROGRAMS, RedisServers } from '../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../lib/wait.mjs';
 import { project } from './lib/apps.mjs';
 
-/** By what an example needs: a function that returns the `Cache-Status` of its app's page. */
+/** For each requirement of an example, code that returns the `Cache-Status` of its app's page. */
 const ASK = {
   'needs unstorage': undefined,
   'needs a Nitro app': undefined,

@@ -1,7 +1,7 @@
 /**
- * With the settings of its guide, every way to load recovers from a stall of the database, and a
- * busy cache fills again after an invalidation.
- * By itself this file runs a few rows; `cargo xtask soak seeds` runs all of them.
+ * Recovery under load. With the settings of its guide, every loading API recovers from a database
+ * stall, and a busy cache refills after an invalidation. By default only a few rows run. `cargo
+ * xtask soak seeds` runs all of them.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** Caches in the state of a page: Vue, MobX and valtio wrap it, Angular waits until it is at rest. */
+/**
+ * Caches in a page's reactive state. Vue, MobX and valtio wrap them, and Angular waits for pending
+ * timers.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
@@ -16,7 +19,7 @@ const setAndGet = async (cache) => {
   return cache.get('a');
 };
 
-/** Each kind of object that people keep, and a use of it that gives 1. */
+/** For each kind of object that apps keep in state, a factory and a use of it that returns 1. */
 const KEPT = {
   TTLCache: [() => new TTLCache(), setAndGet],
   'a namespace': [() => new TTLCache().namespace('n'), setAndGet],
@@ -92,6 +95,6 @@ console.log(JSON.stringify({ pending, told }));
 `,
   });
   const seen = lastJson(await run(process.execPath, [path.join(project, 'zone.mjs')]));
-  // Whoever is told of what expires is told in the zone of the page, which draws it anew.
+  // The expiry listener runs in the page's zone, so that Angular renders the page again.
   assert.deepEqual(seen, { pending: [], told: [['a', 'page']] });
 });

@@ -1,6 +1,6 @@
 /**
- * A program's tests find the cache at work in the environments of Jest and vitest, which hide or
- * exchange much of what a runtime has.
+ * The cache works in the test environments of Jest and vitest, which hide or replace many of the
+ * runtime's features.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -15,7 +15,9 @@ import { project } from './lib/apps.mjs';
 /** Both runners give a test five seconds by default, and ours import the package in that time. */
 const PATIENT = `--testTimeout=${LONG_TIMEOUT_MS}`;
 
-/** What is tested in each environment; stands alone, as its text goes into files there. */
+/**
+ * The tests for each environment. Must be self-contained, because its source is copied into files.
+ */
 function contract({ load, test, expect }) {
   const plain = { text: 'a\u00e4\u6f22\ud83d\ude00', list: [1, { b: null }], at: new Date(5) };
 

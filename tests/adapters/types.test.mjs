@@ -90,7 +90,7 @@ test('each adapter type-checks against its framework', async () => {
     strict: true,
     target: 'ES2022',
     types: [],
-    // The frameworks' declarations are theirs.
+    // Do not check the frameworks' own declarations.
     skipLibCheck: true,
   };
   await write(project, {

@@ -1,4 +1,4 @@
-/** What keeps responses apart in both middlewares, although the `Vary` that is sent lacks it. */
+/** Both middlewares keep variants apart even by headers that the sent `Vary` does not list. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 

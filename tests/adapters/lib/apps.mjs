@@ -24,7 +24,7 @@ export function ownFolder(name) {
 /** Hono 5 needs Node 22, so the tests run with Hono 4 in Node 20, and once more in Node 24. */
 const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
 
-/** Imports a package, or a file of one, as an app of the project does. */
+/** Imports a package, or a file in it, as an app in the project would. */
 export async function load(wanted) {
   const name = wanted.replace(/^hono(?=$|\/)/, HONO);
   const file = `load-${name.replaceAll(/\W+/g, '-')}.mjs`;

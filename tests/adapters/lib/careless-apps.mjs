@@ -121,7 +121,7 @@ function honoVisit(context, auth, { getCookie, setCookie, deleteCookie }) {
     page: context.req.query('page'),
     language: getCookie(context, 'lang'),
     cart: cartOf(getCookie(context, 'cart')),
-    // No middleware looks the session up.
+    // No middleware loads the session, so the handler does.
     user: async () => (await auth.getSession({ headers: context.req.raw.headers }))?.user.name,
     csrfToken() {
       const known = getCookie(context, '_csrf', 'host');
@@ -198,7 +198,7 @@ function fastifyVisit(request, reply) {
 async function buildFastify(app, { cached, query }) {
   const sessions = { secret: SECRET, cookie: { secure: false }, saveUninitialized: false };
   app.register(need('@fastify/cookie'));
-  // A cookie on every response would keep those of its users from being stored anyway.
+  // With `rolling`, every response to a user would set a cookie, and so could never be stored.
   app.register(need('@fastify/session'), { ...sessions, rolling: false });
   app.register(need('@fastify/flash'));
   app.register(need('@fastify/etag'));

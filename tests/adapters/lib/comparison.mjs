@@ -1,9 +1,10 @@
 /**
- * Sends the same seeded requests of two visitors to an app with the response cache and to one
- * without it. The answers are equal but for the cache's own fields, or are hits that HTTP allows.
+ * A differential test: sends the same seeded requests of two visitors to an app with the response
+ * cache and to one without it. The responses must be equal except for the cache's own headers, or
+ * be hits that HTTP allows.
  *
- * What a page says changes only by a write to its URL, so even a stale hit has the same body. A few
- * seeds run by default; `SEEDS=N` runs N, `ALL_SEEDS=1` many, and `SEED=N` one.
+ * A page's content only changes with a write to its URL, so even a stale hit has the same body. A
+ * few seeds run by default. `SEEDS=N` runs N seeds, `ALL_SEEDS=1` many, and `SEED=N` only that one.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -20,7 +21,9 @@ const { createCache } = await load('tidecache/http');
 /** Makes a body long enough to be compressed. */
 export const FILLER = ' and so on'.repeat(150);
 
-/** `Cache-Control` of most pages, also of those that must not be shared for another reason. */
+/**
+ * The `Cache-Control` of most pages, including those that must not be shared for another reason.
+ */
 export const KEEP = 'max-age=60, stale-while-revalidate=60';
 
 /** `Cache-Control` of the pages that are stored also for visitors with cookies. */
@@ -38,8 +41,8 @@ const WRITES = ['/list', '/tagged', '/sign-in', '/sign-out'];
 
 /**
  * Runs the comparison. `start(order, cache)` resolves with a listening server that has the plugins
- * of `order` and, in the place of `'cache'`, the cache if there is one. `mayDiffer(order, isHit)`
- * returns the names of fields that are not compared.
+ * in `order`, and the cache, if any, at the position of `'cache'`. `mayDiffer(order, isHit)`
+ * returns the names of the headers that are not compared.
  */
 export async function compare({ plugins, start, mayDiffer }) {
   const counts = { requests: 0, hits: 0 };
@@ -49,7 +52,7 @@ export async function compare({ plugins, start, mayDiffer }) {
       .map((name) => [random.next(), name])
       .sort(([a], [b]) => a - b)
       .map(([, name]) => name);
-    // So each plugin is once before the cache and once after it.
+    // Run both orders, so that each plugin is tested before and after the cache.
     for (const one of [order, order.toReversed()]) {
       await run(one, new Random(random.below(2 ** 30)), { start, mayDiffer, counts });
     }
@@ -69,7 +72,7 @@ async function run(order, random, { start, mayDiffer, counts }) {
     counts.requests += 1;
     counts.hits += Number(isHit);
     try {
-      // A response to HEAD may lack what is determined from the body (RFC 9110, 9.3.2).
+      // A response to HEAD may omit the headers that are derived from the body (RFC 9110, 9.3.2).
       const ofBody = isHit && request.method === 'HEAD' ? ['etag', 'content-encoding', 'vary'] : [];
       assertAlike(plain, cached, isHit, [...mayDiffer(order, isHit), ...ofBody]);
     } catch (error) {
@@ -113,7 +116,7 @@ function requestOf(random, step, last) {
 function assertAlike(plain, cached, isHit, differing) {
   const ignored = ['date', 'cache-status', ...differing];
   if (isHit) {
-    // A stored stream has a known length.
+    // A streamed body has a known length once it is stored.
     ignored.push('age', 'content-length', 'transfer-encoding');
   }
   const [expected, actual] = [plain, cached].map(({ status, headers, body }) => {
@@ -121,14 +124,15 @@ function assertAlike(plain, cached, isHit, differing) {
     return { status, headers: Object.fromEntries(fields), body };
   });
   if (isHit && (cached.status === 304 || plain.status === 304)) {
-    // A cache may evaluate a condition that the app ignores. The client has the same body then.
+    // A cache may answer a conditional request that the app ignores. The client must end up with
+    // the same body either way.
     assert.equal(cached.known, plain.known);
   } else {
     assert.deepEqual(actual, expected);
   }
 }
 
-/** A server, and what each visitor's browser knows of it. */
+/** A server, with the cookies and pages that each visitor's browser has from it. */
 class Site {
   #server;
   #agent = new http.Agent({ keepAlive: true });
@@ -141,7 +145,9 @@ class Site {
     this.#server = server;
   }
 
-  /** Resolves with the answer, in which all that is random is replaced. */
+  /**
+   * Sends a request, and resolves with the response, in which placeholders replace random parts.
+   */
   async ask(request) {
     const { method, url, note } = request;
     const visitor = this.#visitors[request.name];
@@ -182,7 +188,7 @@ class Site {
       headers['content-security-policy'] = 'with a nonce';
     }
     if (/token|nonce/.test(body) || text === '') {
-      // These depend on the random parts.
+      // These headers depend on the random parts of the body.
       headers.etag &&= 'some';
       headers['content-length'] &&= 'some';
     }
@@ -215,7 +221,7 @@ function headersOf(request, { cookies, pages, token }) {
   return Object.fromEntries(Object.entries(headers).filter(([, value]) => value));
 }
 
-/** The key of sessions and tokens. */
+/** The secret key for sessions and tokens. */
 export const SECRET = 'a secret of the tests with 32 or more characters';
 
 const { sign } = await load('hono/jwt');

@@ -14,7 +14,7 @@ import { inRoot } from '../../lib/projects/project.mjs';
 const from = (source, ...names) =>
   Object.fromEntries(names.map((name) => [name, `import { ${name} } from '${source}';`]));
 
-/** The declarations of the names that examples take for granted. They may use each other. */
+/** Declarations of the names that examples use without declaring them. They may use each other. */
 const GIVEN = {
   ...from('@apollo/server', 'ApolloServer'),
   ...from('fastify', 'fastify'),
@@ -48,7 +48,7 @@ const GIVEN = {
   users: 'const users = new TTLCache<User>({ maxSize: 100 });',
 };
 
-/** What is given instead in the files of a folder of src/ts. */
+/** Overrides of `GIVEN` for the files in certain folders of src/ts. */
 const GIVEN_IN = {
   cluster: {
     cache: 'const cache = new DistributedCache({ nodes });',
@@ -93,7 +93,7 @@ export function exportsOf(folder) {
   });
 }
 
-/** Returns an example as a whole module, with declarations for what it takes for granted. */
+/** Returns an example as a complete module, with declarations of its undeclared names. */
 export function completed({ file, code }, exported) {
   const words = file.split(/[\\/.]/);
   // Of two exports with one name, an example means that of its own part of the package.

@@ -1,4 +1,4 @@
-/** A Hono app with `routeCache`, which is asked without a server. */
+/** A Hono app with `routeCache` that tests call directly, without a server. */
 import { turn } from '../../lib/tools.mjs';
 import { load } from './apps.mjs';
 
@@ -6,7 +6,7 @@ const { TTLCache } = await load('tidecache');
 const { Hono } = await load('hono');
 const { routeCache } = await load('tidecache/hono');
 
-/** The key of the URL that a site is asked for by default. */
+/** The cache key of the URL that is requested by default. */
 export const KEY = 'page1:http shop.test shop.test /';
 
 export const control = (value, more) => ({ 'cache-control': value, ...more });

@@ -65,7 +65,9 @@ export async function innerSite(name, handler) {
   return site;
 }
 
-/** The same, served behind the middleware `outer` of Express. `get` also awaits background work. */
+/**
+ * Like `innerSite`, but behind the Express middleware `outer`. `get` also awaits background work.
+ */
 export async function siteInExpress(t, name, outer, handler) {
   const site = await innerSite(name, handler);
   // Hono repeats no request if Express has set a header, so this one would hide faults.

@@ -1,6 +1,7 @@
 /**
- * Every way to load, for the simulation of `tests/lib/pressure`. `load(entry)` imports the package
- * under test. A way is `(load, settings) => open`, where `open` is what `simulate` takes.
+ * All APIs that load through a cache, wrapped for the simulation in `tests/lib/pressure`.
+ * `load(entry)` imports the package under test. Each "way" is a function `(load, settings) =>
+ * open`, where `open` is the argument of `simulate`.
  */
 import http from 'node:http';
 import { Duplex } from 'node:stream';

@@ -102,7 +102,7 @@ export async function fragmentWith(words, names) {
 /** Resolves with the address of a server that listens, and a function `stop`. */
 export async function listening(server) {
   if (!server.listening) await once(server, 'listening');
-  // A connection that the server ends when the next request is on its way would be a failure.
+  // If the server closed an idle connection just as a request is sent, that request would fail.
   server.keepAliveTimeout = 0;
   const stop = () => {
     server.close();

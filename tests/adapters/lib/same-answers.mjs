@@ -1,6 +1,7 @@
 /**
- * Runs seeded operations on a host over our store and over its own, in virtual time, and compares
- * the answers. `SEED=` runs one seed, `SEEDS=` that many, `ALL_SEEDS=1` five.
+ * A differential test for store adapters: runs the same seeded operations on a host library with
+ * our store and with its own store, in virtual time, and compares the results. `SEED=` runs one
+ * seed, `SEEDS=` that many, and `ALL_SEEDS=1` five.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -13,16 +14,17 @@ const STEPS = 300;
 /** Pauses in milliseconds. Each step adds 1, so that no call falls exactly on a deadline. */
 const PAUSES = [0, 0, 0, 0, 0, 0, 0, 1_000, 20_000, 400_000];
 
-/** The options of a cache that has room for all, and follows the virtual time. */
+/** Options for a cache that never has to evict and that uses the virtual clock. */
 export const ROOMY = { maxSize: 10_000, clock: { now: () => Date.now() } };
 
 /**
- * `make()` returns our side and the host's. `operations` has functions that take `pick`, which
- * draws an item of a list, and return a call for a side.
+ * Declares a test. `make()` returns the host with our store and the host with its own. Each
+ * function in `operations` takes `pick`, which draws an item from a list, and returns a call to run
+ * on both.
  */
 export function sameAnswers(title, make, operations) {
   test(title, async (t) => {
-    // Not by `t.mock`, which records each call.
+    // `t.mock` is not used, because it records every call.
     const [{ now: dateNow }, { now: performanceNow }] = [Date, performance];
     const origin = Math.ceil(performance.timeOrigin);
     let time = origin + 1_000_000;
@@ -50,7 +52,7 @@ export function sameAnswers(title, make, operations) {
   });
 }
 
-/** Returns a function that draws items of lists, by a linear congruential generator. */
+/** Returns a function that picks random items from lists, using a linear congruential generator. */
 function picker(seed) {
   let state = Math.imul(seed, 0x9e3779b1);
   return (list) => {

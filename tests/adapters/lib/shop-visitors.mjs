@@ -22,10 +22,10 @@ const PATHS = [
   '/products/1?page=2',
 ];
 
-/** Returns the names of so many visitors. */
+/** Returns `count` visitor names. */
 export const namesOf = (count) => Array.from({ length: count }, (_, at) => `visitor${at}`);
 
-/** What the browsers of one shop share. Pass `query` to the shop, and set `port`. */
+/** The state that all browsers of one shop share. Pass `query` to the shop, and set `port`. */
 export class Site {
   port;
   hits = 0;
@@ -33,7 +33,7 @@ export class Site {
   #queries = [];
   #owners = new Map();
 
-  /** Does for a handler what its request has planned. */
+  /** Called by a handler. Runs the work that `plan` has registered for its request. */
   query = (id) => this.#queries[id]();
 
   /** Returns the `x-query` of a request whose handler awaits `work`. */

@@ -1,4 +1,4 @@
-/** Which answers of an app or an origin take a stale response offline. */
+/** Which responses of an app or origin stop the cache from serving a stale response. */
 import assert from 'node:assert/strict';
 
 import { elapse, timeOf, virtualTest } from '../../lib/time/virtual-time.mjs';

@@ -1,4 +1,4 @@
-/** What a Fastify app says of its clients holds behind the response cache, too. */
+/** A Fastify app's hooks and per-client behaviour still apply behind the response cache. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http, { ServerResponse } from 'node:http';
@@ -19,7 +19,7 @@ const { fastify } = await load('./fastify.mjs');
 const apps = [];
 after(() => Promise.all(apps.map((app) => app.close())));
 
-/** An app behind the cache with the routes that `add` gives it, listening; and how to ask it. */
+/** Starts an app behind the cache, with the routes that `add` registers. `ask` sends a request. */
 async function setUp(add, { before, ...options } = {}) {
   let now = Date.now();
   const cache = createCache({ shared: true, storage: 'memory', clock: { now: () => now } });
@@ -30,7 +30,9 @@ async function setUp(add, { before, ...options } = {}) {
   await add(app);
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
   const { port } = new URL(url);
-  /** Resolves with status, body and fields; `from` is the client's address. */
+  /**
+   * Resolves with the status, body and headers of a response. `from` is the client's IP address.
+   */
   const ask = async (path, { from = '127.0.0.1', ...options } = {}) => {
     const request = http.request({ host: '127.0.0.1', port, path, localAddress: from, ...options });
     const [response] = await once(request.end(), 'response');
@@ -40,7 +42,7 @@ async function setUp(add, { before, ...options } = {}) {
   return { app, ask, cache, port, advance: (ms) => void (now += ms) };
 }
 
-/** Returns a handler that counts its calls and may be kept for a minute. */
+/** Returns a handler that counts its calls. By default, its response is fresh for a minute. */
 function counting(control = 'max-age=60') {
   const handler = (_, reply) => {
     handler.calls += 1;
@@ -135,7 +137,7 @@ test('a request with a field that HTTP cannot carry gets its 304 and its own var
 
 test('an upgrade is left to the app', async () => {
   const { port } = await setUp((app) => {
-    // As @fastify/websocket does.
+    // Handle the upgrade as @fastify/websocket does.
     app.server.on('upgrade', (request, socket) => {
       const response = new ServerResponse(request);
       response.assignSocket(socket);
@@ -190,7 +192,7 @@ test("a hook's own reply to a background refresh is not stored", async () => {
   let turns = 0;
   const preHandler = async (_, reply) => {
     turns += 1;
-    // The third is the cache's own, to renew what the second was served.
+    // The third request is the cache's background refresh of the stale response to the second.
     if (turns === 3) return reply.header('cache-control', 'max-age=60').send('too many requests');
   };
   const { ask, cache, advance } = await setUp((app) => {
@@ -263,7 +265,7 @@ test('a stale response is validated by the request itself', async () => {
   assert.deepEqual([valid.status, valid.body], [200, 'body']);
   assert.equal(valid.headers['content-length'], '4');
   assert.match(valid.headers['cache-status'], /fwd=stale;fwd-status=304/);
-  // Hooks that see the reply see what the client has asked.
+  // `onSend` hooks see the client's request headers, without the cache's `If-None-Match`.
   assert.deepEqual(asked, [undefined, undefined, '"1"', undefined]);
 });
 
@@ -331,7 +333,7 @@ test('Cache-Control, Vary and cookies apply however late they are set', async ()
   const late = {
     '/private': (reply) => reply.header('cache-control', 'private'),
     '/vary': (reply) => reply.header('vary', 'user'),
-    // As middleware of Express does.
+    // Sets the cookie inside `writeHead`, as Express middleware does.
     '/cookie': ({ raw }) => {
       const { writeHead } = Object.getPrototypeOf(raw);
       const setting = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
@@ -446,7 +448,7 @@ test('a page that shows a short cookie of a hook is not shared', async () => {
 });
 
 test('`private` prevents sharing even if middleware sets it in writeHead', async () => {
-  // As `on-headers` does it.
+  // Wraps `writeHead`, as the `on-headers` package does.
   const onRequest = async (_, { raw }) => {
     const { writeHead } = raw;
     raw.writeHead = (status, fields) => {
@@ -467,7 +469,7 @@ test('a stream that ends before its head is written is stored only after that', 
     const { writeHead } = raw;
     raw.writeHead = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);
   };
-  // As compression does, this takes the whole of a short stream before it gives anything.
+  // Like compression, this hook reads all of a short stream before it emits anything.
   const onSend = async (_, __, payload) => {
     const later = new PassThrough();
     void text(payload).then((whole) => later.end(whole));

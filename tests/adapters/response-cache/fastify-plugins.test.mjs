@@ -1,4 +1,6 @@
-/** A Fastify app answers alike with and without the response cache, between its usual plugins. */
+/**
+ * A Fastify app with common plugins sends the same responses with and without the response cache.
+ */
 import { Readable } from 'node:stream';
 import test from 'node:test';
 
@@ -20,7 +22,7 @@ const { responseCache } = await load('tidecache/fastify');
 
 const nameOf = (request) => request.headers['x-visitor'];
 
-/** Registers a plugin; also @fastify/cookie, if that is still missing. */
+/** Registers a plugin, after @fastify/cookie if that is not registered yet. */
 async function withCookies(app, plugin, options) {
   if (!app.hasPlugin('@fastify/cookie')) await app.register(real.cookie);
   if (plugin) await app.register(plugin, options);
@@ -52,7 +54,7 @@ const PLUGINS = {
       addHeaders: { 'x-ratelimit-reset': false, 'retry-after': false },
       addHeadersOnExceeding: { 'x-ratelimit-reset': false },
     }),
-  // As plugins do that put something of the visitor into each page.
+  // Simulates a plugin that adds visitor-specific content to each page.
   greeting: (app) =>
     app.addHook('onSend', async (request, reply, payload) => {
       reply.raw.setHeader('x-greeted', nameOf(request));
@@ -165,7 +167,7 @@ async function start(order, cache) {
     else if (cache) await app.register(responseCache, { cache });
   }
   addShared(app);
-  // Encapsulated, as most routes are.
+  // Register these routes in an encapsulated context, as most apps do.
   await app.register(async (inner) => [addOthers, addPersonal].forEach((add) => add(inner)));
   await app.listen({ host: '127.0.0.1', port: 0 });
   return app.server;

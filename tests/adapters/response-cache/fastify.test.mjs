@@ -1,4 +1,4 @@
-/** The response cache as a plugin of a real Fastify app, asked through sockets. */
+/** The response cache as a plugin of a real Fastify app, with requests over real sockets. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http2 from 'node:http2';
@@ -17,7 +17,7 @@ const { fastify } = await load('./fastify.mjs');
 const apps = [];
 after(() => Promise.all(apps.map((app) => app.close())));
 
-/** An app behind the cache, listening; how to ask it; the calls that reach it. */
+/** Starts an app behind the cache. `ask` sends a request, and `calls` logs the handler calls. */
 async function setUp(options = {}) {
   const calls = [];
   let now = Date.now();
@@ -73,7 +73,7 @@ test('a binary body is served unchanged, in full and as a range', async () => {
   assert.equal(part.status, 206);
   assert.deepEqual(new Uint8Array(await part.arrayBuffer()), new Uint8Array([3, 4, 5]));
   assert.deepEqual(calls, ['bytes']);
-  // The app's own.
+  // The app answers a HEAD request itself.
   const head = await ask('/bytes', { method: 'HEAD' });
   assert.equal(head.headers.get('content-length'), '256');
 });

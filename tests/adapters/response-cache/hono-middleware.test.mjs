@@ -1,4 +1,6 @@
-/** A Hono app answers alike with and without the response cache, between its usual middleware. */
+/**
+ * A Hono app with common middleware sends the same responses with and without the response cache.
+ */
 import test from 'node:test';
 
 import '../../lib/untracked.mjs';
@@ -56,7 +58,7 @@ const MIDDLEWARE = {
         typeof body.note === 'string' ? body : context.text('no note', 400),
       ),
     ),
-  // After the cache it does not run for hits, so there it refuses only writes.
+  // A rate limiter after the cache does not run for hits, so there it only rejects writes.
   limit: (app, isBefore) =>
     app.use(async (context, next) => {
       const isLimited = context.req.header('x-limited') && (isBefore || context.req.raw.body);
@@ -164,9 +166,9 @@ async function start(order, cache) {
 }
 
 function mayDiffer(order, isHit) {
-  // Whether the server knows the length of a body depends on how soon that ends.
+  // The server only knows the length of a body if the body ends soon enough.
   const names = ['content-length', 'transfer-encoding'];
-  // What middleware after the cache sets counts as the handler's.
+  // Headers that middleware after the cache sets are stored like the handler's own.
   const isIdStored = isHit && order.indexOf('id') > order.indexOf('cache');
   return isIdStored ? [...names, 'x-request-id'] : names;
 }

@@ -1,4 +1,4 @@
-/** The tests of Hono once more in the newest Node, where `load` gives them Hono 5. */
+/** Runs the Hono tests again in the newest Node, where `load` imports Hono 5. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

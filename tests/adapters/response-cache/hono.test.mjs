@@ -12,7 +12,7 @@ const { Hono } = await load('hono');
 const { every } = await load('hono/combine');
 const { routePath } = await load('hono/route');
 
-/** An app behind the cache, the calls that reach it, and a clock. */
+/** Returns an app behind the cache, a log of the calls that reach its handlers, and a clock. */
 function setUp(before) {
   const calls = [];
   let now = Date.now();
@@ -83,7 +83,7 @@ test('private responses, POSTs and errors pass through the cache', async () => {
   assert.deepEqual(calls, ['private', 'private']);
   await app.request('/list');
   assert.equal(await (await app.request('/list', { method: 'POST' })).text(), 'posted 4');
-  // The post has made what was stored invalid.
+  // The POST has invalidated the stored response.
   assert.deepEqual(await (await app.request('/list')).json(), { call: 5 });
   assert.equal((await app.request('/broken')).status, 500);
   assert.equal((await app.request('/none')).status, 404);
@@ -145,7 +145,7 @@ test('headers that middleware sets for one request are not stored', async () => 
     await next();
     context.header('X-Took', user);
   });
-  // By the path alone, so that users ask for the same.
+  // Drop the query, so that all users share one cache key.
   const plain = { fetch: (ask) => (request) => cache.fetch(ask)(request.url.split('?')[0]) };
   app.use(responseCache(app, plain));
   app.get('/', (context) => {

@@ -1,4 +1,4 @@
-/** A purge that meets a running handler costs one more run, and not one for each visitor. */
+/** A purge while a handler is running causes one more handler run, not one for each visitor. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

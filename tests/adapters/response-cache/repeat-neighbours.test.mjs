@@ -1,4 +1,7 @@
-/** The repeat after a 304 in apps with a connection pool, a refresh token or a rolling session. */
+/**
+ * After a 304, the cache repeats the request to get a response that it can store. These tests run
+ * that repeat in apps with a connection pool, a refresh token or a rolling session.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -61,7 +64,7 @@ const APPS = {
   },
 };
 
-/** The ways to a repeat: who makes the 304, and whether the cache has a strategy. */
+/** The cases that cause a repeat: who sends the 304, and whether the cache has a strategy. */
 const WAYS = {
   'a 304 of middleware': {},
   "a handler's 304": { isOwn: true },

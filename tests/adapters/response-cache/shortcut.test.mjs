@@ -1,4 +1,6 @@
-/** The adapters answer alike by the cache's shortcut and by its `fetch`. */
+/**
+ * The adapters send the same responses through the cache's shortcut (fast path) and its `fetch`.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
@@ -27,7 +29,7 @@ const warn = mock.method(console, 'warn', () => undefined);
 const sharedCache = (options) => createCache({ shared: true, storage: 'memory', ...options });
 const STORED = { 'cache-control': 's-maxage=60' };
 
-/** Returns a cache whose shortcut the adapters cannot see. */
+/** Wraps a cache to hide its shortcut from the adapters. */
 const wrapped = (cache) => ({ fetch: (app) => cache.fetch((request) => app(request)) });
 
 const OPTIONS = [
@@ -85,7 +87,7 @@ async function traceOf(steps, start, options, wrap) {
     now += step.ms;
     const answer = await ask(step.headers, step);
     delete answer.fields.date;
-    // Fastify answers a write before the cache has begun to remove what it made invalid.
+    // Fastify responds to a write before the cache starts to remove the invalidated responses.
     await new Promise(setImmediate);
     await cache.settled();
     // An error may be refused for more than one reason.

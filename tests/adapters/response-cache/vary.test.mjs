@@ -1,4 +1,4 @@
-/** What keeps the responses of one URL apart in an app, beyond the `Vary` of its handler. */
+/** How an app's responses for one URL are kept apart, other than by the handler's `Vary` header. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** `routeCache` with what browsers do: cookies, click ids, validators, and waiting for long. */
+/** `routeCache` with browser behaviour: cookies, click ids, validators and long waits. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -31,7 +31,7 @@ function testWarnings(start, name) {
       )(headers);
     }
     assert.deepEqual(said(), []);
-    // One app begins with a stored response, which a cookie keeps from its request.
+    // The Hono app starts with a stored response, which requests with a cookie may not use.
     await (
       await appWith({}, '1m')
     )(name === 'Hono' ? {} : cookie, cookie, cookie);
@@ -165,7 +165,9 @@ function testRefills(start) {
   });
 }
 
-/** Starts an app whose run `held` waits for `end`, and resolves when that has begun. */
+/**
+ * Starts an app whose handler waits for `end` in run number `held`. Resolves when that run starts.
+ */
 async function slow(start, t, fields, held = 1) {
   const site = { runs: 0, end: gate() };
   site.cache = new TTLCache({ clock: { now: () => Date.now() } });

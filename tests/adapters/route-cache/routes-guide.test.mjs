@@ -307,7 +307,7 @@ const twice = async (site, made, between = {}) => {
   return site.runs === before;
 };
 
-/** By the rows of the table: whether a cache does that. `fresh` returns a new app. */
+/** For each row of the manual's table, a probe of that behaviour. `fresh` returns a new app. */
 const PROBES = {
   'stores a 400, 401, 403 or 429 with `s-maxage`': async (fresh) => {
     const all = new Set();

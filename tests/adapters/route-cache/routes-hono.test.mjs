@@ -144,7 +144,7 @@ const sending = (status) =>
   forPolls((context) => replace(context, new Response(null, { status, headers: TAGGED })));
 const setting = (name, value) => forPolls((context) => context.header(name, value));
 
-/** Outer middleware, of which the last one gets the response first, and whether it is stored. */
+/** Lists of outer middleware (the last sees the response first), and whether the page is stored. */
 const BEHIND_304 = {
   'a 304': [[etag()], true],
   'a 304 that is made twice': [[sending(304), etag()], true],

@@ -48,7 +48,7 @@ async function startProcess() {
 
 const processes = await Promise.all([startProcess(), startProcess()]);
 
-/** Returns a new route of both processes. Its run `held` waits for `end`. */
+/** Returns a new route in both processes. Its handler waits for `end` in run number `held`. */
 function routeOn(backend, framework, fieldsOf, held = 1) {
   const url = `/pages/${routes.size}`;
   const route = {

@@ -1,4 +1,4 @@
-/** A real Apollo server with its response cache and persisted queries over our cache. */
+/** A real Apollo server that keeps its response cache and persisted queries in our cache. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import test from 'node:test';

@@ -1,4 +1,4 @@
-/** Keyv's own suite over our store, and cache-manager over that. */
+/** Runs Keyv's own test suite on our store, and tests cache-manager on top of it. */
 import assert from 'node:assert/strict';
 import { readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -15,7 +15,7 @@ const { Keyv } = await load('keyv');
 const { Keyv: Keyv6 } = await load('keyv6');
 const { createCache } = await load('cache-manager');
 
-/** As the suite's authors have it: a test file that hands over vitest, a Keyv and a store. */
+/** A test file in the form that the suite expects: it passes vitest, a Keyv class and a store. */
 const SUITE = `
 import * as suite from '@keyv/test-suite';
 import { Keyv as Keyv5 } from 'keyv';
@@ -26,7 +26,7 @@ import * as vitest from 'vitest';
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   const cache = new TTLCache({ maxSize: 10_000 });
-  // The suite is that of Keyv 5. Whatever the store, Keyv 6 answers deleteMany with an array.
+  // The suite is written for Keyv 5. With any store, deleteMany of Keyv 6 returns an array.
   const it = (title, work) =>
     (Keyv === Keyv5 || !/deleteMany.*resolves to false/.test(title)) && vitest.it(title, work);
   vitest.describe(name, () => {
@@ -88,7 +88,7 @@ test('a namespace is cleared and listed alone', async () => {
   assert.equal(await pages.get('a'), 2);
 });
 
-/** Two Keyvs over one cache, by their options: what the first clears is its own. */
+/** Options for two Keyvs that share a cache. Clearing the first must not affect the second. */
 const NEIGHBOURS = {
   'names that begin alike': [{ namespace: 'users' }, { namespace: 'users2' }],
   'a name that goes on after a colon': [{ namespace: 'a' }, { namespace: 'a:b' }],

@@ -1,4 +1,4 @@
-/** Next's handlers in caches that lose entries, and beside the handlers of 0.2.0. */
+/** The Next.js handlers on caches that lose entries, and alongside the handlers of 0.2.0. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';

@@ -1,7 +1,7 @@
 /**
- * A process of 0.8.0 and one of today's build share a Redis, and are compared with their database.
- * Both read and change random rows, while today's process now and then loses its connection.
- * When that process owes nothing, neither may get an outdated page or row.
+ * A process of 0.8.0 and one of the current build share a Redis, and are compared with their
+ * database. Both read and change random rows, while the current process sometimes loses its
+ * connection. Once that process has no pending retries, neither may get an outdated page or row.
  */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** Each host gives the same answers over our store as over its own store in memory. */
+/** Each host library returns the same results with our store as with its own in-memory store. */
 import { createRequire } from 'node:module';
 import path from 'node:path';
 
@@ -24,13 +24,15 @@ const some = (pick, draw) => Array.from({ length: pick([0, 1, 2, 3]) }, draw);
 const keysOf = (pick) => some(pick, () => pick(KEYS));
 const pairOf = (pick) => ({ key: pick(KEYS), value: pick(VALUES), ttl: pick(TTLS) });
 
-/** Returns an operation that calls a method of a side with the arguments that `draw` returns. */
+/** Returns an operation that calls `method` on a host, with the arguments that `draw` returns. */
 const calling = (method, draw) => (pick) => {
   const args = draw(pick);
   return (side) => side[method](...args);
 };
 
-/** Returns operations for sides that are lists: each calls one item of it. */
+/**
+ * Adapts `operations` to lists of hosts. Each call goes to one randomly chosen host of the list.
+ */
 function onOneOf(indexes, operations) {
   const onOne = (operation) => (pick) => {
     const [at, call] = [pick(indexes), operation(pick)];
@@ -39,7 +41,7 @@ function onOneOf(indexes, operations) {
   return Object.fromEntries(Object.entries(operations).map(([name, one]) => [name, onOne(one)]));
 }
 
-/** Keyv 5's `Map` counts an expired entry as deleted unless it was read before. */
+/** Reads before deleting, since Keyv 5's `Map` reports an unread expired entry as deleted. */
 const deleting = (method, draw) => (pick) => {
   const given = draw(pick);
   return async (keyv) => {
@@ -68,7 +70,7 @@ const KEYV = {
 
 const NAMED = [{ namespace: 'users' }, { namespace: 'users2' }, { namespace: 'x', ttl: 60_000 }];
 
-// Keyv 5 clears a whole `Map`, so each namespace has its own.
+// Keyv 5's `clear` empties the whole `Map`, so each namespace gets its own `Map`.
 for (const all of [NAMED, [{}], [{ namespace: undefined }], [{ useKeyPrefix: false }]]) {
   sameAnswers(
     `Keyv 5 with ${JSON.stringify(all, (_, value) => value ?? null)} answers as over a Map`,
@@ -79,7 +81,8 @@ for (const all of [NAMED, [{}], [{ namespace: undefined }], [{ useKeyPrefix: fal
     },
     onOneOf([...all.keys()], {
       ...KEYV,
-      // Keyv 5 adds its namespace to a key that begins with it only if the store has `hasMany`.
+      // Skip keys that start with the namespace. Keyv 5 only prefixes them if the store has
+      // `hasMany`.
       hasMany: calling('hasMany', (pick) => [keysOf(pick).filter((key) => !/^users/.test(key))]),
     }),
   );
@@ -128,7 +131,7 @@ for (const [version, Keyv] of Object.entries({ 5: Keyv5, 6: Keyv6 })) {
   );
 }
 
-// unstorage's driver in memory knows no TTL.
+// unstorage's memory driver does not support TTLs.
 const PATHS = ['a', 'a:b', 'a/b/c', 'ab', 'cache:a', 'cache:a:b', 'cache:b?query'];
 const BASES = [undefined, 'a', 'a:b', 'cache', 'cache:a'];
 const pathOf = (pick) => [pick(PATHS)];
@@ -166,7 +169,7 @@ sameAnswers(
   {
     set: calling('set', (pick) => [pick(KEYS), pick(['one', 'two']), pick(SECONDS)]),
     get: calling('get', (pick) => [pick(KEYS)]),
-    // lru-cache counts an expired entry as deleted unless it was read before.
+    // Read first, since lru-cache reports an unread expired entry as deleted.
     delete:
       (pick, key = pick(KEYS)) =>
       async (side) => [await side.get(key), await side.delete(key)],
@@ -179,7 +182,7 @@ const { tagsManifest } = inNext('incremental-cache/tags-manifest.external');
 const { createDefaultCacheHandler } = inNext('cache-handlers/default');
 const tagsOf = (pick) => some(pick, () => pick(['t', 'u', 'v', 'w', 'x', '_N_T_/']));
 
-/** Next asks for a function with the tags that it has stored it with. */
+/** Next reads a function's result with the same tags that it was stored with. */
 const functionOf = (pick, key = pick(['t', 'u', 'v'])) => [key, { kind: 'FETCH', tags: [key] }];
 const reading = (draw) => (pick) => {
   const args = draw(pick);
@@ -213,7 +216,7 @@ sameAnswers(
       key,
       { ...context, softTags: tagsOf(pick) },
     ]),
-    // With other durations ours takes effect at once, too.
+    // Other durations are left out, because our handler expires entries immediately for those too.
     revalidateTag: calling('revalidateTag', (pick) => [
       tagsOf(pick),
       pick([undefined, { expire: 0 }]),
@@ -242,7 +245,7 @@ sameAnswers(
       return async (handler) => {
         const value = text === null ? failing() : new Blob([text]).stream();
         const stored = handler.set(key, Promise.resolve({ ...entry, value }));
-        // A `get` waits for the `set` before it.
+        // A `get` waits for a preceding `set` that is still pending.
         return [(await handler.get(key, []))?.timestamp, await stored];
       };
     },

@@ -357,7 +357,7 @@ test("a page that is too large is a miss in all instances, and never the build's
   );
   const read = () => Promise.all(handlers.map((handler) => handler.get('/a', PAGES)));
   assert.equal((await read())[1].value.html, 'built');
-  // `null` is `notFound`.
+  // `null` represents a `notFound` page.
   for (const older of [pageOf('old'), null]) {
     await handlers[0].set('/a', older, { cacheControl: { revalidate: 60 } });
     assert.deepEqual((await read())[1].value, older);

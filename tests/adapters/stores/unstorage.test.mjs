@@ -1,4 +1,6 @@
-/** unstorage over our driver; its own suite is not in its npm package. */
+/**
+ * unstorage with our driver. Its own test suite cannot be used, as it is not in its npm package.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -34,7 +36,7 @@ test('keys are listed, removed and cleared by their base', async () => {
   assert.deepEqual((await storage.getKeys('a')).sort(), ['a:1', 'a:2']);
   await storage.removeItem('a:1');
   assert.deepEqual(await storage.getKeys('a'), ['a:2']);
-  // unstorage itself clears only what is mounted there.
+  // Call the driver directly, since unstorage's `clear(base)` only clears the mounts under `base`.
   await driver.clear('a:');
   assert.deepEqual((await storage.getKeys()).sort(), ['ab:1', 'b']);
   await storage.clear();

@@ -83,7 +83,7 @@ export class Browser {
     }
   }
 
-  /** Takes a response, and returns what the visitor sees. After a 304, that `isCopy`. */
+  /** Handles a response, and returns what the visitor sees. After a 304, that view has `isCopy`. */
   receive(response, { how, site }) {
     this.keepCookies(response);
     const copy = this.#copies.get(site);

@@ -23,7 +23,7 @@ export const BACKGROUND_HEADER = 'tidecache-inject';
 /** The timeout of the middleware that cuts off a slow handler. */
 export const TIMEOUT_MS = 5;
 
-/** Has the template and the files that the apps send. */
+/** The folder with the template and the files that the apps send. */
 export const FOLDER = ownFolder('whole-apps');
 fs.writeFileSync(path.join(FOLDER, 'page.ejs'), '<%- text %>');
 
