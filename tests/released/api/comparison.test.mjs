@@ -1,4 +1,6 @@
-/** The comparison itself: it finds every kind of break, and takes nothing that was added for one. */
+/**
+ * Tests the API comparison itself: it detects every kind of breaking change, and allows additions.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -11,7 +13,7 @@ import { asAddition, asBreak } from './lib/findings.mjs';
 const released = packageOf(releasedProject(FIRST));
 const declarationsOf = (entry) => readFileSync(path.join(released, `${entry}.d.ts`), 'utf8');
 
-/** An entry, what stands in its declarations, what takes its place, and what that breaks. */
+/** Breaking edits as [entry, old text, new text], each followed by the expected message. */
 const BREAKS = [
   ['index', 'touch(key: Key, ttl?: Duration): Promise<boolean>;', ''],
   'TTLCache.touch(key, ttl) is gone: a program that calls it no longer works',
@@ -47,7 +49,7 @@ const BREAKS = [
   'option `ignoreVary` of option `matchOptions` of new CacheFirst() is gone: a program that gives it',
 ];
 
-/** The same, written otherwise. */
+/** Edits that change how the declarations are written, but not the API. */
 const REWRITTEN = [
   ['index', 'interface CacheStats {', 'type CacheStats = Counts;\ninterface Counts {'],
   ['index', 'extends CacheBase<V> implements Operations<V>', 'extends Base<V>'],
@@ -69,7 +71,7 @@ const REWRITTEN = [
     'interface PeekOptions extends Pick<GetOptions, "allowStale"> {',
   ],
   ['lru', '    /** Gives a stale value, once. */\n', ''],
-  // One signature more, between two that differ in what they take.
+  // Adds an overload between two overloads that have different parameters.
   [
     'index',
     'get(key: Key): Promise<V | undefined>;',
@@ -77,7 +79,7 @@ const REWRITTEN = [
   ],
 ];
 
-/** What later versions may do, and the line that lists it. */
+/** Compatible additions, each followed by the line that should report it. */
 const ADDITIONS = [
   ['index', 'touch(key: Key, ttl?: Duration)', 'touch(key: Key, ttl?: Duration | Date)'],
   'parameter `ttl` of TTLCache.touch() also takes Date',
@@ -99,7 +101,7 @@ const ADDITIONS = [
   'option `integrity` of HttpCache.precache(): string | undefined',
 ];
 
-/** Makes all changes in the entries; returns the texts before and after, and what is expected. */
+/** Applies all edits. Returns the declarations before and after, and the expected messages. */
 function changed(list) {
   const texts = new Map();
   for (const [entry, before, after] of list.filter(Array.isArray)) {

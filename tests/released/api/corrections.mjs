@@ -1,8 +1,8 @@
-/** What differs from a release on purpose and breaks no program that works, each with its reason. */
+/** Intentional differences from releases that break no working program, each with its reason. */
 
 /**
- * Wrong results of 0.1.0 that are right now. Nobody can count on them. Each has a program of its
- * own in programs/, which asserts what is right: it has to fail with the release.
+ * Wrong results of 0.1.0 that have been fixed, and that no program can rely on. Each has its own
+ * program in programs/, which asserts the correct result and so must fail with that release.
  *
  * `{ program: 'persist-typed-arrays', reason: 'typed arrays came back as ...' }`
  */
@@ -31,9 +31,10 @@ export const CORRECTIONS = [
 ];
 
 /**
- * Results that can be more than they could, for programs alone that ask for what is new: a reason
- * of removal that only a new option brings. `sentence` is what declarations.test.mjs says of it. It
- * takes nothing else here: what is gone or became narrower is a break, whatever the reason.
+ * Result types that have become wider, but only for programs that use a new feature. An example is
+ * a removal reason that only a new option causes. `sentence` is the message of
+ * declarations.test.mjs. That test accepts no other kind of exception: a removal or a narrowing is
+ * always a breaking change.
  */
 export const WIDENED = [
   {

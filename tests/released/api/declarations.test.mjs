@@ -21,7 +21,7 @@ import { additionsBetween, breaksBetween } from './lib/api.mjs';
 const today = packageOf(todaysProject());
 const list = new URL('added.txt', import.meta.url);
 
-/** Whether a sentence is listed with a reason, and of the one kind that may be. */
+/** Whether a reported change is listed in `WIDENED` and is a widening, the only kind allowed. */
 function isAccepted(sentence) {
   return WIDENED.some((one) => one.sentence === sentence) && / can be .+ now: /.test(sentence);
 }

@@ -1,4 +1,6 @@
-/** What goes from package.json and from the scripts, which no declaration says, is found, too. */
+/**
+ * The comparison also detects removals from package.json and scripts, which no declaration shows.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,7 +11,7 @@ import { additionsBetween, breaksBetween } from './lib/api.mjs';
 
 const released = packageOf(releasedProject(FIRST));
 
-/** A file of the package, what stands in it, and what takes its place. */
+/** Breaking edits as [file of the package, old text, new text]. */
 const CHANGES = [
   ['package.json', '"./keyv": {', '"./kv": {'],
   ['package.json', /"edge-light": (?=\{\s*"types": "\.\/workerd)/g, '"edge": '],

@@ -56,7 +56,7 @@ function changesBetween(earlier, later) {
 }
 
 const today = inferredIn(todaysProject());
-// 0.9.0 has lost types of 0.8.0, so the last release does not stand for all.
+// 0.9.0 lost some inferred types of 0.8.0, so the last release does not cover all earlier ones.
 const versions = new Set([...ends(VERSIONS), '0.8.0', '0.9.0']);
 const released = new Map([...versions].map((it) => [it, inferredIn(releasedProject(it))]));
 

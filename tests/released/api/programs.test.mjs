@@ -1,6 +1,6 @@
 /**
- * Programs written for 0.1.0, in programs/: they use all that it offers. They compile against the
- * released declarations, which proves the programs right, and against today's.
+ * The programs in programs/ were written for 0.1.0, and use its whole API. They must compile
+ * against its declarations, which validates the programs, and against the current ones.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';

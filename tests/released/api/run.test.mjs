@@ -1,4 +1,6 @@
-/** The programs of programs/ run with the package that they were written for, and with today's. */
+/**
+ * Runs the programs in programs/ with the release they were written for and with the current build.
+ */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -10,10 +12,12 @@ import { programs } from './lib/programs.mjs';
 
 const runner = fileURLToPath(new URL('lib/runner.mjs', import.meta.url));
 
-/** Resolves with the names of the programs that failed with a package, and how. */
+/**
+ * Runs the programs with a project's package. Resolves with the error of each that failed, by name.
+ */
 async function failuresWith(project) {
   const env = { ...process.env };
-  // The outer runner's channel is not for the programs it tests.
+  // The child process must not report to the outer test runner.
   delete env.NODE_TEST_CONTEXT;
   const child = fork(runner, [project], { env, execArgv: [] });
   const results = new Map();
@@ -27,7 +31,7 @@ async function failuresWith(project) {
 const [released, today] = [releasedProject(FIRST), todaysProject()];
 const first = failuresWith(released);
 const second = today === released ? first : failuresWith(today);
-// Whoever awaits them says what is wrong.
+// Avoid unhandled rejections. The tests that await these promises report their errors.
 void Promise.allSettled([first, second]);
 
 test('with 0.1.0, only the programs for its corrected faults fail', async () => {

@@ -1,4 +1,4 @@
-/** What is stored by default today opens in every release, for who has to go back. */
+/** Downgrades: every release can open the data that the current build stores by default. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * What is stored in a browser, in IndexedDB and Cache Storage, opens whole in other versions.
- * CI opens the data of each release, and today's data in the first and the last.
+ * Data in IndexedDB and Cache Storage opens without loss in other versions. CI opens the data of
+ * each release, and opens the current build's data with the first and the last release.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -103,7 +103,7 @@ for (const release of ends(since('0.5.0'))) {
   });
 }
 
-/** Ways by which stored data says that it is of version 2. */
+/** Ways to mark stored data as format version 2. */
 const MARKS = {
   'its databases': ({ databases }) => databases.forEach((one) => (one.version = 2)),
   'what they hold': ({ databases }) => {
@@ -122,7 +122,7 @@ const MARKS = {
   },
 };
 
-/** Changes the records that lie with the bodies, where no database has them. */
+/** Marks the records in Cache Storage as version 2, and drops the database that also has them. */
 function markBodies(data) {
   data.databases = data.databases.filter(({ name }) => name.includes('persist'));
   MARKS['what they hold'](data);

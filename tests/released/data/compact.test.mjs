@@ -1,4 +1,4 @@
-/** Clients of the releases, above all 0.11.0, beside today's with and without `compact`. */
+/** Released clients, mainly 0.11.0, share data with current clients with and without `compact`. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 

@@ -1,4 +1,4 @@
-/** What releases have stored in Redis and in NATS is read, whole; what newer ones have, refused. */
+/** Data that releases stored in Redis and NATS is read without loss. Newer formats are rejected. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

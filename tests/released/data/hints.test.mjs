@@ -1,4 +1,4 @@
-/** The hints for eviction are disposable: releases ignore them, and old ones mislead nobody. */
+/** Stored eviction hints are disposable: releases ignore them, and outdated hints do no harm. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test, { after } from 'node:test';

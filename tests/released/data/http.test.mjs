@@ -1,4 +1,4 @@
-/** What releases have stored of responses in files is served, whole. */
+/** The current build serves, unchanged, the responses that releases stored in files. */
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 
@@ -28,7 +28,7 @@ for (const release of RELEASES) {
         assert.equal(found.status, wanted.status, where);
         assert.equal(found.statusText, wanted.statusText, where);
         if (since('0.1.1').includes(release)) {
-          // These store a cookie only for a user whom `partition` names.
+          // These releases only store `Set-Cookie` for a user that `partition` identifies.
           assert.equal(found.headers.get('set-cookie'), null, where);
           wanted.headers.delete('set-cookie');
         }
@@ -60,7 +60,7 @@ for (const release of RELEASES) {
   });
 }
 
-/** What else holds of each of the further caches; `status` asks the cache alone. */
+/** Extra assertions for each cache of `moreCaches`. `status` reads only from the cache. */
 const ALSO = {
   async own(cache) {
     assert.deepEqual(await cache.precache(PAGES), { updated: 0, kept: 1 });

@@ -1,4 +1,4 @@
-/** What releases have stored of local caches opens, whole. */
+/** The current build opens, without loss, the local caches that releases have persisted. */
 import assert from 'node:assert/strict';
 import { readFileSync, statSync, truncateSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** What a newer version has stored, or another program, is refused and stays as it is. */
+/** Data that a newer version or another program has stored is rejected and left unchanged. */
 import assert from 'node:assert/strict';
 import { cpSync, promises, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -14,10 +14,10 @@ const { createCache } = await loadToday('http');
 const { LRUCache } = await loadToday('lru');
 const { dump, file, load, persistIn } = await loadToday('persist');
 
-/** What is said: both versions, and what to do. */
+/** The expected error message, which names both versions and the remedy. */
 const NEWER = /is of version 2, and this package reads 1: update tidecache, or store elsewhere/;
 
-/** Returns a snapshot whose head says that it is of version 2. */
+/** Returns a snapshot whose header claims format version 2. */
 async function newer() {
   const cache = new TTLCache();
   await cache.set('theirs', 1);
@@ -26,14 +26,14 @@ async function newer() {
   return snapshot;
 }
 
-/** Uses a cache as if nothing was persisted; returns what it has said. */
+/** Checks that a cache works as if nothing was persisted, and returns its error messages. */
 async function use(options) {
   const cache = new TTLCache(options);
   const errors = errorsOf(cache);
   assert.equal(await cache.get('theirs'), undefined);
   for (const value of [1, 2]) {
     await cache.set('mine', value);
-    // Beyond the delay of 1 ms after which a write begins.
+    // Wait longer than the write delay of 1 ms.
     await letTimePass(2);
   }
   assert.equal(await cache.get('mine'), 2);
@@ -88,7 +88,7 @@ test('persist replaces a snapshot that is damaged or empty', async () => {
   await cache.set('theirs', 1);
   const whole = await dump(cache);
   const cuts = [0, 5, 9, whole.length - 1].map((length) => whole.subarray(0, length));
-  // A power loss leaves zeros.
+  // A power loss can leave a file full of zeros.
   for (const left of [...cuts, new Uint8Array(5), new Uint8Array(whole.length)]) {
     const name = path.join(scratch(), 'cache.bin');
     writeFileSync(name, left);

@@ -1,4 +1,4 @@
-/** Versions up to 0.10.0 have stored a 412 or 416 in place of a file. Such a store heals. */
+/** Versions up to 0.10.0 stored a 412 or 416 in place of a file. Such a store repairs itself. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

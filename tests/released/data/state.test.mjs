@@ -1,4 +1,4 @@
-/** What a released `tidecache-node` has saved in its state file is served, whole. */
+/** The current node serves, without loss, the state file that a released `tidecache-node` saved. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
@@ -23,7 +23,7 @@ for (const release of since('0.1.1')) {
       t.after(() => node.end());
       await withClient(node, {}, async (cache) => {
         await compare(cache, [...values(), ['deleted', undefined], ['expired', undefined]]);
-        // It was written shortly before it was saved.
+        // The entry was written shortly before the file was saved.
         const earlyMs = savedMs + LIFE_MS - (await cache.getEntry('text')).expiresAt;
         assert.ok(earlyMs >= 0 && earlyMs < HOUR_MS, `it ends ${earlyMs} ms before its time`);
         if (since('0.3.0').includes(release)) await compareEnvelopes(cache, { isYoung: true });

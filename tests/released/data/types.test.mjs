@@ -1,4 +1,4 @@
-/** Clients of the releases beside one with the option `types`. */
+/** Released clients alongside a current client that has the option `types`. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 

@@ -1,6 +1,6 @@
 /**
- * Stores with the package of the last build, and its `tidecache-node`, what the tests here read,
- * for the next release:
+ * Writes the test data for the next release, using the package and the `tidecache-node` of the last
+ * build:
  *
  *     node tests/released/data/write.mjs tests/released/VERSION/data
  *
@@ -37,7 +37,7 @@ import { fillTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
 import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
 
-/** A file, dumps, and what `LRUCache` says of itself. */
+/** Writes a persistence file, snapshots, and the dump of an `LRUCache`. */
 async function writeLocal(folder) {
   const { TTLCache } = await loadToday('index');
   const { dump, file } = await loadToday('persist');
@@ -61,7 +61,7 @@ async function writeLocal(folder) {
   writeFileSync(path.join(folder, 'lru.json'), JSON.stringify(lru.dump()));
 }
 
-/** `Buffer`s and results of functions, in a file and in a dump. */
+/** Writes `Buffer`s and results of cached functions to a persistence file and a snapshot. */
 async function writeMoreLocal(folder) {
   const { TTLCache, withCache } = await loadToday('index');
   const { dump, file } = await loadToday('persist');
@@ -108,7 +108,7 @@ async function writeRoutes(folder) {
   await withRoutesFile(path.join(folder, 'route-hosts.bin'), 0, fillHosts);
 }
 
-/** Responses in files. */
+/** Writes HTTP responses to file storage. */
 async function writeHttp(folder) {
   const { CacheFirst, createCache } = await loadToday('http');
   const storage = { directory: path.join(folder, 'http') };
@@ -144,7 +144,7 @@ async function writeApiKeys(folder) {
   await fillApiKeys(await loadToday('http'), path.join(folder, 'http-api-keys'));
 }
 
-/** The state file of a node, with what each kind of client has stored. */
+/** Writes a node's state file, with entries from each kind of client. */
 async function writeState(folder) {
   const { jsonCodec } = await loadToday('cluster');
   const file = path.join(scratch(), 'state');
@@ -163,7 +163,7 @@ async function writeState(folder) {
   cpSync(file, path.join(folder, 'state'));
 }
 
-/** What Redis saves of entries by a client and by a gateway. */
+/** Writes a Redis dump with entries from a direct client and from a gateway. */
 async function writeRedis(folder) {
   const { DistributedCache, jsonCodec } = await loadToday('cluster');
   const { redisEngine } = await loadToday('redis');
@@ -209,7 +209,7 @@ async function writeRedis(folder) {
   await servers.stop();
 }
 
-/** The folder of a NATS server. */
+/** Writes the data folder of a NATS server. */
 async function writeNats(folder) {
   const { DistributedCache } = await loadToday('cluster');
   const { natsEngine } = await loadToday('nats');
@@ -220,13 +220,13 @@ async function writeNats(folder) {
   await fillEnvelopes(cache, LONG);
   await cache.close();
   const [server] = servers.servers;
-  // By this signal it writes all that it holds.
+  // SIGINT makes the server write all its data to disk.
   await server.stop('SIGINT');
   cpSync(path.join(servers.folder, server.name), path.join(folder, 'nats'), { recursive: true });
   await servers.stop();
 }
 
-/** What a browser has stored. */
+/** Writes dumps of a browser's storage. */
 async function writeBrowser(folder) {
   const pages = await startPages();
   const stored = await (await pages.open()).evaluate(storeInPage, 'today');
@@ -248,7 +248,7 @@ async function writeBrowser(folder) {
 
 const folder = process.argv[2];
 if (folder === undefined) throw new Error('say where: tests/released/VERSION/data');
-// What is there already is a release's.
+// This throws if the folder exists, so that the data of a release is never overwritten.
 mkdirSync(folder);
 const local = [writeLocal, writeMoreLocal, writeJournal, writeAdapters];
 const responses = [writeHttp, writeMoreHttp, writeApiKeys, writeRoutes];

@@ -1,4 +1,4 @@
-/** Today's package and a release take turns at one file, or at one name in IndexedDB. */
+/** The current package and a release take turns writing to one file, or to one IndexedDB name. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import test, { after } from 'node:test';
@@ -72,7 +72,7 @@ for (const [release, old] of released) {
     const back = old(name);
     await back.delete('user');
     await back.close();
-    // A release that knows journals folds them in.
+    // A release that supports journals merges them into the file.
     assert.equal(existsSync(journalOf(name)), !since('0.2.0').includes(release));
     const again = today(name);
     assert.deepEqual([await again.has('user'), again.size], [false, 1]);
@@ -103,7 +103,7 @@ for (const [release, old] of released) {
       await tab.start();
       time++;
       await first.delete('user');
-      // So many that parts are merged.
+      // Write often enough that the stored parts are merged.
       for (let count = 1; count <= 40; count++) {
         await first.set('count', count);
         await first.flush();

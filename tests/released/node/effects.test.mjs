@@ -1,4 +1,6 @@
-/** What each setting of released versions does to a server that runs, and what holds without any. */
+/**
+ * The effect of each released setting on a running server, and the defaults without any setting.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,14 +17,14 @@ import { Native, Wire, program } from '../../lib/servers/native.mjs';
 const folder = scratch();
 const at = (name) => path.join(folder, name);
 
-/** Starts a server that ends with the test. */
+/** Starts a server that is stopped when the test ends. */
 async function start(t, flags, env) {
   const native = await Native.start({ flags, env });
   t.after(() => native.end());
   return native;
 }
 
-/** Resolves with what is answered to lines on a connection of their own. */
+/** Sends command lines on a new connection, and resolves with the server's replies. */
 async function say(native, ...lines) {
   const wire = native.connect().say(`${lines.join('\r\n')}\r\nQUIT\r\n`);
   await wire.closed;
@@ -128,7 +130,7 @@ const DRAIN_MS = 10_250;
 test('--max-connections and --drain take effect', async (t) => {
   const flags = ['--max-connections', '1', '--log', 'debug', '--drain', `${DRAIN_MS}`];
   const native = await start(t, flags);
-  // In the middle of a command, which the server waits for when it is told to end.
+  // Stop in the middle of a command, so that the server waits for this connection at shutdown.
   const first = native.connect().say('PING\r\n*2\r\n$3\r\nGET\r\n');
   await first.heard('+PONG\r\n');
   const second = native.connect();

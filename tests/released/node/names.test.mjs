@@ -1,9 +1,9 @@
 /**
- * What the server itself names stays: flags of its help, commands of its catalogue, metrics.
+ * The names that the server lists must not disappear: flags in its help, commands and metrics.
  *
- * `tests/golden/node.txt` holds the names, and whatever else a version to come is to keep, in the form
- * of the released lists. `BLESS=1` adds the names that are new; requests are added by hand, since
- * nothing lists them. A line is only ever taken out by hand.
+ * `tests/golden/node.txt` has these names and everything else that future versions must keep, in
+ * the format of the released lists. `BLESS=1` adds new names. HTTP requests are added by hand,
+ * since nothing lists them. Lines are only ever removed by hand.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import process from 'node:process';
@@ -15,11 +15,11 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { GOLDEN, VERSIONS, none } from './lib/lists.mjs';
 import { TOKEN, said } from './lib/says.mjs';
 
-/** Returns all matches of a pattern in a text, each behind a word. */
+/** Returns all matches of `pattern` in `text`, each prefixed with `word`. */
 const found = (word, text, pattern) =>
   [...text.matchAll(pattern)].map(([, name]) => `${word} ${name}`);
 
-/** Resolves with the names that a server of today has. */
+/** Resolves with the flags, commands and metrics of the current server. */
 async function names(t) {
   const { stdout: help } = spawnSync(program, ['--help'], { encoding: 'utf8' });
   const redis = await RedisServers.start(PROGRAMS.redis);

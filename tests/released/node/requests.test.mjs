@@ -1,4 +1,4 @@
-/** What clients of released versions send is answered as it was: commands, requests, metrics. */
+/** Commands, HTTP requests and metrics of released versions still get the same replies. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 

@@ -1,4 +1,6 @@
-/** What people have in their units, containers and files: released settings are taken as they were. */
+/**
+ * The server still accepts all released settings, which users have in units, containers and files.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -12,7 +14,7 @@ import { VERSIONS, filled, halves, holds, none } from './lib/lists.mjs';
 
 const folder = scratch();
 const at = (name) => path.join(folder, name);
-/** What the lists name in braces. */
+/** The files that the lists refer to as `{name}`. */
 const FILES = Object.fromEntries(
   ['cert', 'key', 'tokens', 'token', 'config', 'state'].map((name) => [name, at(name)]),
 );
@@ -25,16 +27,16 @@ writeFileSync(FILES.config, "listen = '127.0.0.1:0'\n");
 
 const own = Object.entries(process.env).filter(([name]) => !name.startsWith('TIDECACHE_'));
 
-/** Runs the program until it ends by itself. */
+/** Runs the server until it exits. */
 function run(flags, variables = {}) {
   const env = { ...Object.fromEntries(own), ...variables };
   return spawnSync(program, flags, { env, encoding: 'utf8' });
 }
 
-/** The ways to give settings: each returns what the program says against them, if it does. */
+/** The ways to pass settings. Each runs `--check`, and returns its exit status and output. */
 const WAYS = {
   flags(settings) {
-    // What everybody on the machine could read is no flag.
+    // Passwords have no flags, because every user on the machine could read them.
     const [flags, variables] = [[], {}];
     for (const [name, value] of Object.entries(settings)) {
       if (name.endsWith('_password')) variables[`TIDECACHE_${name.toUpperCase()}`] = value;
@@ -61,7 +63,9 @@ const WAYS = {
   },
 };
 
-/** Gives each value of each setting, in every way; returns what is refused. */
+/**
+ * Passes each value of each setting in every way, and returns the complaints about rejected ones.
+ */
 function refused(lines) {
   const settings = lines.map((line) => {
     const [name, values] = line.split(' = ');
@@ -97,8 +101,8 @@ test('every value of a setting that a released version takes is taken', () => {
 test('every variable that a released version reads is read', () => {
   for (const [version, lists] of VERSIONS) {
     const variable = (line) => `TIDECACHE_${line.split(' = ')[0].toUpperCase()}`;
-    // What is read is refused here; what is not is no reason to stop. Any text is an id:
-    // effects.test.mjs sees that it counts, requests.test.mjs those of a gateway.
+    // The server rejects an invalid value only if it reads the variable. Any text is a valid id, so
+    // effects.test.mjs checks that variable. requests.test.mjs checks the variables of a gateway.
     const wrong = { TIDECACHE_NODES: 'a,a', TIDECACHE_STATE_FILE: at('no/folder') };
     const names = lists('settings').map(variable);
     const unread = names.filter((name) => {

@@ -1,4 +1,4 @@
-/** Default keys are stored, so all arguments keep the key or the error that a release gave. */
+/** Default keys are persisted, so all arguments must give the same key or error as in a release. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

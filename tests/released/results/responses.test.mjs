@@ -1,8 +1,8 @@
 /**
- * Random programs of requests get from a response cache what they got from a release.
+ * Random request sequences get the same responses from the response cache as in a release.
  *
- * Only the release gets time to store each response. Without that, 0.3.0 may answer with the one
- * before it, by chance. With it, its answers are those that today's build owes without a pause.
+ * Only the release gets a pause to store each response. Without it, 0.3.0 may serve the previous
+ * response by chance. The current build must give the same answers without any pause.
  */
 import test, { mock } from 'node:test';
 

@@ -1,4 +1,4 @@
-/** How later versions can grow, and what is said where node and client have no version in common. */
+/** Forward compatibility of the protocol, and the errors if node and client share no version. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -17,7 +17,9 @@ for (const version of VERSIONS) CLIENTS[version] = await released('cluster', ver
 
 const bytesOf = (...words) => command(words).toString('latin1');
 
-/** Starts what answers a client's greeting in this way, and all else as nodes of 0.1.0 do. */
+/**
+ * Starts a mock node that gives `answer` to a client's handshake, and otherwise acts like 0.1.0.
+ */
 function nodeThatSays(answer) {
   const tape = readTape(new URL('../0.1.0/wire/client.txt', import.meta.url));
   const [greeted] = tape.calls;
@@ -27,7 +29,7 @@ function nodeThatSays(answer) {
   return RecordedNode.start(tape);
 }
 
-/** Runs `work` with a client of such a node. */
+/** Runs `work` with a client of a mock node that gives `answer` to the handshake. */
 async function withClient({ DistributedCache }, answer, work, timeout = LONG_TIMEOUT_MS) {
   const node = await nodeThatSays(answer);
   const nodes = [{ id: 'a', address: node.url }];
@@ -40,7 +42,7 @@ async function withClient({ DistributedCache }, answer, work, timeout = LONG_TIM
   }
 }
 
-/** Runs `work` with a client that has heard a node refuse it. Its calls end by their timeout. */
+/** Runs `work` with a client whose handshake a node has rejected. Its calls end by timing out. */
 function withRefused(answer, work) {
   const afterRefusal = async (cache) => {
     const reasonOf = (error) => error.causes[0].reason;

@@ -1,4 +1,4 @@
-/** What clients of released versions say is answered by today's nodes as it was then. */
+/** Current nodes answer the recorded commands of released clients as the released nodes did. */
 import { describe, test } from 'node:test';
 
 import { startNative, startScript, WAYS } from './lib/nodes.mjs';
@@ -10,19 +10,19 @@ const NODES = {
   'tidecache-node': [startNative, ['a WebSocket', 'TCP']],
 };
 
-/** What was recorded, and the ways on which nobody says it. */
+/** The recordings, each with the transports on which it is not replayed. */
 const TAPES = {
   client: ['TCP'],
   near: ['TCP'],
   commands: [],
   evicted: [],
-  // Who holds a port needs no token.
+  // A client with a message port needs no token.
   tokens: ['a port'],
 };
 
 const tapeOf = (name) => readTape(new URL(`../0.1.0/wire/${name}.txt`, import.meta.url));
 
-/** Runs `work` with a node, and ends it. */
+/** Starts a node, runs `work` with it, and stops it. */
 async function withNode(start, setup, work) {
   const node = await start(setup);
   try {

@@ -1,4 +1,4 @@
-/** What clients of gateways of 0.1.0 say is answered by today's gateway as it was then. */
+/** The current gateway answers the recorded commands of 0.1.0 clients as the 0.1.0 gateway did. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

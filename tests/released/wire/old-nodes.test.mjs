@@ -1,4 +1,4 @@
-/** Today's clients say what released nodes know, and understand what those answer. */
+/** Current clients send commands that released nodes know, and understand their replies. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -18,7 +18,7 @@ const SHARED = { token: 'secret', defaultTtl: '1m', timeout: LONG_TIMEOUT_MS };
 const ofNodes = (address, more) =>
   new DistributedCache({ nodes: [{ id: 'a', address }], WebSocket, ...SHARED, ...more });
 
-/** Resolves with what comes of `work`, or with the error as text. */
+/** Resolves with the result of `work`, or with its error as a string. */
 const attempt = async (work) => {
   try {
     return await work();
@@ -27,7 +27,7 @@ const attempt = async (work) => {
   }
 };
 
-/** What was recorded, what a program does, and its cache. */
+/** For each recording, the calls to make and a function that creates the client. */
 const CLIENTS = {
   client: [NODE_CALLS, ({ url }) => ofNodes(url)],
   near: [NEAR_CALLS, ({ url }, near) => ofNodes(url, { near })],

@@ -20,7 +20,7 @@ import { released, today } from './lib/packages.mjs';
 const PACKAGES = { today: await today('cluster') };
 for (const version of VERSIONS) PACKAGES[version] = await released('cluster', version);
 
-/** Starts a node at a port; resolves with its URL and what ends it. */
+/** Starts a node on a port. Resolves with its URL and a function that stops it. */
 const startScript = (version) => async (id, port) => {
   const node = new PACKAGES[version].CacheNode({ id, maxTimeout: LONG_TIMEOUT_MS });
   const { url } = await node.listen({ port, ws });
@@ -52,7 +52,7 @@ class World {
     await this.ready();
   }
 
-  /** Resolves when all nodes hold what any client writes: each is reached, and none is new. */
+  /** Resolves when every client's writes reach all nodes, so all are connected and warmed up. */
   async ready() {
     for (const client of Object.values(this.clients)) {
       let number = 0;
@@ -88,7 +88,7 @@ async function writeAll({ clients }, round) {
   }
 }
 
-/** Checks that clients with the same codec of their own read each other's values. */
+/** Checks that clients with the same custom codec read each other's values. */
 async function readOwnCodec({ nodes }) {
   const addresses = [...nodes].map(([id, { url }]) => ({ id, address: url }));
   const codec = {

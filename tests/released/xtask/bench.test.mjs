@@ -1,4 +1,4 @@
-/** The arguments of `cargo xtask bench` of released versions are taken. */
+/** `cargo xtask bench` still accepts the arguments of released versions. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
@@ -18,7 +18,7 @@ test('xtask bench still accepts the arguments of released versions', () => {
   assert.ok(lines.length > 0, 'no list of a released version was found');
   for (const line of lines) {
     const words = line.split(' ').slice(1);
-    // A part that there is not: it is what is wrong, and nothing is measured.
+    // Add an unknown part. It must be the only error, and it keeps any benchmark from running.
     const at = words.indexOf('--only') + 1;
     const parts = at === 0 ? 'none' : `${words.splice(at - 1, 2)[1]},none`;
     const all = [program, ...words, '--only', parts];

@@ -1,4 +1,4 @@
-/** What a package offers and another does not: entries, what they export, codes of errors. */
+/** Compares the APIs of two packages: their entry points, exports and error codes. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -13,7 +13,7 @@ import { compare } from './declarations.mjs';
 import { asAddition, asBreak } from './findings.mjs';
 import { normalize } from './normal.mjs';
 
-/** Returns what breaks for programs that were written for the package in `was`, as sentences. */
+/** Returns a message for each change that breaks programs written for the package in `was`. */
 export function breaksBetween(was, is) {
   const codes = codesOf(is);
   const sentences = [
@@ -29,7 +29,7 @@ export function breaksBetween(was, is) {
   return [...new Set(sentences)];
 }
 
-/** Returns what the package in `is` has beyond that in `was`, as lines. */
+/** Returns a line for each addition in the package in `is`, compared with the package in `was`. */
 export function additionsBetween(was, is) {
   const codes = codesOf(was);
   const lines = [
@@ -50,14 +50,14 @@ export function additionsBetween(was, is) {
   return [...new Set(lines)].sort();
 }
 
-/** Returns the codes of errors that the package's scripts know. */
+/** Returns the error codes that occur in the package's scripts. */
 export function codesOf(folder) {
   const scripts = readdirSync(folder).filter((name) => name.endsWith('.js'));
   const texts = scripts.map((name) => readFileSync(path.join(folder, name), 'utf8'));
   return [...new Set(texts.join('\n').match(/ERR_CACHE_[A-Z_]*[A-Z]/g))].sort();
 }
 
-/** Compares the declarations of all entries; those that read the same are compared once. */
+/** Compares the declarations of all entry points. Identical declarations are compared only once. */
 function compareTypes(was, is) {
   const pairs = new Map();
   for (const place of typesOf(was)) {

@@ -1,47 +1,46 @@
 /**
- * Compares the declarations of two versions as a program sees them that was written for the first.
+ * Compares the declarations of two versions, as seen by a program that was written for the first.
  *
- * What a program gives (parameters, options, what its callbacks return) may become wider, what it
- * gets (results, properties, what its callbacks are given) may become narrower, and nothing may go.
- * The type checker decides whether one type fits another. That alone does not notice an option that
- * has gone, which no type forbids to give; so the types are walked through as well, and the walk
- * finds the innermost part that does not fit.
+ * Inputs (parameters, options, results of callbacks) may become wider. Outputs (results,
+ * properties, arguments of callbacks) may become narrower. Nothing may be removed. The type checker
+ * decides assignability. That alone misses a removed option, since no type forbids passing it. So
+ * the types are also walked recursively, which finds the innermost incompatible part.
  */
 import { ts } from './typescript.mjs';
 
 const { TypeFlags } = ts;
 
-/** Where the walk is: what that is called, and whether programs `give` it or `get` it. */
+/** Reverses the direction of a type: programs either `give` it (input) or `get` it (output). */
 const flip = (use) => (use === 'give' ? 'get' : 'give');
 
 export class Walk {
   findings = [];
-  /** What does not fit although it reads the same: something within it is to blame. */
+  /** Types that are incompatible although they print the same, because of some nested type. */
   unexplained = [];
   #checker;
   #named;
   #isLibrary;
   #seen = new Map();
 
-  /** `named` returns the two versions of a type by its name, with the same type parameters. */
+  /** `named(name)` returns both versions of the type `name`, with the same type parameters. */
   constructor({ checker, named, isLibrary }) {
     this.#checker = checker;
     this.#named = named;
     this.#isLibrary = isLibrary;
   }
 
-  /** Whether a type was met by its name. */
+  /** Whether the named type has been visited. */
   hasSeen(name) {
     return this.#seen.has(`${name} give`) || this.#seen.has(`${name} get`);
   }
 
-  /** Whether a type is a list of literals. */
+  /** Whether a type is a union of literals. */
   isList(name) {
     const [was] = this.#named(name) ?? [];
     return was !== undefined && partsOf(was).every((part) => part.flags & TypeFlags.Literal);
   }
 
-  /** Compares a type that has a name, once for each use; returns whether it has found anything. */
+  /** Compares a named type, once for each direction. Returns whether it found a difference. */
   visitNamed(name, at) {
     const id = `${name} ${at.use}`;
     const types = this.#named(name);
@@ -49,14 +48,14 @@ export class Walk {
       return false;
     }
     if (!this.#seen.has(id)) {
-      // Whoever comes here again meanwhile is within the type: what is wrong will be said there.
+      // Recursive visits of this type stop here. The outer visit reports any difference.
       this.#seen.set(id, true);
       this.#seen.set(id, this.#visitTypes(...types, { ...at, blame: true }));
     }
     return this.#seen.get(id);
   }
 
-  /** Compares two types; returns whether it has found anything. */
+  /** Compares two types. Returns whether it found a difference. */
   visit(was, is, at) {
     if (was === is || is.flags & (TypeFlags.Any | TypeFlags.TypeParameter)) {
       return false;
@@ -101,7 +100,7 @@ export class Walk {
     return true;
   }
 
-  /** Whether programs can go on as if `is` were `was`. */
+  /** Whether `is` is compatible with `was` in the direction `use`. */
   #fits(was, is, use) {
     const [from, to] = use === 'give' ? [was, is] : [is, was];
     return this.#checker.isTypeAssignableTo(from, to);
@@ -114,7 +113,7 @@ export class Walk {
       .replaceAll(/import\("[^"]*"\)\./g, '');
   }
 
-  /** Returns the parts of a union that do not fit: those that are taken no more, or are new. */
+  /** Returns the incompatible members of a union: inputs no longer accepted, or new outputs. */
   #lost(was, is, use) {
     const [from, to] = use === 'give' ? [was, is] : [is, was];
     const lost = partsOf(from).filter((part) => !this.#checker.isTypeAssignableTo(part, to));
@@ -137,7 +136,7 @@ export class Walk {
       : undefined;
   }
 
-  /** Returns which object of `was` is to be compared with which of `is`; both may be unions. */
+  /** Pairs each object type in `was` with its counterpart in `is`. Both may be unions. */
   #partners(was, is, use) {
     const isObject = (type) => type.flags & (TypeFlags.Object | TypeFlags.Intersection);
     const [ones, others] = [was, is].map((type) => partsOf(type).filter(isObject));
@@ -175,7 +174,7 @@ export class Walk {
     );
   }
 
-  /** Finds options that programs for `was` do not know and that must be given now. */
+  /** Finds new required options, which programs written for `was` do not pass. */
   #visitRequired(was, is, at) {
     const isNew = (property) =>
       !(property.flags & ts.SymbolFlags.Optional) && this.#propertyOf(was, property) === undefined;
@@ -218,7 +217,7 @@ export class Walk {
     return this.visit(type, otherType, inner) || assigned;
   }
 
-  /** Returns the property of that name; `getPropertyOfType` finds none whose name is a symbol. */
+  /** Finds a property by name. Unlike `getPropertyOfType`, this also works for symbol names. */
   #propertyOf(type, { escapedName }) {
     const properties = this.#checker.getPropertiesOfType(type);
     return properties.find((property) => property.escapedName === escapedName);
@@ -251,7 +250,7 @@ export class Walk {
     });
   }
 
-  /** Returns the overload that takes most of what `signature` takes. */
+  /** Returns the overload that accepts the most parameters of `signature`. */
   #closest(signature, candidates, preferred, { use }) {
     const score = (candidate) =>
       signature.parameters.filter((parameter, index) => {
@@ -284,7 +283,7 @@ export class Walk {
     return this.visit(result, now, { ...at, label }) || parameters || required;
   }
 
-  /** Compares a parameter with the one that has its place, or with the list that may hold it. */
+  /** Compares a parameter with the one at the same position, or with the rest parameter. */
   #visitParameter(parameter, isRest, { same, rest }, { what, ...at }) {
     const type = this.#checker.getTypeOfSymbol(parameter);
     const other = isRest ? rest : (same ?? rest);
@@ -294,13 +293,13 @@ export class Walk {
     if (at.use === 'give' && at.blame && isOptional(parameter) && !isOptional(other)) {
       return this.#find({ kind: 'required', label: at.label });
     }
-    // One of a list has another type than the list; whether it fits, the whole function has said.
+    // A rest parameter has an array type, so skip it. The check of the whole function covers it.
     const isListed = other === rest && !isRest;
     return !isListed && this.visit(type, this.#checker.getTypeOfSymbol(other), at);
   }
 }
 
-/** Whether `test` holds for some of them; it is asked for all. */
+/** Like `Array.prototype.some`, but calls `test` for every item. */
 function some(list, test) {
   return list.map(test).includes(true);
 }

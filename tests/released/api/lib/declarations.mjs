@@ -1,9 +1,9 @@
 /**
- * Finds what one version of the package's declarations has and another has not.
+ * Finds the parts of one version's type declarations that another version lacks.
  *
- * All pairs of files are compared in one program of the compiler. In it each pair has a file for
- * the older declarations (`was`) and one for the newer (`is`), and for every type with a name the
- * first of them has an alias for both, which gives them the same type parameters.
+ * All pairs of files are compared in one TypeScript program. Each pair has a file with the older
+ * declarations (`was`) and one with the newer (`is`). For every named type, the `was` file gets an
+ * alias that refers to both versions with the same type parameters. These aliases are the "bridge".
  */
 import path from 'node:path';
 
@@ -49,7 +49,7 @@ export function compare(pairs) {
   return compared.map((pair) => findingsOf(program, pair));
 }
 
-/** Returns the lines that name both versions of each type, by the type parameters of the first. */
+/** Returns the aliases that refer to both versions of each type, with the older type parameters. */
 function bridgeOf(before, now, index) {
   const lines = [`import type * as Is$ from './is${index}';`];
   for (const [name, parameters] of before.named) {
@@ -91,7 +91,7 @@ function hostOf(files) {
   };
 }
 
-/** Returns what programs for the older declarations miss in the newer. */
+/** Returns the differences that break programs written for the older declarations. */
 function findingsOf(program, { before, now, index, lines, bridge }) {
   const checker = program.getTypeChecker();
   const [was, is] = ['was', 'is'].map((name) =>
@@ -129,8 +129,8 @@ function findingsOf(program, { before, now, index, lines, bridge }) {
 }
 
 /**
- * Returns the types that cannot be named any more as they were: the compiler complains of their
- * lines in the bridge, which begins after `lines` lines.
+ * Returns the types that can no longer be referenced as before. They are those with a compiler
+ * error in the bridge, which starts after `lines` lines.
  */
 function misnamedIn(program, { was, is, lines, bridge }) {
   const diagnostics = [was, is].flatMap((source) => program.getSemanticDiagnostics(source));
@@ -145,7 +145,7 @@ function misnamedIn(program, { was, is, lines, bridge }) {
   return new Set(names);
 }
 
-/** What an export is: only types have no value. */
+/** Returns the kind of an export. An export without a value is a type. */
 function kindOf({ classes, values }, name) {
   if (classes.has(name)) {
     return 'class';
@@ -184,7 +184,7 @@ function ancestorsOf({ classes, exports }, name) {
     : [...(exports.has(base) ? [base] : []), ...ancestorsOf({ classes, exports }, base)];
 }
 
-/** Returns whether a member comes from another class that is exported: there it is compared. */
+/** Returns a test for members inherited from another exported class, where they are compared. */
 function inheritedBy(name, { exports, classes }) {
   const own = [name];
   while (classes.has(classes.get(own.at(-1))) && !exports.has(classes.get(own.at(-1)))) {
@@ -196,12 +196,12 @@ function inheritedBy(name, { exports, classes }) {
   };
 }
 
-/** Compares the exported types that no function of the file gives or takes. */
+/** Compares the exported types that no function in the file accepts or returns. */
 function visitUnseen(walk, { exports, named, values, classes }) {
   for (const name of exports) {
     if (named.has(name) && !values.has(name) && !classes.has(name) && !walk.hasSeen(name)) {
       const at = { label: `type ${name}`, caller: `type ${name}` };
-      // Of a list of literals each has to stay, of anything else what programs do with it.
+      // A union of literals must keep every member. Any other type is checked as an output.
       walk.visitNamed(name, { ...at, use: walk.isList(name) ? 'give' : 'get' });
     }
   }

@@ -1,4 +1,4 @@
-/** What differs between two versions, in words: as a break, or as something that was added. */
+/** Formats a difference between two versions as a message: a breaking change or an addition. */
 
 const loss = {
   kind: 'a program that gives one where the other is wanted no longer works',
@@ -14,7 +14,7 @@ const loss = {
   hook: 'a subclass that overrides it is not asked any more',
 };
 
-/** Returns what would break for whom. */
+/** Returns the message for a breaking change, which says which programs it breaks. */
 export function asBreak({ kind, what, label, was, is, lost, type }) {
   switch (kind) {
     case 'gone':
@@ -34,7 +34,9 @@ export function asBreak({ kind, what, label, was, is, lost, type }) {
   }
 }
 
-/** Returns the line that lists an addition; the finding compares today's with what was. */
+/**
+ * Returns the line for an addition. Its finding is from the reverse comparison, new against old.
+ */
 export function asAddition({ kind, label, was, lost, type }) {
   switch (kind) {
     case 'gone':

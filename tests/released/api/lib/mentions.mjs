@@ -1,9 +1,9 @@
 /**
- * Which parts of the declarations the programs use: every export, member, option and parameter has
- * to be in one of them.
+ * Finds the parts of the declarations that the programs use. Every export, member, option and
+ * parameter must be used by at least one program.
  *
- * Entries repeat the declarations that they share; a member is found by its name and the text of
- * the declaration that it is in, so that using it once does for all entries.
+ * Entry points repeat the declarations that they share. A member is identified by its name and the
+ * text of its enclosing declaration, so one use counts for all entry points.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -14,7 +14,7 @@ import { typesOf } from '../../../lib/releases/entries.mjs';
 import { packageOf } from '../../../lib/releases/packages.mjs';
 import { OPAQUE } from './normal.mjs';
 
-/** Returns the names of all that no program uses, as `tidecache/lru: LRUCache.pop`. */
+/** Returns the names of the parts that no program uses, such as `tidecache/lru: LRUCache.pop`. */
 export function unmentioned(project, { program, files }) {
   const folder = packageOf(project);
   const checker = program.getTypeChecker();
@@ -42,14 +42,16 @@ export function unmentioned(project, { program, files }) {
   return [...missing.values()];
 }
 
-/** Returns what tells a part of a declaration from others, wherever the declaration is repeated. */
+/**
+ * Returns an id for a part of a declaration, which is the same in every copy of the declaration.
+ */
 function idOf(declaration) {
   const statement = ts.findAncestor(declaration, ({ parent }) => parent && ts.isSourceFile(parent));
   const start = declaration.getStart() - statement.getStart();
   return `${statement.getText()}@${start}`;
 }
 
-/** Returns all parts of a file of declarations that programs can use. */
+/** Returns all parts of a declaration file that programs can use. */
 function partsOf(source) {
   const shown = reachable(source);
   const parts = [];
@@ -71,7 +73,9 @@ function partsOf(source) {
   return parts;
 }
 
-/** Whether a node is a parameter that programs give; some functions are the programs' own. */
+/**
+ * Whether a node is a parameter that programs pass, rather than one of their callbacks or hooks.
+ */
 function isGiven(node) {
   const { parent } = node;
   const isOurs =
@@ -89,7 +93,7 @@ function isAbstract({ modifiers }) {
 const nameOf = (statement) =>
   (statement.name ?? statement.declarationList?.declarations[0].name)?.text;
 
-/** Returns the names of declarations that exports lead to, but for the insides of opaque types. */
+/** Returns the names of the declarations reachable from exports, without entering opaque types. */
 function reachable(source) {
   const statements = new Map();
   for (const statement of source.statements) {
@@ -110,7 +114,7 @@ function reachable(source) {
   return found;
 }
 
-/** Finds the declarations that a program uses, and gives each to `mark`. */
+/** Finds the declarations that a program uses, and passes each to `mark`. */
 class Uses {
   #checker;
   #mark;
@@ -175,7 +179,7 @@ class Uses {
     this.#seeNamed(this.#checker.getTypeAtLocation(expression), name);
   }
 
-  /** Sees the property whose name is the well-known symbol `name`. */
+  /** Marks the property whose key is the well-known symbol `name`. */
   #seeNamed(type, name) {
     for (const one of type.isUnion() ? type.types : [type]) {
       const properties = this.#checker.getPropertiesOfType(one);
@@ -190,7 +194,8 @@ class Uses {
     const parameters = (declaration?.parameters ?? []).filter(({ name }) => name.text !== 'this');
     const given = call.arguments ?? [];
     parameters.slice(0, given.length).forEach(this.#mark);
-    // Where the type of a literal is inferred, its context is itself, not what the parameter wants.
+    // If a literal's type is inferred, it is its own contextual type. So use the parameter's
+    // constraint.
     given.filter(ts.isObjectLiteralExpression).forEach((literal) => {
       const parameter = parameters[given.indexOf(literal)];
       const type = parameter && this.#checker.getTypeAtLocation(parameter);

@@ -1,30 +1,27 @@
 /**
- * Declarations rewritten so that the type checker can compare two versions of them.
+ * Normalizes declarations so that the type checker can compare two versions of them.
  *
- * - Methods become properties that hold functions: the parameters of methods are compared in both
- *   directions, which hides that one has become narrower; those of functions are not.
- * - A class `C` becomes four types: `C`, which is the same in all versions, since programs get its
- *   instances from the package that they give them to; `C$Members` and `C$Statics`, which have what
- *   it offers, and `C$Hooks`, which has what a subclass may override. Private members are left out.
+ * - Methods become properties with function types. TypeScript compares method parameters
+ *   bivariantly, which hides a narrowed parameter. It does not do that for function types.
+ * - A class `C` becomes four types. `C` is the same in all versions, since programs pass instances
+ *   back to the package that created them. `C$Members` and `C$Statics` have its public API, and
+ *   `C$Hooks` has the members that a subclass may override. Private members are left out.
  */
 import { ts } from './typescript.mjs';
 
 const { factory: make, SyntaxKind: Kind } = ts;
 
-/**
- * Types that users get from one function and give to another, and do not look into: their members
- * are the package's own affair.
- */
+/** Opaque types, which users only pass from one function to another. Their members are internal. */
 export const OPAQUE = new Set(['Attachable', 'PairStore', 'Storage']);
 
-/** Types that users get from the package only, too, and may look into: held like classes. */
+/** Types that only the package creates, but whose members are public. Compared like classes. */
 const HANDLES = new Set(['Engine']);
 
 const printer = ts.createPrinter({ removeComments: true });
 const exported = make.createModifier(Kind.ExportKeyword);
 const readonly = make.createModifier(Kind.ReadonlyKeyword);
 
-/** What the compared file says of one declaration file. */
+/** Returns the normalized text of a declaration file, with its exports, classes and named types. */
 export function normalize(text, fileName = 'index.d.ts') {
   const source = ts.createSourceFile(fileName, text, ts.ScriptTarget.ES2022, true);
   const classes = new Map(source.statements.filter(ts.isClassDeclaration).map(byName));
@@ -34,7 +31,7 @@ export function normalize(text, fileName = 'index.d.ts') {
       .flatMap(({ exportClause }) => exportClause.elements.map(({ name }) => name.text)),
   );
   const statements = [];
-  /** Name to its parameters of type, for all types that can be compared by themselves. */
+  /** The type parameters of each type that can be compared on its own, by name. */
   const named = new Map();
   for (const statement of source.statements) {
     if (ts.isClassDeclaration(statement)) {
@@ -51,7 +48,7 @@ export function normalize(text, fileName = 'index.d.ts') {
   return {
     text: [...source.typeReferenceDirectives, ...statements].map(print).join('\n'),
     exports,
-    /** Each class and what it extends. */
+    /** The name of each class's base class. */
     classes: new Map([...classes].map(([name, one]) => [name, baseOf(one)?.expression.text])),
     values: new Map(source.statements.flatMap(valueOf)),
     named: new Map([...named.keys()].map((name) => [name, parametersOf(name)])),
@@ -59,7 +56,7 @@ export function normalize(text, fileName = 'index.d.ts') {
   };
 }
 
-/** Returns the name of a function or constant with what it is. */
+/** Returns [name, kind] for each function or constant that a statement declares. */
 function valueOf(statement) {
   if (ts.isFunctionDeclaration(statement)) {
     return [[statement.name.text, 'call']];
@@ -71,7 +68,7 @@ function valueOf(statement) {
 
 const byName = (declaration) => [declaration.name.text, declaration];
 
-/** Returns each declaration by its name, as people read it: without comments. */
+/** Returns the text of each declaration by name, without comments. */
 function declarationsOf(source) {
   const texts = new Map();
   for (const statement of source.statements) {
@@ -87,7 +84,7 @@ function declarationsOf(source) {
 function otherStatement(statement, named) {
   const name = statement.name?.text;
   if (ts.isModuleDeclaration(statement)) {
-    // `LRUCache` has a namespace of types, whose names tests/package/types/lru.ts keeps.
+    // Skip the type namespace of `LRUCache`. tests/package/types/lru.ts checks its names.
     return [];
   }
   if (ts.isInterfaceDeclaration(statement)) {
@@ -139,7 +136,7 @@ function withMembers(declaration, name) {
   );
 }
 
-/** Returns `name` as a type that only says its name and its parameters, and what it extends. */
+/** Returns a branded interface that has only the type's name, type parameters and base types. */
 function brand({ name, typeParameters }, heritage) {
   const mark = make.createStringLiteral(`this is ${name.text}`);
   const of = make.createTupleTypeNode((typeParameters ?? []).map(referTo));
@@ -190,7 +187,7 @@ function classTypes(declaration, classes, exports) {
   ];
 }
 
-/** Returns what a class extends as programs see it: the next class that they can import. */
+/** Returns the `extends` clause as programs see it, with the nearest exported base class. */
 function ancestor(declaration, classes, exports) {
   let base = baseOf(declaration);
   while (classes.has(base?.expression.text) && !exports.has(base.expression.text)) {
@@ -217,7 +214,7 @@ function declareConstant(name, type) {
   );
 }
 
-/** Returns what `new` takes; nothing for an abstract class. */
+/** Returns the public constructor signatures. An abstract class has none. */
 function constructorsOf(declaration, classes, self) {
   if (has(declaration.modifiers, Kind.AbstractKeyword)) {
     return [];
@@ -237,7 +234,7 @@ function constructorsOf(declaration, classes, self) {
   );
 }
 
-/** Returns members in which all functions of one name are one property. */
+/** Rewrites members so that all overloads of a method become one property. */
 function rewriteMembers(members, self) {
   const visit = (node) => ts.visitNode(node, (inner) => rewrite(inner, self));
   const functions = new Map();
@@ -274,7 +271,7 @@ function rewriteMembers(members, self) {
   return [...others, ...methods];
 }
 
-/** Rewrites the members of all types within `node`; in a class `this` is the class, `self`. */
+/** Rewrites the members of all types in `node`. In a class, `self` replaces the type `this`. */
 function rewrite(node, self) {
   const visit = (inner) => {
     if (self !== undefined && ts.isThisTypeNode(inner)) {

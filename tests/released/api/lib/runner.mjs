@@ -1,14 +1,14 @@
 /**
- * Runs all programs with the package of a project, and sends what came of each: a process of its
- * own, since a program that fails leaves open what it would have closed.
+ * Runs all programs with a project's package, and sends each result to the parent. This is a
+ * separate process, because a program that fails leaves its resources open.
  */
 import { programs, writeProgram } from './programs.mjs';
 
-/** Some of them mostly wait. */
+/** How many programs run concurrently. Some of them mostly wait. */
 const AT_ONCE = 4;
 
 process.setSourceMapsEnabled(true);
-// No timer of a cache keeps a process alive, and some programs wait for one.
+// Keep the process alive. Some programs wait for a cache's timer, and those are unref'd.
 setInterval(() => undefined, 60_000);
 
 const [, , project] = process.argv;
@@ -25,8 +25,8 @@ async function run(program) {
 }
 
 /**
- * One gives the entries without a module theirs, which others need; the other requires what may not
- * be imported at the same moment.
+ * These run first, one at a time. `slim` initializes the slim entries, which other programs need.
+ * `required` uses `require` on modules that must not be imported at the same time.
  */
 const ALONE = ['slim', 'required'];
 

@@ -1,4 +1,6 @@
-/** The compiler, required: `import` reads its nine megabytes three times to find its exports. */
+/**
+ * Loads TypeScript with `require`, since `import` reads its 9 MB three times to find its exports.
+ */
 import { createRequire } from 'node:module';
 
 export const ts = createRequire(import.meta.url)('typescript');

@@ -1,4 +1,4 @@
-/** `tidecache/bytes`: strings and bytes outside the garbage collector's sight. */
+/** `tidecache/bytes`: stores strings and bytes outside the garbage-collected heap. */
 import assert from 'node:assert/strict';
 
 import { TTLCache } from 'tidecache';
@@ -20,7 +20,7 @@ await assert.rejects(pages.set('/', { a: 1 }), (error) => {
   return error instanceof CacheSerializationError && error.code === 'ERR_CACHE_SERIALIZATION';
 });
 
-// No memory for an entry: the code that it has, and the types that only the package uses.
+// Mention the out-of-memory error code, and the types that only the package uses.
 const full = new CacheError('ERR_CACHE_MEMORY', 'no memory');
 assert.equal(full.code, 'ERR_CACHE_MEMORY');
 const pairs: (PairStore & BytesPairs) | undefined = undefined;

@@ -1,4 +1,4 @@
-/** The errors of a local cache: each code, by the mistake that it is for. */
+/** The errors of a local cache: each error code, with the mistake that causes it. */
 import assert from 'node:assert/strict';
 
 import {
@@ -28,11 +28,11 @@ const codes: CacheErrorCode[] = [
 assert.equal(new Set(codes).size, 12);
 
 await init();
-// It is there: nothing more is compiled.
+// The module is already loaded, so `init` compiles nothing.
 await init(new Uint8Array());
 const cache = new TTLCache<number>();
 
-/** What programs do in JavaScript, or with what comes from outside. */
+/** Untyped access, as in plain JavaScript or with unchecked input. */
 const wrong = cache as unknown as Record<'get' | 'set', (...args: unknown[]) => Promise<unknown>>;
 const Wrong = TTLCache as unknown as new (options: object) => unknown;
 const INVALID = { code: 'ERR_CACHE_INVALID_ARGUMENT' };
@@ -45,7 +45,7 @@ assert.throws(() => new TTLCache({ maxSize: 0 }), { name: 'RangeError', ...INVAL
 assert.throws(() => new Wrong({ maxsize: 1 }), { name: 'TypeError', ...INVALID });
 await assert.rejects(cache.getOrThrow('a'), { code: 'ERR_CACHE_KEY_NOT_FOUND', key: 'a' });
 
-// Errors of one's own, and how they are told apart
+// Constructing errors, and telling them apart with `instanceof`
 const cause = new Error('why');
 const error = new CacheError('ERR_CACHE_CLOSED', 'closed', { cause, key: 'a' });
 assert.deepEqual([error.code, error.message, error.key], ['ERR_CACHE_CLOSED', 'closed', 'a']);

@@ -1,4 +1,4 @@
-/** A method that is wrapped on its class: each instance has results of its own. */
+/** A method that is wrapped on its class caches separate results for each instance. */
 import assert from 'node:assert/strict';
 
 import { TTLCache, withCache } from 'tidecache';

@@ -1,4 +1,4 @@
-/** Two functions in one cache: one key for both, and a prefix each. */
+/** Two cached functions share a cache and a `key` function, but have different key prefixes. */
 import assert from 'node:assert/strict';
 
 import { TTLCache, withCache } from 'tidecache';

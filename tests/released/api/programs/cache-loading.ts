@@ -9,7 +9,7 @@ const cache = new TTLCache<string>({ clock, defaultTtl: '10s' });
 const never = () => new Promise<never>(() => undefined);
 const fail = () => Promise.reject(new Error('down'));
 
-// A loader, and what it is told
+// A loader and its context
 const contexts: LoaderContext<string>[] = [];
 const load: Loader<string> = async (context) => {
   contexts.push(context);
@@ -25,7 +25,7 @@ assert.deepEqual([context.key, context.stale, context.background], ['a', undefin
 assert.equal(context.signal.aborted, false);
 assert.deepEqual((await cache.getEntry('a'))?.tags, ['loaded']);
 
-// Where a value comes from
+// The status of a result
 const options: LoadOptions<string> = { staleWhileRevalidate: '10s', staleIfError: '1h', ttl: '1s' };
 const statusOf = async (
   loader: Loader<string>,
@@ -48,7 +48,7 @@ clock.time += 10_000;
 assert.equal(await statusOf(fail), 'stale');
 assert.equal(await statusOf(() => 'newer'), 'refreshed');
 
-// How long one waits
+// Timeouts and aborts
 await assert.rejects(cache.getOrSet('c', never, { timeout: 1 }), (error) => {
   return error instanceof CacheLoadError && error.code === 'ERR_CACHE_LOAD_TIMEOUT';
 });
@@ -59,7 +59,7 @@ await assert.rejects(waiting, { message: 'enough' });
 clock.time += 1_000;
 assert.equal(await cache.getOrSet('b', never, { softTimeout: 1 }), 'newer');
 
-// What is kept
+// Which results are cached
 await cache.getOrSet('e', () => 'no', { shouldCache: (value) => value !== 'no' });
 await cache.getOrSet('e', ({ skip }) => {
   skip();
@@ -77,7 +77,7 @@ await assert.rejects(cache.getOrSet('f', failing, { cacheErrors: () => false }),
 });
 assert.equal(calls, 1);
 
-// Ahead of its end
+// Refresh-ahead
 await cache.getOrSet('g', () => 'old', { ttl: '10s' });
 clock.time += 6_000;
 assert.equal(await cache.getOrSet('g', () => 'ahead', { refreshAhead: 0.5, ttl: '10s' }), 'old');

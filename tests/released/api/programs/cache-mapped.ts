@@ -1,4 +1,6 @@
-/** Methods and wrapped functions given to `map`, which adds an index and the list. */
+/**
+ * Methods and wrapped functions as callbacks of `map`, which also passes an index and the array.
+ */
 import assert from 'node:assert/strict';
 
 import { TTLCache, withCache } from 'tidecache';

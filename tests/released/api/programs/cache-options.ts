@@ -1,4 +1,4 @@
-/** Every option of a cache and of one `set`, each with what it is for; and the policies. */
+/** The effect of every option of a cache and of `set`, and the eviction policies. */
 import assert from 'node:assert/strict';
 
 import {
@@ -46,7 +46,7 @@ assert.equal(await sliding.get('a'), 'A');
 clock.time += 1_000;
 assert.equal(await sliding.get('a'), undefined);
 
-// Limits, and who is told
+// Size limits and removal listeners
 const left: [string, number, RemovalReason][] = [];
 const limited = new TTLCache<number>({
   maxSize: 2,
@@ -76,7 +76,7 @@ assert.deepEqual(left, [
   ['e', 5, 'cleared'],
 ]);
 
-// Copies, and work that an isolate has to wait for
+// `clone`, and `waitUntil` for work that an isolate must wait for
 const work: Promise<unknown>[] = [];
 const copied = new TTLCache<{ n: number }>({
   clone: true,
@@ -95,7 +95,7 @@ const doubled = new TTLCache<number>({ clone: (value) => value * 2 });
 await doubled.set('a', 1);
 assert.equal(await doubled.get('a'), 4);
 
-// One `set`
+// The options of `set`
 const set = new TTLCache<number>({ clock });
 const first: SetOptions = { ttl: '1s', tags: ['odd'], sliding: true, ifAbsent: true };
 assert.equal(await set.set('a', 1, first), true);
@@ -108,7 +108,7 @@ await set.set('b', 2, { ttl: 10, staleWhileRevalidate: '1s', staleIfError: '2s' 
 clock.time += 10;
 assert.equal((await set.getEntry('b', { allowStale: true }))?.value, 2);
 
-// The policies: who leaves when `a` came first, was used twice, and `b` was used last
+// Eviction policies: the victim if `a` was inserted first and read twice, and `b` was read last
 const uses = { maxSize: 3, defaultTtl: Infinity };
 async function victimOf(cache: TTLCache<number>): Promise<string[]> {
   await cache.setMany({ a: 1, b: 2, c: 3 });

@@ -1,4 +1,4 @@
-/** Callers who share a load of a cache that copies: nobody sees what another changes. */
+/** With `clone`, callers that share a load get separate copies of the value. */
 import assert from 'node:assert/strict';
 
 import { TTLCache } from 'tidecache';

@@ -1,4 +1,4 @@
-/** `TTLCache`: every method of the cache and of its twin without Promises. */
+/** `TTLCache`: every method of the cache and of its synchronous API, `sync`. */
 import assert from 'node:assert/strict';
 
 import { CacheKeyError, TTLCache } from 'tidecache';
@@ -26,7 +26,7 @@ assert.equal(await users.has('ada'), true);
 assert.equal(await users.has('nobody'), false);
 assert.equal(users.size, 2);
 
-// An entry and what is known of it
+// Entry metadata
 const entry: Entry<User> | undefined = await users.getEntry('ada', { touch: true });
 assert.ok(entry);
 assert.deepEqual([entry.key, entry.value, entry.state, entry.tags], ['ada', ada, 'fresh', []]);
@@ -45,7 +45,7 @@ assert.deepEqual(await users.get('ada'), { name: 'Ada L.' });
 clock.time += 1;
 assert.equal(await users.get('ada'), undefined);
 
-// Several at once
+// Batch operations
 await users.setMany({ a: ada, b: ada });
 await users.setMany(new Map([['c', ada]]), { ttl: '5s' });
 await users.setMany([['d', ada]], 5_000);
@@ -63,14 +63,14 @@ assert.equal(await users.take('a'), undefined);
 assert.equal(await users.delete('b'), true);
 assert.equal(await users.delete('b'), false);
 
-// Changes in one step
+// Atomic updates
 const counts = new TTLCache<number>();
 assert.equal(await counts.increment('visits'), 1);
 assert.equal(await counts.increment('visits', 4, { ttl: '1m' }), 5);
 assert.equal(await counts.update('visits', (old) => (old ?? 0) * 2), 10);
 assert.equal(await counts.update('other', (old) => (old ?? 1) * 2, { ttl: '1m' }), 2);
 
-// All of them
+// Iteration
 assert.deepEqual(
   new Map(await counts.items()),
   new Map([
@@ -92,7 +92,7 @@ for await (const [, count] of counts) {
 }
 assert.equal(sum, 24);
 
-// Without Promises
+// The synchronous API
 const now: SyncCache<number> = counts.sync;
 assert.equal(now.set('sync', 1), true);
 assert.equal(now.set('sync', 2, { ifAbsent: true }), false);
@@ -107,7 +107,7 @@ assert.equal(new Map(now.entries()).get('visits'), 10);
 now.clear();
 assert.equal(await counts.get('sync'), undefined);
 
-// What was counted
+// Statistics
 counts.resetStats();
 await counts.set('a', 1);
 await counts.get('a');
@@ -131,7 +131,7 @@ assert.deepEqual(counted, {
   weight: 0,
 });
 
-// What a function can ask for that takes a cache or a transaction
+// `Operations`, the interface that caches and transactions share
 async function rename(store: Operations<User>, key: Key, name: string): Promise<boolean> {
   const old = await store.get(key, ada);
   await store.delete(key);
@@ -140,7 +140,7 @@ async function rename(store: Operations<User>, key: Key, name: string): Promise<
 assert.equal(await rename(users, 'grace', 'Grace'), true);
 assert.deepEqual(await users.get('grace'), { name: 'Grace' });
 
-// Beginning and end
+// Lifecycle
 await users.clear();
 assert.equal(users.size, 0);
 await users.stop();

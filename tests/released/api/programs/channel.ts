@@ -1,4 +1,4 @@
-/** `tidecache/channel`: caches that hear of one another's changes. */
+/** `tidecache/channel`: caches that notify each other of changes. */
 import assert from 'node:assert/strict';
 
 import { TTLCache } from 'tidecache';
@@ -12,7 +12,7 @@ async function until(test: () => Promise<boolean>): Promise<void> {
   }
 }
 
-// By the platform's channels
+// With `BroadcastChannel`
 const channel: Attachable = broadcast(`users ${process.pid} ${import.meta.url}`);
 const first = new TTLCache<number>({ channel });
 const name = `users ${process.pid} ${import.meta.url}`;
@@ -22,7 +22,7 @@ await first.set('a', 2);
 await until(async () => !(await second.has('a')));
 assert.equal(await first.get('a'), 2);
 
-// By one's own, with what the others hold
+// With a custom channel, and warming from the other caches' entries
 const listeners = new Set<(message: Uint8Array) => void>();
 const wire = (): CacheChannel => {
   let own: ((message: Uint8Array) => void) | undefined;

@@ -1,4 +1,4 @@
-/** `tidecache/cluster`: nodes that listen, with every option, and what goes wrong with them. */
+/** `tidecache/cluster`: listening nodes with every option, and their errors. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -46,7 +46,7 @@ const listening: ListenOptions = { host: '127.0.0.1', port: 0, ws };
 const { url, webSocket }: NodeAddressInfo = await node.listen(listening);
 assert.deepEqual([webSocket, url.startsWith('ws://127.0.0.1:')], [true, true]);
 
-// A client by WebSocket, and one by HTTP
+// One client uses WebSocket, and the other HTTP
 const port = Number(new URL(url).port);
 const common = { epoch: 2, timeout: '1m', maxTtl: '1h', defaultTtl: '1m' } as const;
 const token = async () => 'secret';
@@ -67,7 +67,7 @@ assert.deepEqual([stats.pushes, stats.pushesSkipped], [0, 0]);
 const health: PlatformResponse = await node.fetch(new Request('http://node/healthz'), {});
 assert.equal((health as Response).status, 200);
 
-/** Resolves with the codes of the errors for each node that a call of such a client has. */
+/** Creates a client whose `get` must fail, and resolves with the error code for each node. */
 async function codesOf(address: string, more: object): Promise<unknown[]> {
   const client = new DistributedCache<number>({ ...common, nodes: [address], ...more });
   const error: unknown = await client.get('a').catch((reason: unknown) => reason);
@@ -82,14 +82,14 @@ async function codesOf(address: string, more: object): Promise<unknown[]> {
 }
 const address = url.replace('ws:', 'http:');
 assert.deepEqual(await codesOf(address, { token: 'wrong' }), ['ERR_CACHE_AUTH']);
-// Such a call ends by its timeout, and a busy node may not have answered by then.
+// This call ends at its timeout. If a busy node has not answered by then, double the timeout.
 let codes: unknown[] = ['ERR_CACHE_CONNECTION'];
 for (let timeout = 500; codes[0] === 'ERR_CACHE_CONNECTION' && timeout < 60_000; timeout *= 2) {
   codes = await codesOf(address, { token, epoch: 1, timeout });
 }
 assert.deepEqual(codes, ['ERR_CACHE_EPOCH']);
 
-// A proxy that lets greetings through, and has too much to do for reads
+// A proxy that forwards handshakes, but answers reads with 503
 const busy = createServer(async (request, response) => {
   const { authorization = '' } = request.headers;
   const headers = { authorization, 'content-type': 'application/vnd.tidecache.resp3' };
@@ -107,7 +107,7 @@ assert.deepEqual(await codesOf(`http://127.0.0.1:${busyPort}`, { token }), ['ERR
 busy.closeAllConnections();
 busy.close();
 
-// Why nodes did not count, as one tells it to a test of one's own
+// The causes of a quorum failure, constructed as a user's own test would
 const states: NodeCause['state'][] = [
   'timeout',
   'pending',
@@ -139,7 +139,7 @@ await assert.rejects(bySocket.get('x'.repeat(2_000)), (error) => {
   return error instanceof CacheKeyError && error.code === 'ERR_CACHE_TOO_LARGE';
 });
 
-// Another epoch: the node forgets, and the client goes over
+// Changing the epoch: the node drops its entries, and the client switches too
 await node.reconfigure(3);
 await bySocket.reconfigure([url], 3);
 assert.deepEqual([node.epoch, await bySocket.get('a')], [3, undefined]);

@@ -1,4 +1,4 @@
-/** `tidecache/cluster`: a client of three nodes that share its program. */
+/** `tidecache/cluster`: a client of three nodes in the same process. */
 import assert from 'node:assert/strict';
 
 import { TTLCache } from 'tidecache';
@@ -35,7 +35,7 @@ import type {
 const nodes = ['a', 'b', 'c'].map((id) => new CacheNode({ id, maxTimeout: '1m' }));
 const ports: { close(): void }[] = [];
 
-/** Returns a way to a node: one end of a channel whose other end the node has. */
+/** Connects a `MessageChannel` to a node, and returns its other port as the node's address. */
 function address(node: CacheNode): NodeOptions {
   const { port1, port2 } = new MessageChannel();
   ports.push(port1, port2);
@@ -134,7 +134,7 @@ await assert.rejects(cache.getOrSet('slow', never, { timeout: 1 }), (error) => {
   return error instanceof CacheLoadError && error.code === 'ERR_CACHE_LOAD_TIMEOUT';
 });
 
-// What nodes cannot do, and what cannot be sent
+// Unsupported operations, and values that cannot be sent
 const unsupported = { code: 'ERR_CACHE_UNSUPPORTED' };
 await assert.rejects(cache.compareAndSet('alan', version, 2), unsupported);
 await assert.rejects(cache.set('alan', 2, { ifAbsent: true }), unsupported);
@@ -148,7 +148,7 @@ await assert.rejects(
 await assert.rejects(cache.set('big', 'x'.repeat(2 ** 20 + 1)), { code: 'ERR_CACHE_TOO_LARGE' });
 await assert.rejects(cache.get('\ud800'), { code: 'ERR_CACHE_INVALID_KEY' });
 
-// What was counted
+// Statistics
 const stats: DistributedStats = cache.getStats();
 const { hits, misses, hitRate, loads, loadErrors, coalesced, nearHits, unstored } = stats;
 assert.deepEqual([hits > 4, misses > 3, hitRate > 0 && hitRate < 1], [true, true, true]);
@@ -156,7 +156,7 @@ assert.deepEqual([loads, loadErrors, coalesced, unstored], [3, 1, 0, 0]);
 const { repairs, hints, hedges, failovers } = stats;
 assert.ok([nearHits, repairs, hints, hedges, failovers].every((count) => count >= 0));
 
-// Bytes of one's own, by a way of one's own, to one node
+// A custom codec and a custom transport, with one node
 const codec: Codec<string> = {
   encode: (value) => new TextEncoder().encode(value),
   decode: (bytes) => new TextDecoder().decode(bytes),
@@ -177,7 +177,7 @@ const texts = new DistributedCache<string>({ nodes: [{ address: own, id: 'a' }],
 assert.equal(await texts.set('own', 'text'), true);
 assert.equal(await texts.get('own'), 'text');
 
-// The end
+// Clearing and closing
 await cache.clear(call);
 assert.equal(await cache.has('ada'), false);
 await texts[Symbol.asyncDispose]();

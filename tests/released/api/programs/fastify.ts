@@ -1,4 +1,4 @@
-/** `tidecache/fastify`: the response cache as a plugin of an app of Fastify's form. */
+/** `tidecache/fastify`: the response cache as a plugin of a mock Fastify app. */
 import assert from 'node:assert/strict';
 
 import { responseCache } from 'tidecache/fastify';
@@ -15,7 +15,7 @@ const hooks: Record<string, Hook[]> = { onRequest: [], onSend: [] };
 const route: { preHandler?: unknown } = {};
 let calls = 0;
 
-/** Answers as Fastify does: its hooks, the handler unless one of them has replied, `onSend`. */
+/** Handles a request like Fastify: the hooks, the handler unless a hook has replied, `onSend`. */
 async function answer(url: string, headers: Record<string, string> = {}): Promise<string> {
   const fields: Record<string, number | string | string[] | undefined> = {};
   let payload: unknown;

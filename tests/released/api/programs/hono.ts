@@ -1,4 +1,4 @@
-/** `tidecache/hono`: the response cache in front of an app of Hono's form. */
+/** `tidecache/hono`: the response cache in front of a mock Hono app. */
 import assert from 'node:assert/strict';
 
 import { responseCache } from 'tidecache/hono';

@@ -1,4 +1,4 @@
-/** `tidecache/http`: the class of http-cache-semantics, and the store for undici. */
+/** `tidecache/http`: the `CachePolicy` API of http-cache-semantics, and the store for undici. */
 import assert from 'node:assert/strict';
 
 import { CachePolicy, HttpCache, UndiciStore } from 'tidecache/http';
@@ -60,7 +60,7 @@ assert.equal(policy.responseHeaders()['age'], '10');
 const answer = policy.revalidatedPolicy(request, { status: 304, headers: response.headers });
 assert.deepEqual([answer.modified, answer.matches, answer.policy.stale()], [false, true, false]);
 
-// As JSON
+// Serialization to JSON
 const object: PolicyObject = policy.toObject();
 assert.equal(Policy.fromObject(JSON.parse(JSON.stringify(object)) as PolicyObject).stale(), true);
 const { v, sh, ch, imm, icc, st, m, u, h, a } = object;

@@ -37,7 +37,7 @@ const origin = async (input: Request | string | URL): Promise<Response> => {
 };
 const cache = createCache({ storage: 'memory', fetch: origin, name: 'strategies' });
 
-// Hooks of a strategy, with what each is told
+// The plugin hooks of a strategy, and their arguments
 const told: string[] = [];
 const tell = (hook: string, { request, cacheName, event }: PluginCall) => {
   told.push(`${hook} ${new URL(request.url).pathname} ${cacheName} ${event !== undefined}`);
@@ -81,7 +81,7 @@ const semantics: HttpSemanticsOptions = {
   heuristicFraction: 0.2,
 };
 
-// Routes: a path or URL with `*`, an expression, a function; the first that matches answers
+// Routes match by a path or URL with `*`, a regular expression or a function. The first match wins.
 const matches: RouteMatch[] = [
   'http://app.example/first/*',
   /^http:\/\/app\.example\/only/,

@@ -1,4 +1,4 @@
-/** `tidecache/http`: a cache of responses, its options, calls and counts. */
+/** `tidecache/http`: the response cache with its options, methods and statistics. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,10 +21,10 @@ import type {
 } from 'tidecache/http';
 
 await init();
-// It is there: nothing more is compiled.
+// The module is already loaded, so `init` compiles nothing.
 await init(new Uint8Array());
 
-/** An origin that counts, and says by its path how long a response holds. */
+/** A mock origin that logs requests. A response's `max-age` is the length of its path. */
 const asked: string[] = [];
 const origin: FetchFunction = async (input) => {
   const request = new Request(input);
@@ -62,7 +62,7 @@ const options: HttpCacheOptions = {
 const cache: HttpCache = createCache(options);
 assert.ok(cache instanceof HttpCache);
 
-// A `fetch` of one's own
+// Wrapping a custom `fetch`
 const cachedFetch = cache.fetch(origin);
 const textOf = async (url: string, headers = {}) => {
   const response = await cachedFetch(url, { headers });
@@ -75,7 +75,7 @@ clock.time += 5_000;
 assert.deepEqual(await textOf(page), ['body of /page', 'fwd=stale']);
 assert.equal((await (await cache.fetch(origin, new HttpSemantics())(page)).text()).length, 13);
 
-// What happened, and what was counted
+// Events and statistics
 await cache.settled();
 const [first] = events as [HttpCacheEvent];
 assert.deepEqual([first.type, first.url, first.cacheName], ['miss', page, 'default']);
@@ -109,7 +109,7 @@ assert.equal(await cache.purge({ tag: 'all' }), 1);
 assert.equal(await cache.warm([page, new URL('http://app.example/b')], new HttpSemantics()), 2);
 assert.equal(await cache.clear(), 2);
 
-// Files of an app, and requests by route
+// Precaching and routes
 const files: PrecacheEntry[] = [{ url: 'http://app.example/app.js', revision: '7' }];
 const precached: PrecacheResult = await cache.precache(files);
 assert.deepEqual([precached.updated, precached.kept], [1, 0]);
@@ -130,14 +130,14 @@ assert.equal(await ask('/api/a'), 'body of /api/a');
 assert.equal(await ask('/elsewhere'), 'fallback');
 assert.deepEqual(asked, ['/api/a']);
 
-// The end
+// Closing
 await cache.close();
 await assert.rejects(cache.clear(), (error) => {
   return error instanceof CacheError && error.code === 'ERR_CACHE_CLOSED';
 });
 assert.throws(() => createCache({ maxBytes: -1 }), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
 
-// In files
+// File storage
 const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-http-'));
 for (const hits of [0, 1]) {
   const kept = new HttpCache({ storage: { directory }, cacheStatus: false, shared: true });

@@ -1,4 +1,4 @@
-/** `tidecache/keyv`: a store for Keyv, by itself and below it. */
+/** `tidecache/keyv`: a store for Keyv, used directly and through Keyv. */
 import assert from 'node:assert/strict';
 
 import { Keyv } from 'keyv';

@@ -1,4 +1,4 @@
-/** `tidecache/lru`: the class of lru-cache, its methods, options and fields. */
+/** `tidecache/lru`: the `LRUCache` API of lru-cache, with its methods, options and fields. */
 import assert from 'node:assert/strict';
 
 import { CacheError, EvictionPolicy, LRUCache } from 'tidecache/lru';
@@ -27,7 +27,7 @@ import type {
 const perf: Perf & { time: number } = { time: 1_000, now: () => perf.time };
 type Context = { tenant: string } | undefined;
 
-// Everything that a cache can be told
+// All constructor options
 const left: [number, string, DisposeReason][] = [];
 const after: DisposeReason[] = [];
 const came: [string, InsertReason][] = [];
@@ -75,7 +75,7 @@ const options: LRUOptions<string, number, Context> = {
 };
 const cache = new LRUCache<string, number, Context>(options);
 
-// What it says of itself; some of it may be changed
+// Public fields, some of which are writable
 assert.deepEqual([cache.max, cache.maxSize, cache.maxEntrySize, cache.ttl], [3, 100, 50, 1_000]);
 assert.deepEqual([cache.fetchMethod, cache.memoMethod], [fetchMethod, memoMethod]);
 assert.deepEqual([cache.evictionPolicy, cache.perf, cache.onInsert], ['lru', perf, onInsert]);
@@ -106,7 +106,7 @@ const known: LRUEntry<number> | undefined = cache.info('d');
 assert.ok(known?.start !== undefined);
 assert.deepEqual([known.value, known.ttl, known.size], [4, 500, 5]);
 
-// All of them, from the one used last and from the one used longest ago
+// Iteration, from the most and from the least recently used entry
 assert.deepEqual([...cache.keys()], ['d', 'a', 'c']);
 assert.deepEqual([...cache.rkeys()], ['c', 'a', 'd']);
 assert.deepEqual(

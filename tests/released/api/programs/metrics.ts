@@ -1,4 +1,4 @@
-/** `tidecache/metrics`: what a cache has counted, for Prometheus, OpenTelemetry and Node. */
+/** `tidecache/metrics`: cache statistics for Prometheus, OpenTelemetry and diagnostics channels. */
 import assert from 'node:assert/strict';
 import diagnostics from 'node:diagnostics_channel';
 
@@ -17,7 +17,7 @@ const text = metricsText(measured, new TTLCache({ name: 'pages' }));
 assert.match(text, /^tidecache_hits_total\{cache="users",namespace=""\} 1$/m);
 assert.match(text, /^tidecache_hits_total\{cache="pages",namespace=""\} 0$/m);
 
-// As `@opentelemetry/api` is: what it is asked to make, and what it then reads
+// A mock of `@opentelemetry/api` that records the created instruments and reads their values
 type Read = (result: { observe(value: number, attributes?: object): void }) => void;
 const observed = new Map<string, number>();
 const reads: (() => void)[] = [];
@@ -41,7 +41,7 @@ for (const read of reads) {
 assert.deepEqual([observed.get('tidecache.hits'), observed.get('tidecache.misses')], [1, 1]);
 stop();
 
-// Channels: Node's own, or something like them
+// Diagnostics channels: a mock, and Node's own
 const heard: string[] = [];
 const channels: Channels = {
   channel: (name) => ({ hasSubscribers: true, publish: () => heard.push(name) }),

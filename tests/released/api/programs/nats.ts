@@ -1,6 +1,6 @@
 /**
- * `tidecache/nats`: an engine over JetStream, as far as no server is asked, and what it says to one
- * that is too old. What it does with servers is tested with servers.
+ * `tidecache/nats`: the parts of the JetStream engine that need no server, and its handling of a
+ * server that is too old. Other tests use real servers.
  */
 import assert from 'node:assert/strict';
 
@@ -47,7 +47,7 @@ assert.deepEqual(
 const cache = new DistributedCache({ engine });
 await cache.close();
 
-// A connection of the program's, here to a server that is too old
+// A connection that the application passes in: here a mock of a server that is too old
 const headers: NatsHeaders = { code: 0, get: () => '', set: () => undefined };
 const message: NatsMessage = {
   subject: 'a',

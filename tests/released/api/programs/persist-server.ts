@@ -1,4 +1,4 @@
-/** A cache of pages on the server that renders them. */
+/** A browser cache with `indexedDb` also works during server-side rendering. */
 import assert from 'node:assert/strict';
 import { TTLCache } from 'tidecache';
 import { indexedDb } from 'tidecache/persist';

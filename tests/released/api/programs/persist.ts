@@ -1,4 +1,4 @@
-/** `tidecache/persist`: entries that outlive the process, and snapshots by hand. */
+/** `tidecache/persist`: entries that outlive the process, and manual snapshots. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ import type {
   PersistOptions,
 } from 'tidecache/persist';
 
-// By hand
+// Manual snapshots with `dump` and `load`
 const users = new TTLCache<unknown>({ defaultTtl: '1h' });
 await users.setMany({ ada: { born: new Date(0) }, alan: new Map([['a', 1n]]) });
 const dumped: DumpedCache = users;
@@ -41,7 +41,7 @@ await assert.rejects(dump(users), (error) => {
   );
 });
 
-// In a store of one's own
+// A custom store
 let kept: Uint8Array | undefined;
 const store: PersistentStore = {
   read: async () => kept,
@@ -61,7 +61,7 @@ assert.equal(await second.get('a'), 1);
 await second.close();
 assert.throws(() => persistIn({} as PersistentStore), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
 
-// In a file
+// A file
 const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-'));
 const name = path.join(folder, 'users.cache');
 const written = new TTLCache<string>({ persist: file(name, options) });
@@ -72,7 +72,7 @@ assert.equal(await reopened.get('ada'), 'Ada');
 await reopened.close();
 await rm(folder, { recursive: true });
 
-// Where there is no IndexedDB, as in Node, the cache works
+// The cache also works without IndexedDB, as in Node
 const paged = new TTLCache<number>({ persist: indexedDb('users', options) });
 await paged.set('a', 1);
 assert.equal(await paged.get('a'), 1);

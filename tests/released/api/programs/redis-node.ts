@@ -1,6 +1,6 @@
 /**
- * `tidecache/redis-node`: servers of Redis as nodes, as far as no server is asked. What they do is
- * tested with servers.
+ * `tidecache/redis-node`: Redis servers as cluster nodes. This covers the parts that need no
+ * server. Other tests use real servers.
  */
 import assert from 'node:assert/strict';
 

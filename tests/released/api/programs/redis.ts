@@ -1,6 +1,6 @@
 /**
- * `tidecache/redis`: what can be told of an engine over Redis before anything is connected. What it
- * does with servers is tested with servers.
+ * `tidecache/redis`: the parts of the Redis engine that work before it connects. Other tests use
+ * real servers.
  */
 import assert from 'node:assert/strict';
 
@@ -36,7 +36,7 @@ await assert.rejects(cache.replicas('a'), { code: 'ERR_CACHE_UNSUPPORTED' });
 await cache.close();
 assert.equal(client.status, 'wait');
 
-// By a gateway, for pages and edge workers
+// Through a gateway, for pages and edge workers
 class Socket extends EventTarget {
   constructor(readonly url: string) {
     super();

@@ -1,4 +1,7 @@
-/** Every entry by `require`: it exports what `import` gives, and an error of one is one of both. */
+/**
+ * Every entry has the same exports with `require` as with `import`. An error from the required
+ * package is an instance of the imported error class.
+ */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 

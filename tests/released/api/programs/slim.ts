@@ -1,6 +1,6 @@
 /**
- * `tidecache/slim` and `tidecache/http/slim`: entries that are given their module. What they do
- * after that the programs of the entries with a module say, which run with these, too.
+ * `tidecache/slim` and `tidecache/http/slim`: the entries to which the application passes the
+ * WebAssembly module. The programs for the full entries also run with these, and cover the rest.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

@@ -25,7 +25,7 @@ assert.equal(await driver.hasItem('raw'), false);
 await driver.clear('user:');
 assert.equal(cache.size, 0);
 
-// Over something else that works as a cache does
+// The driver also accepts any object with a cache's methods
 const map = new Map<string, unknown>();
 const other = unstorageDriver({
   get: async (key) => map.get(key),

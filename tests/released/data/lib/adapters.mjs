@@ -7,7 +7,7 @@ import { root } from '../../../lib/releases/packages.mjs';
 
 const require = createRequire(path.join(root, 'target/adapters/package.json'));
 
-/** What Next.js gives for a time without end, in seconds. */
+/** The number of seconds that Next.js uses for "never expires". */
 const NEVER = 2 ** 32 - 2;
 const PAGE = { kind: 'APP_PAGE', html: '<p>page</p>', rscData: Buffer.from('rsc') };
 

@@ -1,27 +1,30 @@
-/** What the caches that are stored hold: how they are filled, and how they are compared. */
+/** The contents of the stored caches: functions that fill a cache, and functions that verify it. */
 import assert from 'node:assert/strict';
 
 import { until } from '../../../lib/wait.mjs';
 import { buffers, FAR, LONE, LONG, texts, values } from './values.mjs';
 
-/** `URL`s are compared by their texts. */
+/** Converts a `URL` to a string for comparison. */
 const plain = (value) => (value instanceof URL ? `URL ${value.href}` : value);
 
-/** Compares what a cache finds with entries. */
+/** Asserts that a cache has these entries. */
 export async function compare(cache, entries) {
   for (const [key, value] of entries) {
     assert.deepEqual(plain(await cache.get(key)), plain(value), `the key ${JSON.stringify(key)}`);
   }
 }
 
-/** Returns the errors that a cache tells of from now on. */
+/** Returns an array that collects the cache's `error` events from now on. */
 export function errorsOf(cache) {
   const errors = [];
   cache.on('error', ({ error }) => errors.push(error));
   return errors;
 }
 
-/** Fills a cache whose entries have no end with everything that a local one keeps. */
+/**
+ * Fills a cache with every kind of entry that a local cache keeps. Its default TTL must be
+ * infinite.
+ */
 export async function fill(cache) {
   for (const [key, value] of [...values(), LONE]) await cache.set(key, value);
   await cache.set('tagged', 1, { tags: ['users', 'team:3', ''] });
@@ -57,7 +60,7 @@ export async function compareAll(cache) {
   assert.equal(await cache.invalidateTags('users'), 2);
 }
 
-/** Returns calls of cached functions, with each kind of key that outlasts a process. */
+/** Returns calls of cached functions, one for each kind of key that is stable across processes. */
 function cachedCalls(withCache, cache, compute) {
   const byPrefix = withCache(cache, compute, { keyPrefix: 'prefix:' });
   const byKey = withCache(cache, compute, { key: (id) => `key:${id}` });
@@ -71,7 +74,9 @@ function cachedCalls(withCache, cache, compute) {
   return [...byArguments, () => byKey(7), () => byBoth(7)];
 }
 
-/** Fills a cache with `Buffer`s, an entry that ends at a `Date`, and results of functions. */
+/**
+ * Fills a cache with `Buffer`s, an entry that expires at a `Date`, and results of cached functions.
+ */
 export async function fillMore(cache, withCache) {
   for (const [key, value] of buffers()) await cache.set(key, value);
   await cache.namespace('files').set('a', Buffer.from('in a namespace'));

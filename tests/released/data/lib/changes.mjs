@@ -41,7 +41,7 @@ export async function readChanges(cache) {
   return { ...found, errors };
 }
 
-/** What {@link readChanges} resolves with. */
+/** The expected result of {@link readChanges}. */
 export const CHANGED = {
   kept: 1,
   replaced: 2,

@@ -1,6 +1,6 @@
-/** What runs in a page: each function with the folder of the package that it is to use. */
+/** Functions that run in a browser page. `folder` selects the version of the package. */
 
-/** Stores entries and responses; resolves with all that is in the browser then. */
+/** Stores entries and responses, and resolves with a dump of the browser's storage. */
 export async function storeInPage(folder) {
   const { readAll } = await import('/tools.js');
   const { TTLCache } = await import(`/${folder}/index.js`);
@@ -37,7 +37,9 @@ export async function storeInPage(folder) {
   return readAll();
 }
 
-/** Resolves with what is found of all that; `data` is stored before, if it is given. */
+/**
+ * Reads back what {@link storeInPage} has stored. Restores the dump `data` first, if it is passed.
+ */
 export async function findInPage([folder, data]) {
   const { pack, writeAll } = await import('/tools.js');
   if (data !== undefined) await writeAll(data);
@@ -102,7 +104,9 @@ export async function findChangesInPage(folder) {
   return readChanges(new TTLCache({ persist: indexedDb('tabs', { loadTimeout: '1h' }) }));
 }
 
-/** Precaches a page and a script with both entries; resolves with all that is stored then. */
+/**
+ * Precaches a page and a script with both entry points, and resolves with a dump of the storage.
+ */
 export async function precacheInPage(folder) {
   const { readAll } = await import('/tools.js');
   const fetch = async (input) => {
@@ -119,7 +123,7 @@ export async function precacheInPage(folder) {
   return readAll();
 }
 
-/** Resolves with what each entry finds of what both have precached. */
+/** Resolves with the precached files that each entry point finds in the caches of both. */
 export async function findPrecachedInPage([folder, data]) {
   const { writeAll } = await import('/tools.js');
   if (data !== undefined) await writeAll(data);
@@ -140,14 +144,14 @@ export async function findPrecachedInPage([folder, data]) {
   return { found, copy: await (await caches.match('/offline.html'))?.text(), errors };
 }
 
-/** What {@link findPrecachedInPage} resolves with. */
+/** The expected result of {@link findPrecachedInPage}. */
 export const PRECACHED = {
   found: Array(4).fill([{ updated: 0, kept: 2 }, 'body of /app.js']),
   copy: 'body of /offline.html',
   errors: [],
 };
 
-/** Uses both kinds of caches over what newer versions have stored; resolves with what is left. */
+/** Uses both kinds of cache on data of a newer version, and resolves with the data that is left. */
 export async function useInPage(data) {
   const { readAll, writeAll } = await import('/tools.js');
   await writeAll(data);
@@ -175,7 +179,7 @@ export async function useInPage(data) {
   return { found, hits, said, after: await readAll() };
 }
 
-/** What {@link findInPage} resolves with. */
+/** The expected result of {@link findInPage}. */
 export const FOUND = {
   entries: {
     text: 'Grüße 🌊',
@@ -194,7 +198,7 @@ export const FOUND = {
   errors: [],
 };
 
-/** One life of a cache. Resolves with the bodies and errors that it has seen. */
+/** Opens a cache, runs `steps` and closes it. Resolves with the bodies and errors that it saw. */
 export async function liveInPage([version, steps]) {
   const http = await import(`/${version}/http.js`);
   const seen = [];
@@ -212,7 +216,7 @@ export async function liveInPage([version, steps]) {
   return seen;
 }
 
-/** Lets one tab expire what another has stored; resolves with all that is in the browser then. */
+/** Lets one tab expire the entries of another, and resolves with a dump of the storage. */
 export async function expireInPage(folder) {
   const { readAll } = await import('/tools.js');
   const { TTLCache } = await import(`/${folder}/index.js`);
@@ -263,7 +267,7 @@ export async function findExpiredInPage(folder) {
   return found;
 }
 
-/** What {@link findExpiredInPage} resolves with. */
+/** The expected result of {@link findExpiredInPage}. */
 export const EXPIRED = {
   'in a namespace': 'old, stale',
   kept: 'old, fresh',

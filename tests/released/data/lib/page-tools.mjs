@@ -1,12 +1,12 @@
 /**
- * What a page uses: plain data of all that IndexedDB and Cache Storage hold, by the browser's own
- * interfaces, and back, so that no profile of a browser has to be kept.
+ * Page helpers that dump IndexedDB and Cache Storage to plain data and restore them, using only the
+ * browser's APIs. So no browser profile has to be kept.
  */
 
 const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
 const fromBase64 = (text) => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 
-/** Returns a value as JSON can carry it. */
+/** Encodes a value in a JSON-serializable form. */
 export function pack(value) {
   if (value instanceof Uint8Array) return { $u8: toBase64(value) };
   if (value instanceof Map) return { $map: [...value].map(([a, b]) => [pack(a), pack(b)]) };
@@ -18,7 +18,7 @@ export function pack(value) {
   return { $o: Object.entries(value).map(([name, one]) => [name, pack(one)]) };
 }
 
-/** Returns what {@link pack} was given. */
+/** The inverse of {@link pack}. */
 export function unpack(value) {
   if (value === null || typeof value !== 'object') return value;
   if (Array.isArray(value)) return value.map(unpack);
@@ -36,7 +36,7 @@ const done = (request) =>
     request.onerror = () => reject(request.error);
   });
 
-/** Resolves with all that is stored, packed. */
+/** Resolves with a packed dump of IndexedDB and Cache Storage. */
 export async function readAll() {
   const databases = [];
   for (const { name, version } of await indexedDB.databases()) {
@@ -67,7 +67,7 @@ export async function readAll() {
   return { databases, buckets };
 }
 
-/** Stores what {@link readAll} has resolved with. */
+/** Restores a dump from {@link readAll}. */
 export async function writeAll({ databases, buckets }) {
   for (const { name, version, stores } of databases) {
     const opening = indexedDB.open(name, version);

@@ -1,6 +1,6 @@
 /**
- * A page of the origin that the stored responses are of. Its requests are answered here: it has
- * today's package below `/today/`, a released one below its version, and no server.
+ * Opens pages on the origin of the stored responses. There is no server: requests are intercepted.
+ * The current package is served under `/today/`, and each release under its version number.
  */
 import { readFile } from 'node:fs/promises';
 
@@ -12,7 +12,7 @@ const ORIGIN = 'http://127.0.0.1:26480';
 const TOOLS = new URL('page-tools.mjs', import.meta.url);
 const CHANGES = new URL('changes.mjs', import.meta.url);
 
-/** Returns the file of a path `/FOLDER/NAME`, or of the page's tools. */
+/** Returns the file for a path `/FOLDER/NAME`, or for one of the page's helper scripts. */
 function fileOf(pathname) {
   const [, folder, name] = pathname.split('/');
   if (name === undefined) return folder === 'changes.js' ? CHANGES : TOOLS;

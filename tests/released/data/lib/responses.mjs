@@ -1,8 +1,8 @@
-/** What the origin of the stored responses answers; no socket is opened. */
+/** A mock origin for the stored responses. It opens no socket. */
 
 export const BASE = 'http://origin.test';
 
-/** What is asked for: the path, and fields of the request. */
+/** The requests, as [path, headers]. */
 export const ASKED = [
   ['/text'],
   ['/empty'],
@@ -44,7 +44,7 @@ const ANSWERS = {
   '/cookie': () => ['with a cookie', 200, { 'set-cookie': 'a=b; Path=/' }],
 };
 
-/** Answers as `fetch` does; everything is fresh for a hundred years. */
+/** A mock `fetch`. Every response is fresh for a hundred years. */
 export async function origin(input, init) {
   const request = new Request(input, init);
   const answer = ANSWERS[new URL(request.url).pathname] ?? (() => [`? ${request.url}`]);
@@ -65,7 +65,7 @@ export async function moreOrigin(input, init) {
   const user = request.headers.get('x-user') ?? 'all';
   const headers = { 'cache-control': 'public, max-age=3153600000', 'content-type': 'text/html' };
   const response = new Response(`${pathname} for ${user} ${await request.text()}`, { headers });
-  // As `fetch` returns it after it has followed a redirect.
+  // Make the response look like one for which `fetch` has followed a redirect.
   const moved = { url: { value: `${BASE}/new` }, redirected: { value: true } };
   return pathname === '/moved' ? Object.defineProperties(response, moved) : response;
 }

@@ -77,7 +77,7 @@ async function inEach(cache, work, chain = [OPTIONS]) {
   }
 }
 
-/** Calls `work` with a cache on a file, `ms` milliseconds after the moment of writing. */
+/** Calls `work` with a cache on a file, with the clock at `ms` milliseconds after `WRITTEN`. */
 export async function withRoutesFile(name, ms, work) {
   const [{ TTLCache }, { file }] = [await loadToday('index'), await loadToday('persist')];
   const now = mock.method(Date, 'now', () => WRITTEN + ms);

@@ -1,4 +1,4 @@
-/** Nodes with a state file, and the moments in such a file. */
+/** Helpers that start nodes with a state file, and that shift the timestamps in such a file. */
 import { crc32 } from 'node:zlib';
 
 import { loadToday } from '../../../lib/releases/releases.mjs';
@@ -7,7 +7,7 @@ import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 
 const { DistributedCache } = await loadToday('cluster');
 
-/** The longest life that a node allows. */
+/** The longest TTL that a node allows. */
 export const LIFE_MS = 366 * 86_400_000;
 
 /** Starts a node that keeps its entries in a file. */
@@ -16,7 +16,7 @@ export function startWithState(file, more = []) {
   return Native.start({ flags: ['--id', 'a', '--state-file', file, ...limits, ...more] });
 }
 
-/** Runs `work` with a client of such a node. */
+/** Runs `work` with a client of `node`, and closes the client. */
 export async function withClient(node, options, work) {
   const limits = { defaultTtl: LIFE_MS, maxTtl: LIFE_MS, timeout: LONG_TIMEOUT_MS };
   const cache = new DistributedCache({ nodes: [node.http], ...limits, ...options });
@@ -25,9 +25,9 @@ export async function withClient(node, options, work) {
 }
 
 /**
- * Returns a copy of a state file of version 1 as if it had been saved at `savedMs`. A node keeps
- * nothing beyond {@link LIFE_MS}, so the file as it is would be empty to it after a year. Only the
- * moments and the checksum change; the layout is that of `src/node/state_file/format.rs`.
+ * Returns a copy of a version 1 state file as if it had been saved at `savedMs`. A node keeps no
+ * entry longer than {@link LIFE_MS}, so all entries of the original file expire after a year. Only
+ * the timestamps and the checksum change. `src/node/state_file/format.rs` defines the layout.
  */
 export function asSavedAt(original, savedMs) {
   const file = Buffer.from(original);

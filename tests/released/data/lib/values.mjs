@@ -1,13 +1,13 @@
-/** What is stored: values of every kind under keys of every kind, made anew by whoever compares. */
+/** The test data: keys and values of every kind. Tests create them again to compare them. */
 
-/** A life that ends in a hundred years, and a moment before that. */
+/** A TTL of a hundred years, and a timestamp before it ends. */
 export const LONG = '36500d';
 export const FAR = Date.UTC(2126, 0);
 
-/** A key that is half a surrogate pair, which goes where keys are any strings. */
+/** An entry whose key has a lone surrogate, for stores that accept any string as a key. */
 export const LONE = ['\udc00key', 'half a pair'];
 
-/** Returns the entries without an end. */
+/** Returns the entries that are stored without expiry. */
 export function values() {
   const shared = { same: true };
   const cycle = { name: 'cycle' };
@@ -64,13 +64,13 @@ export function values() {
   ]);
 }
 
-/** Returns those of the values that bytes mode keeps, and the key that is half a pair. */
+/** Returns the entries that bytes mode can store, including the one with a lone surrogate key. */
 export function texts() {
   const isKept = (value) => typeof value === 'string' || value instanceof Uint8Array;
   return [...values(), LONE].filter(([, value]) => isKept(value));
 }
 
-/** Returns `Buffer`s, which come back as such, and views of a part of their memory. */
+/** Returns `Buffer`s, which must be read back as `Buffer`s, and views of a part of a buffer. */
 export function buffers() {
   const memory = Uint8Array.from({ length: 64 }, (_, at) => at).buffer;
   const twice = Buffer.from('twice');
@@ -85,7 +85,7 @@ export function buffers() {
     ['part as i16', new Int16Array(memory, 2, 3)],
     ['part as f64', new Float64Array(memory, 8, 2)],
     ['part as a view', new DataView(memory, 1, 3)],
-    // A Buffer is marked by a key in UTF-16, which these keys have or need anyway.
+    // The format marks a Buffer by writing its key in UTF-16. These keys have or need that anyway.
     ['', Buffer.from('the empty key')],
     ['ключ 🌊', Buffer.from('a key that is no ASCII')],
     [LONE[0], Uint8Array.of(2)],

@@ -1,4 +1,4 @@
-/** What released versions of the server took and answered: the lists, and what a line of them means. */
+/** Parses the node.txt lists of the inputs and replies of released `tidecache-node` versions. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { root } from '../../../lib/servers/native.mjs';
 
 const released = path.join(root, 'tests/released');
 
-/** What is held beyond the released versions, in the same form. */
+/** The list for the unreleased version, in the same format. */
 export const GOLDEN = path.join(root, 'tests/golden/node.txt');
 
 const files = readdirSync(released).map((version) => [
@@ -15,7 +15,7 @@ const files = readdirSync(released).map((version) => [
   path.join(released, version, 'node.txt'),
 ]);
 
-/** The versions, each with what returns the lines of a section of its list. */
+/** Each version with a function that returns the lines of a section of its list. */
 export const VERSIONS = [...files, ['(unreleased)', GOLDEN]]
   .filter(([, file]) => existsSync(file))
   .map(([version, file]) => [version, sections(readFileSync(file, 'utf8'))]);
@@ -31,25 +31,25 @@ function sections(text) {
   return (section) => all.get(section) ?? [];
 }
 
-/** Returns what stands before and behind the last ` => `. */
+/** Splits a line at its last ` => `. */
 export function halves(line) {
   const at = line.lastIndexOf(' => ');
   assert.ok(at > 0, `no => in ${line}`);
   return [line.slice(0, at), line.slice(at + 4)];
 }
 
-/** Returns a text with the values of names in braces; `{"` and other braces stay. */
+/** Replaces each `{name}` in a text with its value. `{"` and other braces are left unchanged. */
 export function filled(text, values) {
   return text.replace(/\{([a-z]+)\}/g, (whole, name) => values[name] ?? whole);
 }
 
-/** Whether a text is what a line says: itself, or of its pattern between slashes. */
+/** Whether `text` equals `expected`, or matches it if that is a pattern between slashes. */
 export function holds(expected, text) {
   const pattern = /^\/(.*)\/$/s.exec(expected)?.[1];
   return pattern === undefined ? text === expected : new RegExp(pattern, 's').test(text);
 }
 
-/** Fails with all that is no longer so, and for whom. */
+/** Fails if there are any complaints, listing them under `whom`, the users that they affect. */
 export function none(complaints, whom) {
   const all = complaints.filter((complaint) => complaint !== undefined);
   assert.ok(all.length === 0, `${whom}:\n${all.map((complaint) => `- ${complaint}`).join('\n')}`);

@@ -1,22 +1,22 @@
-/** Commands and requests of the lists, said to a server that runs. */
+/** Sends the commands and HTTP requests of the node.txt lists to a running server. */
 import { Refused, replies, version } from '../../../lib/cluster/resp.mjs';
 import { filled, halves, holds } from './lists.mjs';
 
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 
-/** The token that opens the servers of these tests. */
+/** The access token of the servers in these tests. */
 export const TOKEN = 's3cret';
 
-/** Logs in and says commands; resolves with what is answered otherwise. */
+/** Authenticates and sends commands. Resolves with a complaint for each unexpected reply. */
 export async function commands(native, lines, protocol) {
-  // A version has to be newer than the last FLUSHDB, so it is drawn when that has been answered.
+  // A version must be newer than the last FLUSHDB, so it is generated after the reply to that.
   const at = lines.findIndex((line) => line.startsWith('TC.HELLO'));
   if (at === -1) return atOnce(native, lines, protocol);
   const before = await atOnce(native, lines.slice(0, at), protocol);
   return [...before, ...(await atOnce(native, lines.slice(at), protocol))];
 }
 
-/** Whether the seconds that are left of a life were as expected at some time since `startMs`. */
+/** Whether a remaining TTL in seconds had the expected value at some time since `startMs`. */
 function heldSince(startMs, expected, textAt) {
   const length = Math.ceil((performance.now() - startMs) / 1_000) + 1;
   return Array.from({ length }, (_, seconds) => textAt(seconds)).some((it) => holds(expected, it));
@@ -25,8 +25,8 @@ function heldSince(startMs, expected, textAt) {
 async function atOnce(native, lines, protocol) {
   const startMs = performance.now();
   const header = Uint8Array.of(0xff, 1, 0, 0, ...Buffer.alloc(16, 7));
-  // A node that has just started takes versions that are newer than its start by its drift, 500 ms,
-  // and none that is further ahead than that.
+  // A node that has just started only accepts versions that are newer than its start time plus the
+  // allowed clock drift of 500 ms, and none that are further ahead of its clock than that drift.
   const ahead = Date.now() + 499;
   const values = {
     protocol,
@@ -55,7 +55,7 @@ async function atOnce(native, lines, protocol) {
   });
 }
 
-/** Resolves with the answers to commands on a connection of their own. */
+/** Sends commands on a new connection, and resolves with the replies. */
 export async function said(native, list) {
   const wire = native.connect();
   for (const words of [...list, ['QUIT']]) {
@@ -63,12 +63,14 @@ export async function said(native, list) {
     wire.socket.write(`*${words.length}\r\n${text}`, 'latin1');
   }
   await wire.closed;
-  // The reader knows no sets: they are arrays to it.
+  // The parser does not support RESP3 sets, so turn them into arrays.
   const text = wire.text.replaceAll(/^~/gm, '*');
   return replies(Buffer.from(text, 'latin1'), latin1);
 }
 
-/** Sends requests one after the other; resolves with what has changed. */
+/**
+ * Sends HTTP requests in sequence. Resolves with a complaint for each response that has changed.
+ */
 export async function requests(native, lines, usual) {
   const complaints = [];
   const values = { line: '\r\n' };
@@ -99,7 +101,7 @@ export async function requests(native, lines, usual) {
   return complaints;
 }
 
-/** Returns the headers and the body of a half of a line. */
+/** Parses the headers and body in the request or response half of a line. */
 function parts(texts, values) {
   const all = texts.map((text) => filled(text, values));
   const isHeader = (text) => /^[a-z-]+:( |$)/.test(text);

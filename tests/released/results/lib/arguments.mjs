@@ -64,7 +64,9 @@ export function drawArguments(random, onGet) {
   return Array.from({ length: random.pick([0, 1, 1, 1, 2, 4]) }, () => drawValue([]));
 }
 
-/** Few usual names make shapes return, and the others make more shapes than a function keeps. */
+/**
+ * A few common names make object shapes recur. The rest make more shapes than a function caches.
+ */
 function drawNames(random) {
   if (random.happens(0.02)) {
     return Array.from({ length: 15 + random.below(4) }, (_, at) => `f${at}`);

@@ -1,4 +1,4 @@
-/** Clients that use one key each and read the others', until they are stopped. */
+/** A workload: until it is stopped, each client writes its own key and reads the others' keys. */
 import { letTimePass } from '../../../lib/wait.mjs';
 
 export class Load {
@@ -11,7 +11,7 @@ export class Load {
     this.#loops = Object.keys(clients).map((name) => this.#run(name, clients));
   }
 
-  /** Resolves with what went wrong: calls that failed, and reads of what was older. */
+  /** Stops the clients, and resolves with the faults: failed calls and outdated reads. */
   async stop() {
     this.#isStopped = true;
     await Promise.all(this.#loops);
@@ -28,7 +28,7 @@ export class Load {
         for (const other of Object.keys(clients)) {
           const least = this.#acknowledged[other] ?? 0;
           const found = await client.get(`load:${other}`);
-          // A miss is legal while somebody writes, what is older is not.
+          // A miss is allowed during a write, but an outdated value is not.
           if (found < least) this.#faults.push(`${name} read ${found} of ${other}, after ${least}`);
         }
         await client.getOrSet(`load:${name}:${number}`, () => number);
@@ -36,7 +36,7 @@ export class Load {
       } catch (error) {
         this.#faults.push(`a client of ${name}: ${error.message}`);
       }
-      // Paces the load.
+      // Limit the request rate.
       await letTimePass(5);
     }
   }

@@ -1,4 +1,4 @@
-/** Today's nodes as a recorded conversation wants them, all by one interface. */
+/** Starts current nodes with the settings of a recorded conversation, behind one interface. */
 import * as ws from 'ws';
 
 import { Native } from '../../../lib/servers/native.mjs';
@@ -8,7 +8,7 @@ import { Talker } from './talker.mjs';
 
 const { CacheNode } = await today('cluster');
 
-/** For so long a node that has started takes nothing that was written at once. */
+/** For this long after its start, a node rejects writes with a current timestamp. */
 export const COLD_MS = 520;
 
 /** Starts a `CacheNode`. */
@@ -30,13 +30,13 @@ export async function startNative({ token, maxEntries }, more = []) {
   return { url, http, respPort, end: () => native.end() };
 }
 
-/** Ways to talk to a node. */
+/** The transports by which a test can connect to a node. */
 export const WAYS = {
   'a WebSocket': ({ url }, { protocols }) => Talker.socket(url, protocols),
   'a port': ({ node }) => Talker.port(node),
   async TCP({ respPort }) {
     const talker = await Talker.tcp(respPort);
-    // There the older protocol is spoken until somebody asks for this one.
+    // A TCP connection uses RESP2 until the client sends `HELLO 3`.
     await talker.ask('*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n');
     return talker;
   },

@@ -1,4 +1,4 @@
-/** The package of a release and today's, side by side. */
+/** Imports a released package and the current one side by side. */
 import { FIRST } from '../../../lib/releases/packages.mjs';
 import { loadReleased } from '../../../lib/releases/releases.mjs';
 

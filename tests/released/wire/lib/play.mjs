@@ -1,21 +1,21 @@
-/** Plays what old programs said to today's nodes, and compares what they hear. */
+/** Replays the recorded commands of old clients against current nodes, and compares the replies. */
 import assert from 'node:assert/strict';
 
 import { version } from '../../../lib/cluster/resp.mjs';
 import { until } from '../../../lib/wait.mjs';
 import { named, nameIn, split, toLine } from './tape.mjs';
 
-/** Answers to which later versions may append something: programs pass it over. */
+/** Replies to which later versions may append items, which clients ignore. */
 const GROWING = /^([*%])(\d+)\r\n(?=\+hello\r\n|\$6\r\n(?:server|engine)\r\n)/;
 
 /**
- * An answer that was wrong: whom 0.1.0 had refused another database went on in this one, and its
- * `FLUSHDB` emptied it. Such a program is refused until it has come back by these words.
+ * A corrected bug: after 0.1.0 rejected a client's `SELECT` of another database, the client stayed
+ * in this one, and its `FLUSHDB` emptied it. Now such a client is rejected until it sends `BACK`.
  */
 const REFUSED = '-ERR DB index is out of range';
 const BACK = '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n';
 
-/** Another: its `DBSIZE` counted an entry that `FLUSHDB` had removed. */
+/** Another corrected bug: `DBSIZE` of 0.1.0 counted an entry that `FLUSHDB` had removed. */
 const corrected = (call, recorded) =>
   call === 'DBSIZE' && recorded === ':3\r\n' ? ':2\r\n' : recorded;
 
@@ -29,7 +29,7 @@ const withLongLease = (text) =>
     (_, start) => `${start}5000\r\n`,
   );
 
-/** One conversation of an old program with a node of today. */
+/** Replays one recorded conversation of an old client against a current node. */
 export class Play {
   #names = new Map();
   #now = Date.now();
@@ -39,7 +39,7 @@ export class Play {
     this.release = release;
   }
 
-  /** Says everything through `talker`, and what another program said through `other`. */
+  /** Sends the client's commands through `talker`, and those of a second client through `other`. */
   async through(talker, other) {
     for (const { call, messages } of this.calls) {
       let said;
@@ -53,7 +53,7 @@ export class Play {
     }
   }
 
-  /** Says everything by `post`, which resolves with the answers to a body of commands. */
+  /** Sends the commands over HTTP. `post` resolves with the replies to a body of commands. */
   async byBodies(post) {
     for (const { call, messages } of this.calls) {
       const said = messages.filter(({ kind }) => kind === '>').map(({ text }) => text);
@@ -90,11 +90,11 @@ export class Play {
     );
   }
 
-  /** Waits for a push: several come in any order, but their numbers have no gap. */
+  /** Waits for a push. Pushes may arrive in any order, but their sequence numbers have no gaps. */
   async #checkPush(call, recorded, talker) {
     const heard = () => talker.pushes.map((push) => this.#name(push));
     const isThere = () => heard().some((push) => withoutNumber(push) === withoutNumber(recorded));
-    // The assertion says more than the wait would.
+    // Ignore a timeout, because the assertion below has a better message.
     await until('the push arrives', isThere).catch(() => undefined);
     assert.ok(
       isThere(),
@@ -135,7 +135,7 @@ const withoutNumber = (push) => push.replace(/\d+\r\n$/, '');
 
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
 
-/** Whether a program that knows the recorded answer understands this one. */
+/** Whether a client that expects the recorded reply would understand this one. */
 function isKept(recorded, answer) {
   const [was, is] = [GROWING.exec(recorded), GROWING.exec(answer)];
   if (was !== null && is !== null) {
@@ -143,7 +143,8 @@ function isKept(recorded, answer) {
     const hasAll = is[1] === was[1] && Number(is[2]) >= Number(was[2]);
     return hasAll && rest.startsWith(recorded.slice(was[0].length));
   }
-  // What was refused as unknown may be known now, and sentences may change: the first word counts.
+  // An unknown command may be supported now. Error texts may change, so only their code is
+  // compared.
   if (/^-(?:ERR|UNSUPPORTED|NOPROTO) /.test(recorded)) return answer !== '';
   const error = /^-(?!EPOCH|CLOCK)\w+ /.exec(recorded);
   return error === null ? answer === recorded : answer.startsWith(error[0]);

@@ -1,6 +1,6 @@
 /**
- * A node, or a gateway, of a released version, as far as it was recorded: it answers what was said
- * then as it was answered then, and all else as a command that it does not know.
+ * A mock of a released node or gateway, based on a recording. It gives the recorded replies to the
+ * recorded commands, and treats all other commands as unknown.
  */
 import { once } from 'node:events';
 import http from 'node:http';
@@ -16,21 +16,21 @@ const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 /** What nodes of 0.1.0 answer to a command that they do not know. */
 const UNKNOWN = { answer: '-ERR unknown command\r\n', pushes: [] };
 
-/** The longest timeout in the answer to a greeting: a setting of the node that was recorded. */
+/** Matches the maximum timeout in a handshake reply, which was a setting of the recorded node. */
 const MAX_TIMEOUT = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+/;
 
-/** One that listens. */
+/** A server that replays the replies of a recorded node. */
 export class RecordedNode {
-  /** What it was asked and does not know, as lines. */
+  /** The commands that it received and has no recording of, one line each. */
   unknown = [];
-  /** The call that is being made. */
+  /** The name of the client call in progress. */
   #call;
   #said;
   #bytes = new Map();
   #server = http.createServer((request, response) => this.#post(request, response));
   #sockets = new WebSocketServer({ server: this.#server });
 
-  /** Starts one that answers by a tape. */
+  /** Starts a server that answers from a recording (a tape). */
   static async start({ setup, calls }) {
     const node = new RecordedNode();
     node.setup = setup;
@@ -42,12 +42,14 @@ export class RecordedNode {
     return Object.assign(node, { url: `ws://127.0.0.1:${port}`, http: `http://127.0.0.1:${port}` });
   }
 
-  /** Says which call comes next. */
+  /** Sets the client call whose commands come next. */
   begin(call) {
     this.#call = call;
   }
 
-  /** Plays what another program said then: those who listen are pushed the news of it. */
+  /**
+   * Replays the next command of a second client, by sending its pushes to all connected clients.
+   */
   other() {
     const found = this.#said.find(({ kind, isPlayed }) => kind === '~' && !isPlayed);
     found.isPlayed = true;
@@ -87,9 +89,11 @@ export class RecordedNode {
     response.end(Buffer.from(answers.join(''), 'latin1'));
   }
 
-  /** Returns what was answered to such a command, within the same call if it was said there. */
+  /**
+   * Returns the recorded reply to a command of this shape, preferring one from the current call.
+   */
   #answer(command) {
-    // What clients say behind a greeting, and go on if a node does not know it.
+    // Clients send `TC.NODES` after the handshake, and continue if the node does not know it.
     if (/^\*\d+\r\n\$8\r\nTC\.NODES\r\n/.test(command)) return UNKNOWN;
     const parts = [];
     const shape = shapeOf(named(command, (kind, part) => (parts.push(part), kind)));
@@ -107,7 +111,9 @@ export class RecordedNode {
     return found;
   }
 
-  /** Puts in what the client has said by that name; else what is the node's own. */
+  /**
+   * Fills each placeholder with the bytes that the client has sent for it, or else the node's own.
+   */
   #fill(text) {
     return text.replace(/‹([^›]+)›/g, (_, name) => this.#bytes.get(name) ?? ownOf(name, text));
   }
@@ -128,9 +134,9 @@ function exchanges({ call, messages }) {
 }
 
 /**
- * Returns a command without the numbers of its names, without how long a lease is to last, which old
- * nodes read as any number, and without the value that it stores: whether old programs can read that
- * only they can say.
+ * Returns the shape of a command, by which it is matched with the recording. It omits the numbers
+ * of placeholders, the duration of a lease, for which old nodes accept any number, and the stored
+ * value. Only old clients can tell whether they can read that value.
  */
 function shapeOf(text) {
   const shape = text.replace(/‹([a-z]+)[^›]*›/g, '‹$1›');
@@ -141,7 +147,7 @@ function shapeOf(text) {
   return put?.[1] ?? shape.replace(store, '$1$2').replace(lease, '$1‹ms›');
 }
 
-/** Returns what is the node's own in an answer or a push. */
+/** Returns the value for a placeholder that the node itself generates in a reply or a push. */
 function ownOf(name, text) {
   switch (name) {
     case 'time':
@@ -149,7 +155,7 @@ function ownOf(name, text) {
     case 'left':
       return '59999';
     case 'version':
-      // News are of the present; what it has forgotten is older than all that is written now.
+      // A push has a current version. Any other version is older than all that is written now.
       return Buffer.from(version(text.startsWith('>') ? Date.now() : 1)).toString('latin1');
     case 'release':
       return '$5\r\n7.0.0';

@@ -1,4 +1,4 @@
-/** Writes down what is said between programs and nodes, as `tape.mjs` reads it. */
+/** Records the messages between clients and nodes, in the format that `tape.mjs` reads. */
 import { writeFileSync } from 'node:fs';
 
 import { WebSocket } from 'ws';
@@ -6,9 +6,9 @@ import { WebSocket } from 'ws';
 import { until } from '../../../lib/wait.mjs';
 import { msOf, named, nameIn, split, toLine } from './tape.mjs';
 
-/** One conversation that is being written down. */
+/** The recording of one conversation. */
 export class Recorder {
-  /** Lines, and the lines of commands with those of their answers. */
+  /** Groups of lines. A command is in one group with its reply. */
   #lines = [];
   #unanswered = [];
   #names = new Map();
@@ -19,12 +19,12 @@ export class Recorder {
     this.#setup = { ...setup };
   }
 
-  /** Notes what the program does. */
+  /** Records the start of a client call. */
   call(name) {
     this.#lines.push([`= ${name}`]);
   }
 
-  /** Notes what was said to a node, which draws new names. */
+  /** Records commands sent to a node, and assigns placeholders to new variable parts. */
   said(bytes, kind = '>') {
     for (const message of split(bytes)) {
       const text = named(message, (what, part) => {
@@ -37,7 +37,7 @@ export class Recorder {
     }
   }
 
-  /** Notes what a node has said: each answer behind its command. */
+  /** Records a node's replies and pushes. Each reply is placed after its command. */
   heard(bytes) {
     for (const message of split(bytes)) {
       const line = toLine(named(message, nameIn(this.#names, message)));
@@ -46,7 +46,7 @@ export class Recorder {
     }
   }
 
-  /** Returns a WebSocket whose messages are written down. */
+  /** Returns a WebSocket class that records its messages. */
   socket() {
     const recorder = this;
     return class extends WebSocket {
@@ -63,7 +63,7 @@ export class Recorder {
     };
   }
 
-  /** Returns a `fetch` whose bodies are written down. */
+  /** Returns a `fetch` that records request and response bodies. */
   fetch(fetch) {
     return async (url, { headers, body, ...options }) => {
       Object.assign(this.#setup, { path: new URL(url).pathname, headers });
@@ -79,7 +79,7 @@ export class Recorder {
     await until('every command has its answer', () => this.#unanswered.length === 0);
   }
 
-  /** Writes the file. Versions are numbered as they are ordered, whoever came first. */
+  /** Writes the file. Versions are numbered in their sort order, not in order of appearance. */
   save(file) {
     const drawn = [...this.#names].filter(([, name]) => name.startsWith('version'));
     const order = drawn.map(([part]) => part).sort();

@@ -1,4 +1,4 @@
-/** Connections to nodes that say bytes and hear whole messages; both are letters of latin1. */
+/** Raw connections to nodes that send bytes and receive whole RESP messages, as latin1 strings. */
 import { once } from 'node:events';
 import net from 'node:net';
 
@@ -6,7 +6,7 @@ import { WebSocket } from 'ws';
 
 import { split } from './tape.mjs';
 
-/** One connection; `send` and `close` are its transport's. */
+/** One connection. Its transport provides `send` and `close`. */
 export class Talker {
   pushes = [];
   #answers = [];
@@ -30,7 +30,7 @@ export class Talker {
     return talker;
   }
 
-  /** Opens a connection of TCP, as clients of Redis do. */
+  /** Opens a TCP connection, as Redis clients do. */
   static async tcp(port) {
     const socket = net.connect(port, '127.0.0.1').setEncoding('latin1');
     const talker = new Talker(
@@ -56,7 +56,7 @@ export class Talker {
         port2.close();
       },
     );
-    // A node that closes the link says null.
+    // A node sends null when it closes the connection.
     port2.onmessage = ({ data: { tidecache: frame } }) =>
       frame === null ? port2.close() : talker.hear(Buffer.from(frame).toString('latin1'));
     return talker;
@@ -68,7 +68,7 @@ export class Talker {
     return this.#next();
   }
 
-  /** Takes what has arrived. */
+  /** Buffers received bytes, and queues the messages once they are complete. */
   hear(bytes) {
     this.#rest += bytes;
     let messages;

@@ -1,26 +1,28 @@
 /**
- * Recorded conversations as text, a line for each message:
+ * The text format of recorded conversations (tapes), with one line for each message:
  *
- *     = what the program did          > what it said to the node      < what the node answered
- *     ~ what another program said     ^ what the node pushed          ! how it was set up, as JSON
+ *     = a call of the client          > its command to the node       < the node's reply
+ *     ~ another client's command      ^ a push from the node          ! the setup, as JSON
  *
- * Bytes are letters as latin1 has them; what differs each time has a name instead:
+ * Bytes are written as latin1 characters. Placeholders replace the parts that vary between runs:
  *
- * | name | bytes |
+ * | placeholder | bytes |
  * |---|---|
- * | `‹version 3›`, `‹ticket 3›` | the third that was drawn; without a number the node's |
- * | `‹version 3 +3600000›` | the same, so many milliseconds ahead |
- * | `‹time +60000›`, `‹time›` | a time so many milliseconds later; one that the node has told |
- * | `‹holder 1›` | who asks for a lease, with the length before it |
- * | `‹left›` | what is left of a life of a minute |
+ * | `‹version 3›`, `‹ticket 3›` | the third one generated; without a number, the node's own |
+ * | `‹version 3 +3600000›` | the same, that many milliseconds ahead |
+ * | `‹time +60000›`, `‹time›` | a timestamp that many milliseconds later; one from the node |
+ * | `‹holder 1›` | the id of a client that requests a lease, with its length prefix |
+ * | `‹left›` | the remainder of a TTL of one minute |
  * | `‹id›`, `‹release›`, `‹server›` | a connection's number, a program's version, an address |
- * | `‹5000 x›` | a letter as often |
+ * | `‹5000 x›` | a letter repeated that many times |
  */
 import { readFileSync } from 'node:fs';
 
 const DAY_MS = 86_400_000;
 
-/** What has a name, each by a pattern with what stands before it and its bytes. */
+/**
+ * The parts that get placeholders. Each pattern captures the preceding text and the part's bytes.
+ */
 const NAMED = [
   ['16', /(\$16\r\n|\xff\x01[^]\0)([^]{16})/g],
   ['holder', /()(\$\d\d\r\n\d{14,20}\r\n)/g],
@@ -31,7 +33,9 @@ const NAMED = [
   ['release', /(\$7\r\nversion\r\n)(\$\d+\r\n[^\r]+)/g],
 ];
 
-/** Returns bytes with names: `nameOf` is told the kind of each part and its bytes. */
+/**
+ * Replaces the variable parts with placeholders. `nameOf(kind, bytes)` returns the name of each.
+ */
 export function named(bytes, nameOf) {
   return NAMED.reduce(
     (text, [kind, pattern]) =>
@@ -45,24 +49,24 @@ export function named(bytes, nameOf) {
 }
 
 /**
- * Returns how the parts of an answer are called: as the one who has said them calls them, else by
- * their kind. The clock in the answer to a greeting is the node's own, whatever it shows.
+ * Returns the function that names the parts of a reply. A part keeps the name that it had in a
+ * command, or else is named by its kind. The time in a handshake reply is always the node's own.
  */
 export function nameIn(names, answer) {
   const isGreeting = /^\*\d+\r\n\+hello/.test(answer);
   return (kind, part) => (isGreeting ? undefined : names.get(part)) ?? kind;
 }
 
-/** A version begins with a time, a ticket with none; nothing but zeros or digits is neither. */
+/** A version starts with a timestamp, and a ticket does not. All zeros or all digits is neither. */
 function kindOf(part) {
   if (/^(?:\0+|\d+)$/.test(part)) return undefined;
   return Math.abs(msOf(part) - Date.now()) < DAY_MS ? 'version' : 'ticket';
 }
 
-/** Returns the milliseconds that a version begins with. */
+/** Returns the timestamp at the start of a version, in milliseconds. */
 export const msOf = (version) => Buffer.from(version, 'latin1').readUIntBE(0, 6);
 
-/** Returns named bytes as one line. */
+/** Escapes a message with placeholders so that it fits on one line. */
 export function toLine(text) {
   return text
     .replaceAll('\\', '\\\\')
@@ -83,7 +87,7 @@ function fromLine(line) {
     );
 }
 
-/** Returns a conversation: how it was set up, and what was said for each call. */
+/** Reads a recording: its setup, and the messages of each call. */
 export function readTape(file) {
   const setup = {};
   const calls = [];
@@ -96,7 +100,7 @@ export function readTape(file) {
   return { setup, calls };
 }
 
-/** Returns whole messages of RESP one by one; throws if the last one is cut. */
+/** Splits bytes into RESP messages. Throws if the last one is incomplete. */
 export function split(bytes) {
   const messages = [];
   for (let at = 0; at < bytes.length;) {
